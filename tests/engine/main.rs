@@ -8,6 +8,7 @@
 //! - `undo`: the newest records are undone while other calls are running
 //! - `batches`: a batch is in the log as a whole or not at all
 //! - `committed`: what users see while consensus decides, and syncs on demand
+//! - `space`: the zeros that are written ahead of the records
 //!
 //! Formats and damage
 //! - `format`: every byte of a log, compared with golden files and an independent encoder
@@ -58,6 +59,7 @@ mod read_ahead;
 mod repair;
 mod replaced;
 mod resume;
+mod space;
 mod stored_record;
 mod support;
 mod undo;

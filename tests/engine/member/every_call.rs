@@ -295,7 +295,8 @@ fn a_member_whose_index_had_no_room_is_closed_cleanly() {
         append(index, 1).expect("a batch");
         log.sync().expect("a sync");
     }
-    // More than the index has room for.
+    // More than the index has room for, also once the zeros are freed.
+    disk.fail_next(Call::Reserve, ENOSPC);
     disk.fail_next(Call::Reserve, ENOSPC);
     assert_eq!(append(10, 6000).expect_err("the disk is full").code(), "disk_full");
     log.resume().expect("there is room");

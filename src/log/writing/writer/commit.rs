@@ -51,8 +51,6 @@ impl Writer {
     fn refuse_staged(&mut self, error: LogError) -> LogError {
         if self.role == Role::Member && error.is_full_disk() {
             let n_bytes = self.buffer.bytes().len() as u64;
-            // Frees the prepared space, which may be all that the index needs.
-            let _ = self.files.store.set_len(self.position);
             return self.latch_with_shortage(error, Shortage::Bytes(n_bytes));
         }
         self.next = Offset(self.next.0 - self.buffer.entries().len() as u64);

@@ -83,12 +83,15 @@ impl Space {
         (self.zeroed, self.reserved) = (end, self.reserved.max(end));
     }
 
-    /// Frees the reserved blocks after `position`, since something else needs them. Returns whether
-    /// there were any.
+    /// Frees the zeros and the reserved blocks after `position`, since something else needs their room. Returns whether
+    /// there may be more room now.
     pub(super) fn give_back(&mut self, store: &dyn StorageFile, position: u64) -> bool {
-        let has_some = self.reserved > self.zeroed && self.reserved != u64::MAX;
+        let is_cut = self.reaches_past(position) && store.set_len(position).is_ok();
+        if is_cut {
+            self.zeroed = position;
+        }
         self.reserved = u64::MAX;
-        has_some && store.set_len(self.zeroed.max(position)).is_ok()
+        is_cut
     }
 
     /// Writes zeros after `position` if they pay, but none after `end`, where the segment is full. The `n_just_written`

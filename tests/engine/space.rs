@@ -1,0 +1,56 @@
+//! The zeros that a log writes ahead of its records, to make syncs quicker.
+
+use std::fs;
+use std::sync::Arc;
+
+use proglog::log::{Log, LogConfig, LogError, Verdict};
+
+use crate::disk::{Call, Disk};
+use crate::support::{LogDir, append, read_all, verify};
+
+const ENOSPC: i32 = 28;
+
+/// So many records need more entries than a new index has room for.
+const MANY: &[&[u8]] = &[b"of many".as_slice(); 10_000];
+
+fn n_zeros(log: &Log, dir: &LogDir) -> u64 {
+    fs::metadata(dir.file("0.store")).expect("a store").len() - log.segments()[0].store_bytes
+}
+
+/// A log of ten records, with zeros after them.
+fn with_zeros(disk: &Disk, dir: &LogDir) -> Log {
+    let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), LogConfig::default());
+    let log = log.expect("a new log");
+    for _ in 0..10 {
+        append(&log, &[b"short"]).expect("an append");
+    }
+    assert!(n_zeros(&log, dir) > 0);
+    log
+}
+
+#[test]
+fn zeros_make_way_for_the_index_on_a_full_disk() {
+    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let log = with_zeros(&disk, &dir);
+    disk.fail_next(Call::Reserve, ENOSPC);
+    append(&log, MANY).expect("the room of the zeros is enough");
+    assert!(!disk.is_to_fail(), "the index didn't grow");
+    drop(log);
+    assert_eq!(verify(&dir.path()).verdict(), Verdict::Sound);
+    assert_eq!(read_all(&dir.path()).expect("all records").len(), 10 + MANY.len());
+}
+
+#[test]
+fn zeros_that_could_not_be_freed_are_freed_the_next_time() {
+    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let log = with_zeros(&disk, &dir);
+    disk.fail_next(Call::Reserve, ENOSPC);
+    // The first cut is that of the index.
+    disk.fail_after(1, Call::SetLen, ENOSPC);
+    assert!(matches!(append(&log, MANY), Err(LogError::DiskFull { .. })));
+    assert!(n_zeros(&log, &dir) > 0);
+    disk.fail_next(Call::Reserve, ENOSPC);
+    disk.fail_next(Call::Reserve, ENOSPC);
+    assert!(matches!(append(&log, MANY), Err(LogError::DiskFull { .. })));
+    assert_eq!(n_zeros(&log, &dir), 0);
+}
