@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::ValueEnum;
+use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::{self, writer::MakeWriterExt};
@@ -57,6 +58,16 @@ impl Drop for ScreenGuard {
 /// With `notes_recovery`, warnings about recovery are printed only with `-v`, because the command prints notes about
 /// it.
 pub(crate) fn start(level: LevelFilter, format: LogFormat, notes_recovery: bool) -> Option<Traces> {
+    let TracesSetup { traces, warnings } = traces::start();
+    let _ = subscriber(printed(level, notes_recovery), format, traces.as_ref()).try_init();
+    for reason in warnings {
+        tracing::warn!("{reason}");
+    }
+    traces
+}
+
+/// The messages that are printed.
+fn printed(level: LevelFilter, notes_recovery: bool) -> Targets {
     let mut filter = Targets::new().with_default(level).with_target(SPANS, LevelFilter::OFF);
     if level < LevelFilter::DEBUG {
         filter = filter.with_targets(LIBRARIES.map(|library| (library, LevelFilter::OFF)));
@@ -67,21 +78,31 @@ pub(crate) fn start(level: LevelFilter, format: LogFormat, notes_recovery: bool)
     if notes_recovery && level <= LevelFilter::WARN {
         filter = filter.with_target(RECOVERY, LevelFilter::ERROR);
     }
-    let layer = fmt::layer()
+    filter
+}
+
+fn subscriber(
+    printed: Targets,
+    format: LogFormat,
+    traces: Option<&Traces>,
+) -> impl Subscriber + Send + Sync + use<> {
+    let diagnostics = fmt::layer()
         .with_writer(stderr.with_filter(|_| !HAS_SCREEN.load(Ordering::Relaxed)))
         .with_ansi(io::stderr().is_terminal() && !is_plain())
         // Without this, a closed standard error would end the program.
         .log_internal_errors(false);
-    let TracesSetup { traces, warnings } = traces::start();
-    let registry = tracing_subscriber::registry().with(traces.as_ref().map(Traces::layer));
-    let _ = match format {
-        LogFormat::Text => registry.with(layer.with_target(false).with_filter(filter)).try_init(),
-        LogFormat::Json => registry.with(layer.json().with_filter(filter)).try_init(),
+    let diagnostics = match format {
+        LogFormat::Text => diagnostics.with_target(false).boxed(),
+        LogFormat::Json => diagnostics.json().boxed(),
     };
-    for reason in warnings {
-        tracing::warn!("{reason}");
-    }
-    traces
+    // A layer that is `None` counts as one that wants everything. Without a filter over both layers, each request would
+    // create spans that nobody takes.
+    let spans = if traces.is_some() { LevelFilter::INFO } else { LevelFilter::OFF };
+    let wanted = printed.clone().with_target(SPANS, spans);
+    tracing_subscriber::registry()
+        .with(traces.map(Traces::layer))
+        .with(diagnostics.with_filter(printed))
+        .with(wanted)
 }
 
 /// The level of diagnostics for `--verbose` and `--quiet`.
@@ -102,6 +123,19 @@ fn is_plain() -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn spans_and_messages_that_nobody_takes_are_not_created() {
+        for format in [LogFormat::Text, LogFormat::Json] {
+            let subscriber = subscriber(printed(LevelFilter::WARN, false), format, None);
+            let span = || tracing::info_span!(target: SPANS, "request");
+            tracing::subscriber::with_default(subscriber, || {
+                assert!(span().is_disabled());
+                assert!(!tracing::enabled!(target: "openraft", tracing::Level::INFO));
+                assert!(tracing::enabled!(target: CLUSTER, tracing::Level::INFO));
+            });
+        }
+    }
 
     #[test]
     fn levels_follow_the_flags() {
