@@ -11,8 +11,9 @@ use std::thread;
 use std::time::Instant;
 
 use crate::Options;
-use crate::floor::{self, rate};
+use crate::floor;
 use crate::outcome::Outcome;
+use crate::profile::Recording;
 use crate::table::{Contender, Row, Tally};
 
 /// What a program does with a log.
@@ -59,26 +60,32 @@ pub(crate) fn measure(options: &Options, scratch: &Path, tally: &mut Tally) {
     ];
     for (name, record_bytes, work) in rows {
         if name.contains(&options.filter) {
-            work.measure(name, record_bytes, options.runs, scratch).print(tally);
+            work.measure(name, record_bytes, options, scratch).print(tally);
         }
     }
 }
 
 impl Work {
-    fn measure(self, name: &str, record_bytes: usize, runs: usize, scratch: &Path) -> Row {
+    fn measure(self, name: &str, record_bytes: usize, options: &Options, scratch: &Path) -> Row {
         let value: Vec<u8> = (0..record_bytes).map(|at| (at * 7 + at / 251) as u8).collect();
         let mut floor = Vec::new();
         let mut contenders: Vec<(Contender, Open)> = [("proglog", proglog::open as Open)]
             .into_iter()
             .chain(PEERS)
-            .map(|(name, open)| (Contender { name, outcomes: Vec::new() }, open))
+            .map(|(name, open)| (Contender::new(name), open))
             .collect();
-        for _ in 0..runs {
-            clear(scratch);
-            floor.push(self.floor(&scratch.join("floor"), &value));
+        for is_profiled in options.rounds() {
+            if !is_profiled {
+                clear(scratch);
+                floor.push(self.floor(&scratch.join("floor"), &value));
+            }
             for (contender, open) in &mut contenders {
                 clear(scratch);
-                contender.outcomes.extend(self.run(*open, &scratch.join(contender.name), &value));
+                let dir = scratch.join(contender.name);
+                let Some(store) = self.prepare(*open, &dir, &value) else { continue };
+                let recording = is_profiled.then(|| Recording::start(scratch));
+                let outcome = self.run(&*store, &value);
+                contender.add(outcome.map(|outcome| outcome.with_profile(recording, &[])));
             }
         }
         let mut contenders = contenders.into_iter().map(|(contender, _)| contender);
@@ -96,29 +103,35 @@ impl Work {
         }
     }
 
-    fn run(self, open: Open, dir: &Path, value: &[u8]) -> Option<Outcome> {
-        let n_calls = self.n_calls(value.len());
-        if let Work::Append { batch, is_durable, n_threads } = self {
-            let store = open(dir, is_durable)?;
-            let outcome = append(&*store, value, batch, n_threads, n_calls / n_threads);
-            // Without a sync, calls say little about how long a record waits.
-            return Some(if is_durable { outcome } else { Outcome::of_rate(outcome.rate) });
+    /// Opens a log, with records if they are to be read. `None` if it doesn't have the durability.
+    fn prepare(self, open: Open, dir: &Path, value: &[u8]) -> Option<Box<dyn Store>> {
+        if let Work::Append { is_durable, .. } = self {
+            return open(dir, is_durable);
         }
         let store = open(dir, false)?;
-        append(&*store, value, 100, 1, n_calls / 100);
+        append(&*store, value, 100, 1, self.n_calls(value.len()) / 100);
         // Otherwise a log that syncs by itself would be read while it still does.
         rustix::fs::sync();
+        Some(store)
+    }
+
+    fn run(self, store: &dyn Store, value: &[u8]) -> Option<Outcome> {
+        let n_calls = self.n_calls(value.len());
+        if let Work::Append { batch, is_durable, n_threads } = self {
+            let outcome = append(store, value, batch, n_threads, n_calls / n_threads);
+            // Without a sync, calls say little about how long a record waits.
+            return Some(if is_durable { outcome } else { outcome.without_latencies() });
+        }
         let n_records = (n_calls / 100 * 100) as u64;
         let start = Instant::now();
         if let Work::ReadAll = self {
-            let n_read = store.read_all()?;
-            assert_eq!(n_read, n_records, "records of {}", dir.display());
-            return Some(Outcome::of_rate(rate(n_read, start)));
+            assert_eq!(store.read_all()?, n_records, "the records that were read");
+            return Some(Outcome::of_records(n_records, start.elapsed()));
         }
         let mut numbers = random_numbers(n_records);
         numbers
             .all(|number| store.read(number, value.len()))
-            .then(|| Outcome::of_rate(rate(N_READS, start)))
+            .then(|| Outcome::of_records(N_READS, start.elapsed()))
     }
 
     fn floor(self, file: &Path, value: &[u8]) -> f64 {

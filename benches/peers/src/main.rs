@@ -9,6 +9,7 @@ mod embedded;
 #[path = "../../figures/floor.rs"]
 mod floor;
 mod outcome;
+mod profile;
 mod servers;
 mod table;
 
@@ -19,27 +20,42 @@ use std::process::ExitCode;
 struct Options {
     runs: usize,
     filter: String,
+    /// Whether each contender runs once more, for a profile.
+    profiles: bool,
 }
 
 impl Options {
     fn parse(mut words: impl Iterator<Item = String>) -> Result<Options, String> {
-        let mut options = Options { runs: 3, filter: String::new() };
+        let mut options = Options { runs: 3, filter: String::new(), profiles: false };
         while let Some(word) = words.next() {
             match word.as_str() {
                 "--runs" => {
                     let runs = words.next().and_then(|runs| runs.parse().ok());
                     options.runs = runs.filter(|runs| *runs > 0).ok_or("--runs needs a number")?;
                 }
+                "--profile" => options.profiles = true,
                 flag if flag.starts_with('-') => return Err(format!("unknown flag {flag}")),
                 filter => options.filter = filter.to_owned(),
             }
         }
         Ok(options)
     }
+
+    /// Says for each round whether it is profiled. Such a round isn't timed, since sampling slows it down.
+    fn rounds(&self) -> impl Iterator<Item = bool> {
+        std::iter::repeat_n(false, self.runs).chain(self.profiles.then_some(true))
+    }
 }
 
 fn main() -> ExitCode {
-    let options = match Options::parse(std::env::args().skip(1)) {
+    let words: Vec<String> = std::env::args().skip(1).collect();
+    if let [flag, http, grpc] = &words[..]
+        && flag == servers::echo::FLAG
+    {
+        servers::echo::serve(http, grpc);
+        return ExitCode::SUCCESS;
+    }
+    let options = match Options::parse(words.into_iter()) {
         Ok(options) => options,
         Err(message) => {
             eprintln!("{message}");

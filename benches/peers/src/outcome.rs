@@ -2,17 +2,22 @@
 
 use std::time::Duration;
 
+use crate::profile::{Profile, Recording};
+
 /// The rate of a run, and how long single calls took if they were measured.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Outcome {
     /// Records a second.
     pub(crate) rate: f64,
+    n_records: u64,
     latencies: Vec<Duration>,
+    pub(crate) profile: Option<Profile>,
 }
 
 impl Outcome {
-    pub(crate) fn of_rate(rate: f64) -> Outcome {
-        Outcome { rate, latencies: Vec::new() }
+    pub(crate) fn of_records(n_records: u64, elapsed: Duration) -> Outcome {
+        let rate = n_records as f64 / elapsed.as_secs_f64();
+        Outcome { rate, n_records, latencies: Vec::new(), profile: None }
     }
 
     /// The outcome of calls that took so long each, and `elapsed` together.
@@ -22,7 +27,18 @@ impl Outcome {
         elapsed: Duration,
     ) -> Outcome {
         latencies.sort_unstable();
-        Outcome { rate: (latencies.len() * batch) as f64 / elapsed.as_secs_f64(), latencies }
+        let n_records = (latencies.len() * batch) as u64;
+        Outcome { latencies, ..Outcome::of_records(n_records, elapsed) }
+    }
+
+    pub(crate) fn without_latencies(self) -> Outcome {
+        Outcome { latencies: Vec::new(), ..self }
+    }
+
+    /// Ends the recording of this run, if there is one, and adds its profile.
+    pub(crate) fn with_profile(self, recording: Option<Recording>, servers: &[u32]) -> Outcome {
+        let profile = recording.map(|recording| recording.finish(servers, self.n_records));
+        Outcome { profile, ..self }
     }
 
     /// The time within which this share of the calls was answered.

@@ -1,5 +1,6 @@
 //! Servers of logs, each in a process of its own on this machine, and clients that append records of 1 KiB.
 
+pub(crate) mod echo;
 mod etcd;
 mod grpc;
 mod nats;
@@ -18,6 +19,7 @@ use self::process::Servers;
 use crate::Options;
 use crate::embedded::clear;
 use crate::outcome::Outcome;
+use crate::profile::Recording;
 use crate::table::{Contender, Row, Tally};
 
 pub(crate) const VALUE_BYTES: usize = 1024;
@@ -50,7 +52,7 @@ impl Load {
                 let client = connect(0).await;
                 let start = Instant::now();
                 let n_records = client.stream(N_IN_FLIGHT, start + RUN).await;
-                return Outcome::of_rate(n_records as f64 / start.elapsed().as_secs_f64());
+                return Outcome::of_records(n_records, start.elapsed());
             }
         };
         let mut clients = Vec::new();
@@ -164,7 +166,7 @@ pub(crate) fn measure(options: &Options, scratch: &Path, tally: &mut Tally) {
             // HTTP/1.1 has no stream.
             let is_possible = !matches!((servers.ours, load), (ProglogHttp, Load::Stream));
             if is_possible && name.contains(&options.filter) {
-                servers.measure(name, load, options.runs, &runtime, scratch).print(tally);
+                servers.measure(name, load, options, &runtime, scratch).print(tally);
             }
         }
     }
@@ -175,24 +177,31 @@ impl Match {
         &self,
         name: String,
         load: Load,
-        runs: usize,
+        options: &Options,
         runtime: &Runtime,
         scratch: &Path,
     ) -> Row {
-        let contender = |kind: Kind| Contender { name: kind.name(), outcomes: Vec::new() };
+        let contender = |kind: Kind| Contender::new(kind.name());
         let mut ours = contender(self.ours);
         let mut peers: Vec<Contender> = self.peers.iter().copied().map(contender).collect();
-        for _ in 0..runs {
+        let mut floor = Vec::new();
+        for is_profiled in options.rounds() {
+            if !is_profiled {
+                clear(scratch);
+                let echoes = runtime.block_on(echo::start(scratch, self.n_servers));
+                floor.push(runtime.block_on(self.ours.run(&echoes, load)).rate);
+            }
             let contenders = iter::once(&mut ours).chain(&mut peers);
             for (kind, contender) in iter::once(&self.ours).chain(self.peers).zip(contenders) {
                 clear(scratch);
                 let outcome = runtime.block_on(async {
                     let servers = kind.start(scratch, self.n_servers, self.is_durable).await?;
-                    Some(kind.run(&servers, load).await)
+                    let recording = is_profiled.then(|| Recording::start(scratch));
+                    Some(kind.run(&servers, load).await.with_profile(recording, &servers.ids()))
                 });
-                contender.outcomes.extend(outcome);
+                contender.add(outcome);
             }
         }
-        Row { name, record_bytes: VALUE_BYTES, floor: Vec::new(), peers, ours }
+        Row { name, record_bytes: VALUE_BYTES, floor, peers, ours }
     }
 }

@@ -3,18 +3,34 @@
 use std::fmt::{self, Display, Formatter};
 
 use crate::outcome::{Outcome, median};
+use crate::profile::Profile;
 
 /// What somebody did in all runs of a piece of work.
 pub(crate) struct Contender {
     pub(crate) name: &'static str,
-    pub(crate) outcomes: Vec<Outcome>,
+    outcomes: Vec<Outcome>,
+    profile: Option<Profile>,
+}
+
+impl Contender {
+    pub(crate) fn new(name: &'static str) -> Contender {
+        Contender { name, outcomes: Vec::new(), profile: None }
+    }
+
+    /// Adds a run, if the contender took part in it. Of a run with a profile only that counts.
+    pub(crate) fn add(&mut self, outcome: Option<Outcome>) {
+        match outcome {
+            Some(Outcome { profile: Some(profile), .. }) => self.profile = Some(profile),
+            timed => self.outcomes.extend(timed),
+        }
+    }
 }
 
 /// One piece of work.
 pub(crate) struct Row {
     pub(crate) name: String,
     pub(crate) record_bytes: usize,
-    /// The rate of a plain program, if there is one.
+    /// The rates of a plain program, or of a server that stores nothing.
     pub(crate) floor: Vec<f64>,
     pub(crate) peers: Vec<Contender>,
     pub(crate) ours: Contender,
@@ -81,15 +97,17 @@ fn line(cells: [&str; 7]) -> String {
 }
 
 impl Row {
-    /// Prints the rate, and the times of single calls if they were measured.
+    /// Prints the rate, and the times of single calls and the profiles if they were measured.
     pub(crate) fn print(&self, tally: &mut Tally) {
-        let floor = match &self.floor[..] {
-            [] => String::new(),
-            floor => Measure::Rate.show(median(floor)),
-        };
+        let floor = Measure::Rate.show(median(&self.floor));
         self.print_line([&self.name, &self.record_bytes.to_string(), &floor], Measure::Rate, tally);
         self.print_line(["  half of the calls within", "", ""], Measure::Quantile(0.5), tally);
         self.print_line(["  99 % of them within", "", ""], Measure::Quantile(0.99), tally);
+        for contender in self.peers.iter().chain([&self.ours]) {
+            if let Some(profile) = &contender.profile {
+                println!("    {}: {profile}", contender.name);
+            }
+        }
     }
 
     fn print_line(&self, [name, bytes, floor]: [&str; 3], measure: Measure, tally: &mut Tally) {

@@ -53,6 +53,11 @@ impl Servers {
         is_started
     }
 
+    /// The ids of the processes.
+    pub(crate) fn ids(&self) -> Vec<u32> {
+        self.running.iter().map(Child::id).collect()
+    }
+
     /// Waits until all take connections.
     pub(crate) async fn wait(&self) {
         for ports in &self.ports {
