@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
-use proglog::log::{Log, LogConfig, LogError, Verdict};
+use proglog::log::{Append, Log, LogConfig, LogError, NewRecord, Verdict};
 
 use crate::disk::{Call, Disk};
 use crate::support::{LogDir, append, read_all, verify};
@@ -26,6 +26,23 @@ fn with_zeros(disk: &Disk, dir: &LogDir) -> Log {
     }
     assert!(n_zeros(&log, dir) > 0);
     log
+}
+
+#[test]
+fn several_callers_wait_for_fewer_zeros_at_a_time_than_a_single_one() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
+    let records = [NewRecord::new(&[7; 8 << 10])];
+    let n_zeros_after = |n_callers| {
+        let answers = log.append_group(&vec![Append::new(&records); n_callers]);
+        assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+        n_zeros(&log, &dir)
+    };
+    // Under load some writes are for one caller only, while others wait.
+    let shared = [1, 1, 1, 2].repeat(50).into_iter().map(n_zeros_after).max();
+    assert_eq!(shared, Some(256 << 10));
+    let alone = [1; 100].into_iter().map(n_zeros_after).max();
+    assert!(alone > Some(2 << 20), "{alone:?}");
 }
 
 #[test]

@@ -8,6 +8,8 @@
 //!
 //! Errors are ignored here: if something is wrong, the write that needs the space reports it.
 
+use std::mem;
+
 use crate::log::system::fs::{self, StorageFile};
 
 /// No blocks are reserved for smaller stores.
@@ -20,10 +22,13 @@ const MAX_RESERVED_BYTES: u64 = 32 << 20;
 /// rarely.
 const WRITES_BEFORE_ZEROS: u32 = 4;
 
-/// Zeros are written for this many writes as long as the last one, within the bounds below. The sync of a write that writes
-/// zeros takes longer, so fewer than one in a hundred do.
+/// For a single caller, zeros are written for this many writes as long as the last one, within the bounds below. The sync
+/// after them takes longer, so fewer than one call in a hundred waits for them.
+///
+/// With several callers all of them wait, and the lower bound applies. Writing zeros on another thread doesn't help: the next
+/// sync waits for them just as long.
 const WRITES_PER_ZEROING: u64 = 256;
-const MIN_ZEROED_BYTES: u64 = 512 << 10;
+const MIN_ZEROED_BYTES: u64 = 256 << 10;
 const MAX_ZEROED_BYTES: u64 = 4 << 20;
 
 /// For larger writes no zeros are written: the device has to write them as well, which costs as much as they save, and
@@ -38,12 +43,14 @@ pub(super) struct Space {
     /// The end of the reserved blocks; `u64::MAX` if no more are to be reserved in this segment.
     reserved: u64,
     n_synced_writes: u32,
+    /// Whether a write since the last zeros was for several callers.
+    is_shared: bool,
 }
 
 impl Space {
     /// A store whose file and blocks end at `position`.
     pub(super) const fn unprepared(position: u64) -> Self {
-        Space { zeroed: position, reserved: position, n_synced_writes: 0 }
+        Space { zeroed: position, reserved: position, n_synced_writes: 0, is_shared: false }
     }
 
     /// Notes that the file and its blocks end at `position` now.
@@ -83,6 +90,11 @@ impl Space {
         (self.zeroed, self.reserved) = (end, self.reserved.max(end));
     }
 
+    /// Notes that a write is for several callers.
+    pub(super) fn note_shared(&mut self) {
+        self.is_shared = true;
+    }
+
     /// Frees the zeros and the reserved blocks after `position`, since something else needs their room. Returns whether
     /// there may be more room now.
     pub(super) fn give_back(&mut self, store: &dyn StorageFile, position: u64) -> bool {
@@ -111,8 +123,9 @@ impl Space {
         if !is_worthwhile {
             return;
         }
+        let most = if mem::take(&mut self.is_shared) { MIN_ZEROED_BYTES } else { MAX_ZEROED_BYTES };
         let n_bytes = n_just_written * WRITES_PER_ZEROING;
-        let to = (position + n_bytes.clamp(MIN_ZEROED_BYTES, MAX_ZEROED_BYTES)).min(end);
+        let to = (position + n_bytes.clamp(MIN_ZEROED_BYTES, most)).min(end);
         if fs::write_zeros(store, position.max(self.zeroed), to).is_ok() {
             self.zeroed = to;
         } else if store.set_len(position).is_ok() {
