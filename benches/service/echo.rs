@@ -2,6 +2,7 @@
 
 use axum::Router;
 use axum::routing::post;
+use axum::serve::ListenerExt;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use proglog::wire::v1;
@@ -13,9 +14,11 @@ use tonic::{Request, Response, Status, Streaming};
 /// Records in each message of a batch, both ways.
 pub(crate) const RECORDS_A_MESSAGE: usize = 1000;
 
-/// Answers each POST with its body.
+/// Reads the body of each POST, and acknowledges it.
 pub(crate) async fn http(listener: TcpListener) {
-    let router = Router::new().route("/v1/records", post(async |body: Bytes| body));
+    const ANSWER: &str = r#"{"first_offset":0,"last_offset":0,"durability":"os"}"#;
+    let router = Router::new().route("/v1/records", post(async |_: Bytes| ANSWER));
+    let listener = listener.tap_io(|stream| stream.set_nodelay(true).expect("no delay"));
     axum::serve(listener, router).await.expect("it serves");
 }
 

@@ -70,6 +70,7 @@ fn main() -> ExitCode {
     embedded::measure(&options, &scratch, &mut tally);
     servers::measure(&options, &scratch, &mut tally);
     let _ = std::fs::remove_dir_all(&scratch);
+    println!("the floor is a plain file, or for servers one that stores and replicates nothing");
     println!("{tally}");
     ExitCode::SUCCESS
 }

@@ -1,4 +1,6 @@
 //! Profiles by `perf`: where the processor time for one record goes, by system call and by crate or library.
+//!
+//! Inlined code counts for the crate of its caller. Threads of the kernel, which do a part of each sync, aren't counted.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
@@ -146,7 +148,7 @@ impl<'a> Frame<'a> {
         Some(Frame { function, file: path.rsplit('/').next()? })
     }
 
-    /// The system call that this function is, or that it handles a page fault.
+    /// The name of the system call that begins with this function, or "page faults" for their handler.
     fn kernel_entry(&self) -> Option<&'a str> {
         // The entry of some calls only jumps to a function with another prefix, and isn't on the stack.
         let prefixes = ["__x64_sys_", "__arm64_sys_", "__se_sys_", "ksys_"];

@@ -17,7 +17,7 @@ impl Contender {
         Contender { name, outcomes: Vec::new(), profile: None }
     }
 
-    /// Adds a run, if the contender took part in it. Of a run with a profile only that counts.
+    /// Adds a run, if the contender took part in it. The times of a profiled run are discarded.
     pub(crate) fn add(&mut self, outcome: Option<Outcome>) {
         match outcome {
             Some(Outcome { profile: Some(profile), .. }) => self.profile = Some(profile),
