@@ -97,7 +97,7 @@ fn subscriber(
     };
     // A layer that is `None` counts as one that wants everything. Without a filter over both layers, each request would
     // create spans that nobody takes.
-    let spans = if traces.is_some() { LevelFilter::INFO } else { LevelFilter::OFF };
+    let spans = if traces.is_some() { LevelFilter::TRACE } else { LevelFilter::OFF };
     let wanted = printed.clone().with_target(SPANS, spans);
     tracing_subscriber::registry()
         .with(traces.map(Traces::layer))

@@ -62,7 +62,7 @@ fn zeros_that_could_not_be_freed_are_freed_the_next_time() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
     let log = with_zeros(&disk, &dir);
     disk.fail_next(Call::Reserve, ENOSPC);
-    // The first cut is that of the index.
+    // The failed reservation first restores the index's length. The second cut is that of the store.
     disk.fail_after(1, Call::SetLen, ENOSPC);
     assert!(matches!(append(&log, MANY), Err(LogError::DiskFull { .. })));
     assert!(n_zeros(&log, &dir) > 0);

@@ -84,7 +84,7 @@ impl Writer {
         let syncs = self.syncs_appends();
         // A member syncs almost every write, too, though not here.
         if syncs || self.role == Role::Member {
-            // One batch of a member may hold those of many clients.
+            // One batch of a member may hold the records of many clients.
             if self.buffer.n_batches() > 1 || self.role == Role::Member {
                 self.space.note_shared();
             }

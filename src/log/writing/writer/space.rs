@@ -22,11 +22,11 @@ const MAX_RESERVED_BYTES: u64 = 32 << 20;
 /// rarely.
 const WRITES_BEFORE_ZEROS: u32 = 4;
 
-/// For a single caller, zeros are written for this many writes as long as the last one, within the bounds below. The sync
-/// after them takes longer, so fewer than one call in a hundred waits for them.
+/// For a single caller, zeros cover this many writes of the last write's size, within the bounds below. The sync after them
+/// takes longer, so fewer than one call in a hundred waits for them.
 ///
-/// With several callers all of them wait, and the lower bound applies. Writing zeros on another thread doesn't help: the next
-/// sync waits for them just as long.
+/// Several callers would all be delayed by that sync, so they get only `MIN_ZEROED_BYTES` at a time. Writing zeros on
+/// another thread doesn't help: the next sync waits for them just as long.
 const WRITES_PER_ZEROING: u64 = 256;
 const MIN_ZEROED_BYTES: u64 = 256 << 10;
 const MAX_ZEROED_BYTES: u64 = 4 << 20;
@@ -95,8 +95,9 @@ impl Space {
         self.is_shared = true;
     }
 
-    /// Frees the zeros and the reserved blocks after `position`, since something else needs their room. Returns whether
-    /// there may be more room now.
+    /// Frees the zeros and the reserved blocks after `position`, since something else needs their room, and reserves no more
+    /// in this segment. Returns whether there may be more room now. Each later call cuts the store again, since an earlier
+    /// cut may have failed.
     pub(super) fn give_back(&mut self, store: &dyn StorageFile, position: u64) -> bool {
         let is_cut = self.reaches_past(position) && store.set_len(position).is_ok();
         if is_cut {
