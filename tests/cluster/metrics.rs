@@ -49,26 +49,31 @@ async fn a_leader_shows_what_a_dead_server_lacks() {
     let timing = Timing { heartbeat: Duration::from_millis(100), election: Duration::from_secs(4) };
     let slow = |config| NodeConfig { timing, ..config };
     let mut nodes = Nodes::found_with(&["a", "b", "c"], slow).await;
-    nodes.append(0, &["x"]).await;
     let leader = nodes.leader().await;
     let (dead, living) = ((leader + 1) % 3, (leader + 2) % 3);
     let [dead_name, living_name] = [dead, living].map(|number| nodes.peers[number].name.clone());
     let lag = |nodes: &Nodes, peer: &str| nodes.metric(leader, &of_peer("peer_lag_records", peer));
-    until("all have the record", async || (lag(&nodes, &dead_name)? == 0.0).then_some(())).await;
+    // The log is empty until then: a lag of 0 may be a second old, so it wouldn't show that the server has a record.
+    until("both others know how far it is", async || {
+        let knows = |number: usize| {
+            let mut servers = nodes.log(number).cluster()?.servers.into_iter();
+            let dead = servers.find(|server| server.name == dead_name)?;
+            dead.lag_records.and(dead.clock_ms)
+        };
+        knows(leader).and(knows(living))
+    })
+    .await;
     nodes.kill(dead);
+    nodes.wait_for_ends(dead..dead + 1).await;
     nodes.append(leader, &["y", "z"]).await;
     until("it lacks both", async || (lag(&nodes, &dead_name)? == 2.0).then_some(())).await;
     until("the other one has them", async || (lag(&nodes, &living_name)? == 0.0).then_some(()))
         .await;
     assert!(nodes.metric(leader, &of_peer("peer_lag_bytes", &dead_name)) > Some(2.0));
-    // What the dead server said last may be older than what it has confirmed to the leader.
-    for (seen_by, lags) in [(leader, 2..=2), (living, 2..=3)] {
+    for seen_by in [leader, living] {
         let dead = until("the status shows it, too", async || {
             let mut servers = nodes.log(seen_by).cluster()?.servers.into_iter();
-            let is_behind = |lag| lags.contains(&lag);
-            servers.find(|server| {
-                server.name == dead_name && server.lag_records.is_some_and(is_behind)
-            })
+            servers.find(|server| server.name == dead_name && server.lag_records == Some(2))
         })
         .await;
         assert!(dead.id != 0 && dead.clock_ms.is_some_and(|ms| ms.abs() < 1000), "{dead:?}");
