@@ -53,7 +53,7 @@ async fn a_leader_shows_what_a_dead_server_lacks() {
     let (dead, living) = ((leader + 1) % 3, (leader + 2) % 3);
     let [dead_name, living_name] = [dead, living].map(|number| nodes.peers[number].name.clone());
     let lag = |nodes: &Nodes, peer: &str| nodes.metric(leader, &of_peer("peer_lag_records", peer));
-    // The log is empty until then: a lag of 0 may be a second old, so it wouldn't show that the server has a record.
+    // Nothing is appended before the kill: a lag of 0 may be a second old, so it can't show that a record has arrived.
     until("both others know how far it is", async || {
         let knows = |number: usize| {
             let mut servers = nodes.log(number).cluster()?.servers.into_iter();
