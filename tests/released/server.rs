@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
+use std::time::SystemTime;
 
+use proglog::telemetry::{ExpositionFormat, LagFigures, Metrics, PeerFigures, RaftFigures};
 use proglog::wire::v1::FILE_DESCRIPTOR_SET;
 use prost::Message;
 use prost_types::{DescriptorProto, FileDescriptorSet};
@@ -46,6 +48,17 @@ fn described_by(openapi: &Value) -> BTreeSet<String> {
     offered
 }
 
+/// Renders the metrics that a standalone server without TLS doesn't show.
+fn metrics_of_clusters_and_tls() -> String {
+    let metrics = Metrics::new();
+    let peer = PeerFigures { lag: Some(LagFigures::default()), ..PeerFigures::default() };
+    let figures = RaftFigures { peers: vec![peer], ..RaftFigures::default() };
+    metrics.watch_raft(move || Some(figures.clone()));
+    metrics.watch_certificate(|| Some(SystemTime::now()));
+    metrics.watch_peer_certificate(|| Some(SystemTime::now()));
+    metrics.render(ExpositionFormat::Classic)
+}
+
 #[test]
 fn the_released_routes_and_metrics_are_still_there() {
     let scratch = tempfile::tempdir().expect("a directory");
@@ -53,7 +66,7 @@ fn the_released_routes_and_metrics_are_still_there() {
     command.args(["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"]);
     let server = Serving::start(command.current_dir(scratch.path()));
     let openapi = serde_json::from_str(&get(server.http, "/openapi.json")).expect("JSON");
-    let metrics = get(server.http, "/metrics");
+    let metrics = get(server.http, "/metrics") + metrics_of_clusters_and_tls().as_str();
     assert_eq!(server.stop(Signal::TERM).0, Some(0));
     assert_nothing_vanished("http.txt", &described_by(&openapi));
     let metrics = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE "));
