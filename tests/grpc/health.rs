@@ -69,6 +69,23 @@ async fn reflection_names_the_services() {
 }
 
 #[tokio::test]
+async fn reflection_describes_the_details_of_errors_and_what_they_import() {
+    let server = Server::start().await;
+    let mut reflection = ServerReflectionClient::new(server.channel().await);
+    let names = ["rpc.ErrorInfo", "rpc.LocalizedMessage", "rpc.RetryInfo", "protobuf.Duration"];
+    for name in names {
+        let symbol = MessageRequest::FileContainingSymbol(format!("google.{name}"));
+        let request =
+            ServerReflectionRequest { host: String::new(), message_request: Some(symbol) };
+        let answers = reflection.server_reflection_info(stream::iter([request])).await;
+        let answer = answers.expect("answered").into_inner().next().await.expect("one");
+        let answer = answer.expect(name).message_response;
+        assert!(matches!(answer, Some(MessageResponse::FileDescriptorResponse(_))), "{name}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn answers_are_compressed_for_those_who_compress() {
     let server = Server::start().await;
     let gzip = CompressionEncoding::Gzip;
