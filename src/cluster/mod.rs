@@ -71,4 +71,4 @@ pub use machine::simulation;
 pub use node::Node;
 pub use offline::{Membership, StoppedServer};
 pub use peer::{Peer, parse_address, parse_name};
-pub(crate) use proposals::MAX_BATCH_BYTES;
+pub(crate) use proposals::MAX_RECORD_BYTES;

@@ -26,7 +26,7 @@ use super::neighbours::Neighbours;
 use super::own_vote;
 use super::peers_server;
 use super::plan::to_members;
-use super::proposals::{MAX_BATCH_BYTES, Proposals};
+use super::proposals::{MAX_RECORD_BYTES, Proposals};
 use super::protocol::PROTOCOLS;
 use super::thread::TaskThread;
 use crate::log::LogError;
@@ -71,7 +71,7 @@ impl Node {
         mut config: NodeConfig,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
-        let max_record_bytes = config.log.max_record_bytes.min(MAX_BATCH_BYTES);
+        let max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
         config.log.max_record_bytes = max_record_bytes;
         let thread = TaskThread::start("proglog-raft");
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;

@@ -13,8 +13,15 @@ use crate::log::{LogError, Offset, TYPE_LOST};
 use crate::service::{Batch, ServiceError};
 use crate::wire::peers::{self, Done, appended};
 
-/// The most bytes that the records of a batch may take together. A batch is one message to each of the other servers.
-pub(crate) const MAX_BATCH_BYTES: u64 = 8 << 20;
+/// The most bytes that the records of a batch may take together. A batch is one message to each of the other nodes, and
+/// those of every version accept twice as much.
+const MAX_BATCH_BYTES: u64 = 16 << 20;
+
+/// What each record adds to its batch for its frame.
+const FRAME_BYTES: u64 = 64;
+
+/// The longest record that nodes of every version accept.
+pub(crate) const MAX_RECORD_BYTES: u64 = 8 << 20;
 
 /// What became of a batch.
 #[derive(Clone, Debug)]
@@ -83,8 +90,8 @@ impl Proposals {
                 return Err(ServiceError::ReservedType { record_type: record.record_type });
             }
         }
-        let bytes = batch.size().memory_bytes;
-        if bytes > MAX_BATCH_BYTES && batch.records.len() > 1 {
+        let bytes = batch.size().content_bytes + FRAME_BYTES * batch.records.len() as u64;
+        if bytes > MAX_BATCH_BYTES {
             return Err(ServiceError::BatchTooLarge { bytes, max: MAX_BATCH_BYTES });
         }
         Ok(())

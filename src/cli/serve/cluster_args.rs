@@ -16,7 +16,7 @@ use crate::cli::failure::Failure;
 use crate::cli::flag_requirements;
 use crate::cli::logging::CLUSTER;
 use crate::cluster::{
-    MAX_BATCH_BYTES, NodeConfig, Peer, PeerTls, Seeds, Timing, parse_address, parse_name,
+    MAX_RECORD_BYTES, NodeConfig, Peer, PeerTls, Seeds, Timing, parse_address, parse_name,
 };
 use crate::log::LogConfig;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles};
@@ -152,7 +152,7 @@ impl ClusterArgs {
             ("--peer-tls-cert", cert, "--peer-tls-ca", self.peer_tls_ca.is_some()),
             ("--peer-tls-ca", self.peer_tls_ca.is_some(), "--peer-tls-cert", cert),
         ])?;
-        if max_record_bytes > MAX_BATCH_BYTES {
+        if max_record_bytes > MAX_RECORD_BYTES {
             let message = "--max-record-bytes is over 8 MiB, the most that a cluster takes";
             return Err(Failure::usage(message).hint("split such records"));
         }
