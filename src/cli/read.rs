@@ -144,9 +144,11 @@ fn print(
         context.note(&format!("{dir} is empty: waiting for a log to be started in it"));
     }
     // The next offset is a valid start, too: a script that has read everything asks for it, and gets no record yet.
-    let range = resolve(args.offset, &log, true, now_us()).map_err(|error| advise(&error))?;
+    let now_us = now_us();
+    let range = resolve(args.offset, &log, true, now_us).map_err(|error| advise(&error))?;
     let mut scan = log.scan(range.from)?;
     let mut printer = printer(&args, format, context, out, (range, log.next_offset()));
+    printer.start_time_us = start_time(args.offset, now_us);
     let printed = if args.follow {
         follow::follow(&log, &mut scan, &mut printer)
     } else {
@@ -155,6 +157,13 @@ fn print(
     printer.progress.finish_and_clear();
     printed?;
     Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
+}
+
+/// The time before which no record is printed. Its offset isn't enough: if no record has reached the time yet, older
+/// ones may still be appended.
+fn start_time(offset: OffsetSpec, now_us: u64) -> Option<u64> {
+    let OffsetSpec::Times { from, .. } = offset else { return None };
+    from.map(|time| time.to_micros(now_us))
 }
 
 /// A printer for a range of a log that ends before offset `next`.
@@ -171,6 +180,7 @@ fn printer<'a, W: Write>(
         format,
         delimiter: args.delimiter.unwrap_or(b'\n'),
         range,
+        start_time_us: None,
         remaining: args.count,
         skips_corrupt: args.skip_corrupt,
         progress: progress_bar(context, args.follow, range, args.count, next),

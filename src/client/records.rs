@@ -40,6 +40,8 @@ pub struct Records {
     /// The last record that was returned. At the start of a stream that follows, the record before its position.
     last_record: Option<RecordFingerprint>,
     options: RecordsOptions,
+    /// Records are skipped until one has reached this time, in Unix microseconds.
+    start_time_us: Option<u64>,
     /// The open stream, if there is one, and its connection.
     stream: Option<OpenStream>,
     backoff: Backoff,
@@ -58,10 +60,29 @@ impl Records {
     fn new(client: Client, from: Offset, options: RecordsOptions) -> Records {
         let backoff = Backoff::new(&client.shared.config.retry);
         let (position, last_record, stream) = (from, None, None);
-        Records { client, position, last_record, options, stream, backoff, is_over: false }
+        Records {
+            client,
+            position,
+            last_record,
+            options,
+            start_time_us: None,
+            stream,
+            backoff,
+            is_over: false,
+        }
     }
 
-    /// Returns the offset after the last record that was returned.
+    /// Skips the records before a time, in Unix microseconds.
+    ///
+    /// [`Client::info`] finds the offset of a time. If no record has reached it yet, that is the end of the log, where
+    /// older records may still be appended: a stream that follows from there needs this.
+    #[must_use]
+    pub fn since(mut self, timestamp_us: u64) -> Records {
+        self.start_time_us = Some(timestamp_us);
+        self
+    }
+
+    /// Returns the offset after the last record that was returned or skipped.
     #[must_use]
     pub const fn position(&self) -> Offset {
         self.position
@@ -78,7 +99,11 @@ impl Records {
             let failed = match self.receive().await {
                 Ok(Some(message)) => {
                     self.backoff.reset();
-                    return self.chunk(message).map(Some);
+                    let mut chunk = self.chunk(message)?;
+                    if self.skip_to_start(&mut chunk) {
+                        return Ok(Some(chunk));
+                    }
+                    continue;
                 }
                 Ok(None) => break,
                 Err(failed) => failed,
@@ -182,6 +207,17 @@ impl Records {
             }
             _ => failed,
         }
+    }
+
+    /// Removes the records before the start time, and returns whether anything is left. Timestamps never decrease.
+    fn skip_to_start(&mut self, chunk: &mut Chunk) -> bool {
+        let Some(start_us) = self.start_time_us else { return true };
+        let first = chunk.records.iter().position(|record| record.timestamp_us >= Some(start_us));
+        chunk.records.drain(..first.unwrap_or(chunk.records.len()));
+        if first.is_some() {
+            self.start_time_us = None;
+        }
+        first.is_some() || !chunk.missing.is_empty()
     }
 
     fn chunk(&mut self, message: v1::ConsumeBatchResponse) -> Result<Chunk, ClientError> {

@@ -191,6 +191,44 @@ fn following_goes_on_when_the_server_is_back_and_ends_with_a_signal() {
 }
 
 #[test]
+fn following_from_a_time_in_the_future_prints_nothing_older() {
+    let (served, elsewhere) = (Place::new(), Place::new());
+    let serving = served.serve();
+    let start = jiff::Timestamp::now() + jiff::SignedDuration::from_mins(30);
+    let (offset, address) = (format!("@{start}"), serving.grpc.to_string());
+    let words = ["read", "--follow", "--count", "1", "--offset", &offset];
+    let followers = [
+        served.command(words),
+        elsewhere.bare_command(words.into_iter().chain(["--server", &address])),
+    ];
+    let followers = followers.map(|mut command| command.spawn().expect("it starts"));
+    for follower in &followers {
+        wait_until_following(follower);
+    }
+    let records = format!("{{\"text\":\"early\"}}\n{{\"text\":\"due\",\"timestamp\":\"{start}\"}}");
+    run_with(&serving, "append --format json", records.as_bytes()).success();
+    for follower in followers {
+        assert_eq!(RunOutput::of(follower.wait_with_output().expect("it ends")).stdout, "due\n");
+    }
+}
+
+/// Waits until `read --follow` has found its start: from then on it catches SIGTERM.
+fn wait_until_following(follower: &std::process::Child) {
+    let begun = Instant::now();
+    loop {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", follower.id()));
+        let status = status.expect("it runs");
+        let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).expect("a mask");
+        let caught = u64::from_str_radix(caught.trim(), 16).expect("a mask");
+        if caught & (1 << (Signal::TERM.as_raw() - 1)) != 0 {
+            return;
+        }
+        assert!(begun.elapsed() < crate::support::PATIENCE, "it doesn't follow");
+        std::thread::sleep(std::time::Duration::from_millis(5));
+    }
+}
+
+#[test]
 fn a_server_that_goes_away_is_told_with_what_was_acknowledged() {
     let (served, elsewhere) = (Place::new(), Place::new());
     let serving = served.serve();

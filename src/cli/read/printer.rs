@@ -34,6 +34,8 @@ pub(crate) struct Printer<'a, W> {
     pub(crate) format: RecordFormat,
     pub(crate) delimiter: u8,
     pub(crate) range: ReadRange,
+    /// Records of a scan are skipped until one has reached this time, in Unix microseconds.
+    pub(crate) start_time_us: Option<u64>,
     /// The number of records still to be printed, if it is limited.
     pub(crate) remaining: Option<u64>,
     pub(crate) skips_corrupt: bool,
@@ -60,7 +62,11 @@ impl<W: Write> Printer<'_, W> {
             match scan.next_record() {
                 None => return Ok(Progress::AtEnd),
                 Some(Ok(record)) if self.is_past(record.offset) => break,
-                Some(Ok(record)) => self.print_one(&record)?,
+                Some(Ok(record)) if record.timestamp_us < self.start_time_us => {}
+                Some(Ok(record)) => {
+                    self.start_time_us = None;
+                    self.print_one(&record)?;
+                }
                 Some(Err(LogError::Corrupt(corruption))) if self.skips_corrupt => {
                     self.skip(scan, corruption)?;
                 }

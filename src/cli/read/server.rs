@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::follow::CHECK_INTERVAL;
 use super::printer::{Printer, Progress};
-use super::{ReadArgs, advise, printer};
+use super::{ReadArgs, advise, printer, start_time};
 use crate::cli::context::Context;
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
@@ -42,6 +42,9 @@ pub(super) fn print(
     let next = bounds.status.next;
     let range = resolve(args.offset, &bounds, true, now_us).map_err(|error| advise(&error))?;
     let mut records = server.client.records(range.from, options(args, range, next));
+    if let Some(time_us) = start_time(args.offset, now_us) {
+        records = records.since(time_us);
+    }
     let mut printer = printer(args, format, context, out, (range, next));
     let printed = if args.follow {
         let stopping = stop_flag()?;
