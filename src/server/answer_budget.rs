@@ -12,7 +12,7 @@ use std::time::Duration;
 use axum::body::Body;
 use http_body_util::BodyExt;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use super::byte_budget::{ByteBudget, Reservation};
 use crate::service::ServiceError;
@@ -89,16 +89,6 @@ impl AnswerBudget {
         }
     }
 
-    /// Waits for memory for an answer of `n_bytes`.
-    ///
-    /// # Errors
-    /// [`ServiceError::Busy`] if there is none for too long.
-    pub(super) async fn reserve(&self, n_bytes: usize) -> Result<Reservation, ServiceError> {
-        let reserved =
-            timeout(self.max_wait, self.budget.reserve(self.reserved_for(n_bytes))).await;
-        reserved.map_err(|_| self.budget.busy())
-    }
-
     /// The bytes that an answer of `n_bytes` has to reserve.
     fn reserved_for(&self, n_bytes: usize) -> usize {
         self.budget.clamp(n_bytes.saturating_sub(FREE_BYTES) as u64)
@@ -134,6 +124,18 @@ mod tests {
         assert_eq!(*sending, [1, 2, 3]);
         drop(sending);
         second.await.expect("memory again");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_budget_is_that_of_the_manual() {
+        let manual = include_str!("../../docs/reliability.md");
+        let (_, row) = manual.split_once("| responses of all readers").expect("the row");
+        let mut figures = row.split([' ', ',']).filter_map(|word| word.parse::<usize>().ok());
+        let (free_kib, all_mib) = (figures.next().expect("KiB"), figures.next().expect("MiB"));
+        let budget = AnswerBudget::new(MAX_RECORD_BYTES, WAIT);
+        let _most = read(&budget, (free_kib << 10) + (all_mib << 20) - 1).await.expect("memory");
+        assert!(read(&budget, (free_kib << 10) + 2).await.is_err());
+        read(&budget, (free_kib << 10) + 1).await.expect("the last byte");
     }
 
     #[tokio::test(start_paused = true)]

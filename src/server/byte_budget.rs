@@ -63,7 +63,7 @@ impl ByteBudget {
         Ok(())
     }
 
-    /// Adds `n_bytes` to a reservation, without waiting.
+    /// Adds `n_bytes` to a reservation, up to the whole budget, without waiting.
     ///
     /// # Errors
     /// [`ServiceError::Busy`] if too few bytes are free; the reservation stays as it was.
@@ -72,7 +72,7 @@ impl ByteBudget {
         reservation: &mut Reservation,
         n_bytes: usize,
     ) -> Result<(), ServiceError> {
-        self.resize(reservation, reservation.n_bytes().saturating_add(n_bytes))
+        self.resize(reservation, reservation.n_bytes().saturating_add(n_bytes).min(self.max_bytes))
     }
 
     /// The error for a client whose bytes don't fit in.

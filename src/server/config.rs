@@ -10,11 +10,20 @@ use crate::security::tls::ServerTls;
 /// length isn't enough.
 pub(super) const MAX_BATCH_RECORDS: usize = crate::text::json_record::MAX_DOCUMENT_RECORDS;
 
+/// The most headers of all records in one request, for the same reason.
+pub(super) const MAX_BATCH_HEADERS: usize = crate::wire::codec::MAX_HEADERS;
+
 /// The least value of [`ServerConfig::max_header_bytes`]: hyper needs as much.
 pub const MIN_HEADER_BYTES: usize = 8 * 1024;
 
-/// The length of a body without the value in it: the JSON around that.
-const BODY_SLACK_BYTES: u64 = 16 * 1024;
+/// The most bytes that JSON takes for one byte of a record: a control character is written as `\u0001`.
+const MAX_ESCAPE_BYTES: u64 = 6;
+
+/// Space for the JSON around a record and around each of [`MAX_BATCH_HEADERS`] headers.
+const BODY_SLACK_BYTES: u64 = 8 << 20;
+
+/// The least default of [`ServerConfig::max_body_bytes`]. Log shippers send 10 MB at a time, whatever their events are.
+const MIN_BODY_BYTES: u64 = 32 << 20;
 
 /// The least default of [`ServerConfig::max_bodies_bytes`].
 const MIN_BODIES_BYTES: u64 = 64 << 20;
@@ -37,7 +46,8 @@ pub struct ServerConfig {
     /// Calls at a time on one connection of gRPC that may last for ever, such as followers of the log. Further ones are
     /// refused. In addition, a connection may have 128 other calls. Default 1,024.
     pub max_concurrent_streams: u32,
-    /// Longest header of an HTTP request. A longer one is answered with status 431. Default 64 KiB, at least 8 KiB.
+    /// Longest header of an HTTP request, from its first byte to the end of its empty line. A longer one is answered
+    /// with status 431. Default 64 KiB, at least 8 KiB.
     pub max_header_bytes: usize,
     /// Longest header of a gRPC call, as HTTP/2 counts its bytes. A longer one is refused. Default 16 KiB.
     pub max_header_list_bytes: u32,
@@ -97,12 +107,13 @@ impl ServerConfig {
 
     /// The defaults for a log with records of up to `max_record_bytes`.
     ///
-    /// A body may be as long as such a record in base64, and a quarter longer: some encoders break lines, and some
-    /// write `/` as `\/` or `+` as `\u002B`.
+    /// A body may be as long as such a record can get in JSON, and at least 32 MiB. So a server accepts each record and
+    /// each page that another one returns.
     #[must_use]
     pub const fn for_records_of(max_record_bytes: u64) -> ServerConfig {
-        let base64 = max_record_bytes.saturating_add(2) / 3 * 4;
-        let max_body_bytes = base64.saturating_add(base64 / 4).saturating_add(BODY_SLACK_BYTES);
+        let as_json =
+            max_record_bytes.saturating_mul(MAX_ESCAPE_BYTES).saturating_add(BODY_SLACK_BYTES);
+        let max_body_bytes = if as_json > MIN_BODY_BYTES { as_json } else { MIN_BODY_BYTES };
         let two_bodies = max_body_bytes.saturating_mul(2);
         ServerConfig {
             protection: Protection { tls: None, guard: None },
@@ -140,12 +151,14 @@ mod tests {
     use crate::log::MAX_RECORD_BYTES_LIMIT;
 
     #[test]
-    fn the_longest_record_fits_into_a_body_with_line_breaks() {
+    fn the_longest_record_fits_into_a_body_whatever_it_holds() {
+        let empty_header = r#"{"name":"","text":""},"#.len() as u64;
         for max_record_bytes in [1, 1000, 4 << 20, MAX_RECORD_BYTES_LIMIT] {
             let config = ServerConfig::for_records_of(max_record_bytes);
-            let base64 = max_record_bytes.div_ceil(3) * 4;
-            let escaped_line_breaks = base64 / 76 * 4;
-            assert!(config.max_body_bytes > base64 + escaped_line_breaks + 1000);
+            // An empty header counts as two bytes of its record.
+            let n_headers = (max_record_bytes / 2).min(MAX_BATCH_HEADERS as u64);
+            let escaped = (max_record_bytes - 2 * n_headers) * r"\u0001".len() as u64;
+            assert!(config.max_body_bytes > n_headers * empty_header + escaped + 1000);
             assert!(config.max_bodies_bytes >= 2 * config.max_body_bytes);
         }
     }

@@ -29,6 +29,7 @@ use super::grpc::{Calls, LongCalls, N_SHORT_CALLS};
 use super::head_deadline::{HeadDeadline, RequestTracker};
 use super::incomplete_answer::{AnswerProgress, ResettingStream};
 use super::peer::{Peer, PeerStream};
+use super::rejection_log::ClientAddress;
 use super::send_queue::TcpTransport;
 use super::slot_holder::SlotHolder;
 use super::write_deadline::WriteDeadline;
@@ -59,19 +60,22 @@ pub(super) async fn serve_http(
     config: Arc<ServerConfig>,
     shutdown: Shutdown,
 ) {
+    let address = stream.peer_addr().ok().map(ClientAddress);
     if config.protection.tls.is_none() {
         let stream = PeerStream::new(stream);
         let peer = Some(stream.peer());
-        let client = Client { certificate: None, peer };
+        let client = Client { address, certificate: None, peer };
         return http(stream, client, router, slots, config, shutdown).await;
     }
     let Some((stream, certificate)) = handshake(stream, Alpn::Http1, &config).await else { return };
-    http(stream, Client { certificate, peer: None }, router, slots, config, shutdown).await;
+    http(stream, Client { address, certificate, peer: None }, router, slots, config, shutdown)
+        .await;
 }
 
 /// What the connection tells about its client.
 #[derive(Clone)]
 struct Client {
+    address: Option<ClientAddress>,
     certificate: Option<Certificate>,
     /// `None` over TLS: there the socket can't tell whether the client has left, since its last message looks like any
     /// other.
@@ -98,6 +102,9 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         if let Some(peer) = client.peer.clone().filter(|_| request.method() == Method::GET) {
             request.extensions_mut().insert(peer);
         }
+        if let Some(address) = client.address.filter(|_| request.method() == Method::POST) {
+            request.extensions_mut().insert(address);
+        }
         if let Some(certificate) = client.certificate.clone() {
             request.extensions_mut().insert(certificate);
         }
@@ -114,6 +121,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         .timer(TokioTimer::new())
         .header_read_timeout(config.idle_timeout)
         .max_buf_size(config.max_header_bytes.max(MIN_HEADER_BYTES))
+        .max_header_size(config.max_header_bytes.max(MIN_HEADER_BYTES))
         .half_close(half_closes)
         .serve_connection(stream, service);
     // hyper closes a connection that is idle for too long, so there is no deadline for that here.
@@ -165,15 +173,17 @@ pub(super) async fn serve_grpc<L: CommitLog>(
     config: Arc<ServerConfig>,
     shutdown: Shutdown,
 ) {
+    let address = stream.peer_addr().ok().map(ClientAddress);
     if config.protection.tls.is_none() {
-        return grpc(stream, None, calls, slots, config, shutdown).await;
+        return grpc(stream, address, None, calls, slots, config, shutdown).await;
     }
     let Some((stream, certificate)) = handshake(stream, Alpn::Http2, &config).await else { return };
-    grpc(stream, certificate, calls, slots, config, shutdown).await;
+    grpc(stream, address, certificate, calls, slots, config, shutdown).await;
 }
 
 async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
     stream: S,
+    address: Option<ClientAddress>,
     certificate: Option<Certificate>,
     calls: Arc<Calls<L>>,
     slots: Arc<SlotHolder>,
@@ -189,7 +199,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
         }
         request.extensions_mut().insert(long_calls.clone());
         let calls = Arc::clone(&calls);
-        let answer = async move { Ok(calls.answer(request).await) };
+        let answer = async move { Ok(calls.answer(request, address).await) };
         hold_until_sent(call_counter.begin(), answer)
     });
     let stream = SharedWrite::new(WriteDeadline::new(stream, config.write_stall_timeout));
@@ -198,7 +208,8 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .max_concurrent_streams(config.max_concurrent_streams.saturating_add(N_SHORT_CALLS))
-        .max_header_list_size(config.max_header_list_bytes)
+        // h2 rejects a list that reaches its limit.
+        .max_header_list_size(config.max_header_list_bytes.saturating_add(1))
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_send_buf_size(MAX_SEND_BUFFER_BYTES)

@@ -33,6 +33,8 @@ mod listen;
 mod open_calls;
 mod panics;
 mod peer;
+mod record_check;
+mod rejection_log;
 mod send_queue;
 mod shutdown;
 mod slot_holder;

@@ -23,13 +23,7 @@ impl TimestampLimit {
 
     /// Refuses a record whose timestamp is too far ahead.
     pub(super) fn check(self, record: &NewRecord) -> Result<(), ServiceError> {
-        self.check_all(std::slice::from_ref(record))
-    }
-
-    /// Refuses a batch with a record whose timestamp is too far ahead.
-    pub(super) fn check_all(self, records: &[NewRecord]) -> Result<(), ServiceError> {
-        let newest = records.iter().filter_map(|record| record.timestamp_us).max();
-        let Some(timestamp_us) = newest else { return Ok(()) };
+        let Some(timestamp_us) = record.timestamp_us else { return Ok(()) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let latest = now.saturating_add(self.max_ahead).as_micros();
         let latest_us = u64::try_from(latest).unwrap_or(u64::MAX);

@@ -16,7 +16,7 @@ use super::v1;
 use crate::text::json_record::MAX_DOCUMENT_RECORDS as MAX_RECORDS;
 
 /// The most headers of all records of a request together.
-const MAX_HEADERS: usize = 5 * MAX_RECORDS;
+pub(crate) const MAX_HEADERS: usize = 5 * MAX_RECORDS;
 
 /// The size of the smallest record or header: a tag and a length.
 const MIN_FIELD_BYTES: usize = 2;

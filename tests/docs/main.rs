@@ -1,15 +1,22 @@
 //! The documentation is true: what it names exists, and what exists is listed.
 //!
 //! - `errors`: the tables of errors of both interfaces
+//! - `limits`: the figures of docs/reliability.md, tried on a server
 //! - here: subcommands, pages, flags, links, source files, the README's example, the length of lines
 //!
-//! `page` reads the documentation. `failures` and `refusing_log` provoke every error.
+//! `page` reads the documentation. `failures` and `refusing_log` provoke every error. `recording_log` and
+//! `nodes` are logs for `limits`.
 
 mod errors;
 mod failures;
 #[allow(dead_code, reason = "the README's example: that it compiles is what counts")]
 mod library_example;
+mod limits;
+#[allow(dead_code, reason = "tests/cluster uses the rest")]
+#[path = "../cluster/nodes.rs"]
+mod nodes;
 mod page;
+mod recording_log;
 mod refusing_log;
 
 use std::collections::BTreeSet;

@@ -150,3 +150,22 @@ async fn readers_of_a_removed_range_learn_the_valid_one() {
     assert_eq!((&numbers["lowest"], &*numbers["next"]), (&lowest.to_string(), "20"));
     server.stop().await;
 }
+
+#[tokio::test]
+async fn records_that_were_read_are_accepted_even_if_their_times_look_like_seconds() {
+    use proglog::service::{Batch, CommitLog, NewRecord};
+    let (source, target) = (Server::start().await, Server::start().await);
+    let record = NewRecord { timestamp_us: Some(1_797_674_400), ..NewRecord::new("no clock") };
+    let batch = Batch { records: vec![record; 2], expected_offset: None };
+    source.log.append(batch).await.expect("appended");
+    let read = source.client().await.consume_batch(v1::ConsumeBatchRequest::default()).await;
+    let message = read.expect("a stream").into_inner().message().await.expect("read");
+    let records = message.expect("a message").records;
+    let one = v1::ProduceRequest { record: Some(records[1].clone()), expected_offset: None };
+    let mut client = target.client().await;
+    let all = v1::ProduceBatchRequest { records, expected_offset: None };
+    client.produce_batch(all).await.expect("appended");
+    client.produce(one).await.expect("appended");
+    source.stop().await;
+    target.stop().await;
+}

@@ -76,12 +76,23 @@ fn a_batch_in_json_gets_offsets_in_a_row() {
 }
 
 #[test]
+fn blank_lines_are_skipped() {
+    let (_dir, server) = started();
+    let answer = post(&server, NDJSON, "\n{\"text\":\"a\"}\r\n\r\n \t\n{\"text\":\"b\"}\n\n");
+    assert_eq!(answer.status, 201, "{}", answer.text());
+    let expected = [json!({"offset": 0, "text": "a"}), json!({"offset": 1, "text": "b"})];
+    assert_eq!(records(&server), expected);
+    post(&server, NDJSON, "\n\n").problem(400, "empty_batch");
+    server.stop();
+}
+
+#[test]
 fn a_bad_record_keeps_its_whole_batch_out_and_is_named() {
     let (_dir, server) = started();
     for (content_type, body, said) in [
         (NDJSON, "{\"text\":\"a\"}\n{\"txt\":\"b\"}\n", "line 2: unknown field `txt`"),
         (NDJSON, "{\"text\":\"a\"}\n{\"text\":\"b", "line 2: malformed JSON"),
-        (NDJSON, "{\"text\":\"a\"}\n\n", "line 2: the line is empty"),
+        (NDJSON, "{\"text\":\"a\"}\n\n{}", "line 3: has neither"),
         (JSON, "{\"records\":[{\"text\":\"a\"},{}]}", "record 2: has neither"),
         (JSON, "[]", "found a list"),
         (JSON, "", "it is empty"),
@@ -161,7 +172,7 @@ fn what_is_too_large_is_refused_whole() {
     let problem = post(&server, "text/plain", &long).problem(413, "record_too_large");
     assert_eq!((&problem["bytes"], &problem["max"]), (&1001.into(), &1000.into()));
     let lines = format!("{{\"text\":\"a\"}}\n{{\"text\":\"{long}\"}}\n");
-    post(&server, NDJSON, lines).problem(413, "record_too_large");
+    assert_eq!(post(&server, NDJSON, lines).problem(413, "record_too_large")["record"], 2);
     let many = "{\"text\":\"\"}\n".repeat(100_001);
     post(&server, NDJSON, many).problem(413, "batch_too_large");
     let body = vec![b'x'; defaults().max_body_bytes as usize + 1];

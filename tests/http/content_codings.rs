@@ -125,12 +125,8 @@ fn a_small_body_with_much_in_it_has_the_bounds_of_a_large_one() {
     server.stop();
     let config = ServerConfig { max_body_bytes: 1 << 20, max_bodies_bytes: 1 << 20, ..defaults() };
     let (_dir, server) = server_with(config);
-    // The compressed body and its content are in memory together for a moment.
-    let packed = gzip(&zeros[..1 << 20]);
-    let busy = post(&server, "gzip", BYTES, packed);
-    busy.problem(503, "busy");
-    assert_eq!(busy.header("retry-after"), Some("1"));
-    assert_eq!(post(&server, "gzip", BYTES, gzip(&zeros[..1 << 19])).status, 201);
+    // With the compressed body it needs more memory than there is, so it takes all: no retry would find more.
+    assert_eq!(post(&server, "gzip", BYTES, gzip(&zeros[..1 << 20])).status, 201);
     server.stop();
 }
 

@@ -289,3 +289,55 @@ fn many_follow_while_many_append() {
     });
     server.stop();
 }
+
+/// Appends a record whose time is so many minutes after `now`.
+fn append_at(server: &Server, now: Timestamp, minutes: i64) {
+    let time = now + SignedDuration::from_mins(minutes);
+    server.append_lines(format!("{{\"text\":\"at {minutes}\",\"timestamp\":\"{time}\"}}"));
+}
+
+#[test]
+fn nothing_comes_before_a_start_that_no_record_has_reached() {
+    // A start in the past is the same while older records are being imported.
+    for start in [30, -30] {
+        let (_dir, server) = started();
+        let now = Timestamp::now();
+        let query = format!("?offset=@{}", now + SignedDuration::from_mins(start));
+        append_at(&server, now, start - 3);
+        let mut polls = [JSON, "application/x-ndjson"].map(|accepted| {
+            let (mut client, path) = (server.connect(), format!("/v1/records{query}&wait=5m"));
+            client.write(request_with("GET", &path, &[("Accept", accepted)], b""));
+            client
+        });
+        let first = follow(&server, &format!("{query}&limit=1"), &[]);
+        assert!(polls[1].is_silent());
+        append_at(&server, now, start - 2);
+        let resumed = follow(&server, &query, &[("Last-Event-ID", "0")]);
+        append_at(&server, now, start - 1);
+        append_at(&server, now, start);
+        let polled = polls.map(|mut client| client.answer("GET").text());
+        for seen in [first, resumed].map(|mut client| events(&mut client, 1)).iter().chain(&polled)
+        {
+            assert_eq!(seen.matches("\"text\"").count(), 1, "{seen}");
+            assert!(seen.contains("{\"offset\":3,"), "{seen}");
+        }
+        server.stop();
+    }
+}
+
+#[test]
+fn a_stream_that_starts_in_the_future_gives_no_id_to_resume_from() {
+    let (_dir, server) = started();
+    let mut client = follow(&server, "?offset=@2100-01-01", &[]);
+    assert_eq!(client.try_chunk().expect("a chunk").expect("it goes on"), b":\n\n");
+    server.stop();
+}
+
+#[test]
+fn a_stream_from_now_misses_nothing_when_it_is_resumed() {
+    let (_dir, server) = started();
+    server.append_lines("{\"text\":\"meanwhile\"}");
+    let mut resumed = follow(&server, "?offset=@now", &[("Last-Event-ID", "-1")]);
+    assert!(events(&mut resumed, 1).contains("meanwhile"));
+    server.stop();
+}

@@ -281,14 +281,18 @@ fn records_of_version_1_share_the_memory_for_bodies() {
         let refused = answers.recv().expect("an answer");
         refused.problem(503, "busy");
         assert_eq!(refused.header("retry-after"), Some("1"));
+        // Small records and headers need more memory than the body that they came in.
+        for body in [
+            "{\"text\":\"\"}\n".repeat(5),
+            r#"{"text":"","headers":{"a":"","b":"","c":""}}"#.into(),
+        ] {
+            server.send_with("POST", "/v1/records", &lines, &body).problem(503, "busy");
+        }
         gate.open();
         assert_eq!(answers.recv().expect("an answer").status, 201);
     });
-    // Many small records need more memory than the body that they came in.
-    let body = "{\"text\":\"\"}\n".repeat(50);
-    server.send_with("POST", "/v1/records", &lines, &body).problem(503, "busy");
-    let one = server.send_with("POST", "/v1/records", &lines, "{\"text\":\"\"}");
-    assert_eq!(one.status, 201, "the room is given back");
+    let many = server.send_with("POST", "/v1/records", &lines, "{\"text\":\"\"}\n".repeat(50));
+    assert_eq!(many.status, 201, "the memory is given back, and one request may take all of it");
     server.stop();
 }
 

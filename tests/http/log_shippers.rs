@@ -196,3 +196,27 @@ fn what_can_pass_later_is_answered_so_that_shippers_try_again() {
     server.send("POST", "/v1/records", "a").problem(507, "disk_nearly_full");
     server.stop();
 }
+
+/// The number that stands after a setting of the manual.
+fn setting(name: &str) -> usize {
+    let (_, rest) = include_str!("../../docs/log-shippers.md").split_once(name).expect(name);
+    let mut numbers = rest.split(|c: char| !c.is_ascii_digit()).filter(|word| !word.is_empty());
+    numbers.next().expect("a number").parse().expect("a number")
+}
+
+#[test]
+fn the_largest_batches_that_the_settings_of_the_manual_allow_are_accepted() {
+    // The limit on records doesn't make batches smaller.
+    let dir = tempfile::tempdir().expect("a directory");
+    let config = proglog::server::ServerConfig::for_records_of(1000);
+    let server = Server::with_limits(dir.path(), Default::default(), config);
+    for (n_bytes, n_events) in [
+        (setting("batch.max_bytes"), setting("batch.max_events")),
+        (setting("chunk_limit_size") << 20, setting("chunk_limit_records")),
+    ] {
+        let event = format!("{{\"m\":\"{}\"}}\n", "x".repeat(n_bytes / n_events));
+        let answer = post(&server, "json", NDJSON, &event.repeat(n_events));
+        assert_eq!(answer.status, 201, "{}", answer.text());
+    }
+    server.stop();
+}

@@ -5,6 +5,7 @@
 //! - `read`: `GET /v1/records`, its bounds and forms
 //! - `single_record`: `GET /v1/records/{offset}`, whole, in parts, or unchanged
 //! - `follow`: long polls and event streams, and how they end
+//! - `copies`: what one server returns, another accepts
 //! - `about`: `/v1/log`, what the log says of itself, truncating it, and the addresses of its server
 //! - `original` and `replay`: `/`, as the Go original answers it
 //!
@@ -21,6 +22,7 @@
 //! - `probes`: the port of `--health-addr`, which needs neither TLS nor a login
 //! - `startup`, `shutdown` and `notify`: recovery while it listens, a stop in order, and what systemd learns of both
 //! - `limits`: what a client may cost
+//! - `rejections`: what its log says of appends that it rejects, over gRPC, too
 //! - `damage`: bytes that are not what was written
 //! - `kill`: the server killed while clients append
 //!
@@ -33,6 +35,7 @@ mod browser;
 mod client;
 mod content_codings;
 mod content_types;
+mod copies;
 mod cors;
 mod damage;
 mod fake_log;
@@ -49,6 +52,7 @@ mod original;
 mod probes;
 mod process;
 mod read;
+mod rejections;
 mod replay;
 #[path = "../serving/mod.rs"]
 mod serving;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use bytesize::ByteSize;
 use clap::Args;
 
 use crate::cli::failure::Failure;
@@ -10,6 +9,9 @@ use crate::cli::file_limit;
 use crate::server::{MIN_HEADER_BYTES, ServerConfig};
 use crate::text::time::parse_duration;
 use crate::text::values::{parse_bytes, parse_positive};
+
+/// Space for the JSON around a value in base64.
+const JSON_AROUND_RECORD_BYTES: u64 = 16 << 10;
 
 /// Limits of numbers, sizes and times.
 #[derive(Args, Clone, Debug)]
@@ -99,9 +101,12 @@ impl LimitArgs {
     ) -> Result<ServerConfig, Failure> {
         let defaults = ServerConfig::for_records_of(max_record_bytes);
         let max_bodies_bytes = self.max_requests_bytes.unwrap_or(defaults.max_bodies_bytes);
-        if max_bodies_bytes < defaults.max_body_bytes {
-            let least = ByteSize(defaults.max_body_bytes);
-            let message = format!("--max-requests-bytes is less than the longest request, {least}");
+        let in_base64 = max_record_bytes.div_ceil(3).saturating_mul(4);
+        let least = in_base64.saturating_add(JSON_AROUND_RECORD_BYTES);
+        if max_bodies_bytes < least {
+            let message = format!(
+                "--max-requests-bytes is less than a request with the longest record, {least} bytes"
+            );
             return Err(Failure::usage(message)
                 .hint("use more, or allow only smaller records with --max-record-bytes"));
         }
@@ -117,6 +122,7 @@ impl LimitArgs {
             max_pending_resets: count(self.max_pending_resets),
             max_header_bytes: count(self.max_header_bytes),
             max_header_list_bytes: u32::try_from(self.max_header_list_bytes).unwrap_or(u32::MAX),
+            max_body_bytes: defaults.max_body_bytes.min(max_bodies_bytes),
             max_bodies_bytes,
             tls_handshake_timeout: self.tls_handshake_timeout,
             header_read_timeout: self.header_timeout,

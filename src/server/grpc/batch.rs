@@ -2,7 +2,7 @@
 
 use tonic::Status;
 
-use super::status::invalid;
+use super::status::{invalid, with_record_number};
 use crate::server::timestamps::check_unit;
 use crate::service::{Batch, NewRecord, Offset};
 use crate::wire::v1;
@@ -15,7 +15,10 @@ pub(super) fn of_one(request: v1::ProduceRequest) -> Result<Batch, Status> {
 
 /// The batch of a `ProduceBatchRequest`.
 pub(super) fn of_many(request: v1::ProduceBatchRequest) -> Result<Batch, Status> {
-    let records = request.records.into_iter().map(|record| new_record(Some(record)));
+    let is_copy = request.records.iter().any(is_from_a_log);
+    let records = request.records.into_iter().zip(1..).map(|(record, number)| {
+        convert(record, is_copy).map_err(|status| with_record_number(status, number))
+    });
     let expected_offset = request.expected_offset.map(Offset);
     Ok(Batch { records: records.collect::<Result<_, _>>()?, expected_offset })
 }
@@ -24,8 +27,20 @@ pub(super) fn of_many(request: v1::ProduceBatchRequest) -> Result<Batch, Status>
 pub(super) fn new_record(record: Option<v1::Record>) -> Result<NewRecord, Status> {
     let missing =
         || invalid("missing_record", "the request has no record", "set its field `record`");
-    let record = NewRecord::from(record.ok_or_else(missing)?);
-    check_unit(record.timestamp_us).map_err(|message| {
+    let record = record.ok_or_else(missing)?;
+    let is_copy = is_from_a_log(&record);
+    convert(record, is_copy)
+}
+
+/// Whether a record was read from a log. The first one of a stand-alone log can't be told from a new one.
+const fn is_from_a_log(record: &v1::Record) -> bool {
+    record.offset != 0 || record.term != 0
+}
+
+/// The timestamp of a copy is in microseconds, even if it looks like another unit.
+fn convert(record: v1::Record, is_copy: bool) -> Result<NewRecord, Status> {
+    let record = NewRecord::from(record);
+    check_unit(record.timestamp_us.filter(|_| !is_copy)).map_err(|message| {
         invalid("timestamp_unit", &message, "multiply it, or leave the timestamp out")
     })?;
     Ok(record)

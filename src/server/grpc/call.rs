@@ -22,10 +22,12 @@ use super::deadline::Deadline;
 use super::early_answer::answer_early;
 use super::log_service::{AnswerSummary, LogService};
 use super::messages::MessageLimits;
+use super::rejections::AppendCall;
 use super::status::status;
 use crate::server::admission::{Access, Action, Admission, subject_of};
 use crate::server::answer_budget::ReservationSlot;
 use crate::server::panics::unless_panicked;
+use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::CommitLog;
 use crate::wire::v1::log_server::LogServer;
 
@@ -47,17 +49,23 @@ pub(in crate::server) struct Calls<L> {
     pub(super) admission: Admission,
     pub(super) limits: Arc<MessageLimits>,
     pub(super) metrics: CallMetrics,
+    pub(super) rejections: Arc<RejectionLog>,
 }
 
 impl<L: CommitLog> Calls<L> {
     /// Answers a call, even if it panics. The line in the log is written when the answer begins, since a stream may
     /// never end.
-    pub(in crate::server) async fn answer<B>(&self, request: Request<B>) -> Response<MeteredBody>
+    pub(in crate::server) async fn answer<B>(
+        &self,
+        request: Request<B>,
+        client: Option<ClientAddress>,
+    ) -> Response<MeteredBody>
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
     {
         let call = self.metrics.begin(&request);
         let span = call.span();
+        let append = AppendCall::of(request.uri().path());
         let response = async {
             let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
             // Boxed, because hyper copies the future of a call several times, and this is the largest part of it.
@@ -78,7 +86,10 @@ impl<L: CommitLog> Calls<L> {
                 duration_us = u64::try_from(call.age().as_micros()).unwrap_or(u64::MAX),
                 "call"
             );
-            response
+            match append {
+                Some(append) => append.log_rejection(response, client, &self.rejections),
+                None => response,
+            }
         };
         let response = response.instrument(span).await;
         call.answered_by(response)

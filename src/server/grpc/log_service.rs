@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::StreamExt;
 use prost::Message;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -11,10 +12,11 @@ use super::consume::{self, LogSource, Records};
 use super::long_calls::LongCall;
 use super::messages::MessageLimits;
 use super::produce::{self, Acknowledgements, AppendTarget};
-use super::status::{invalid, status};
+use super::status::{invalid, status, with_record_number};
 use crate::server::Shutdown;
 use crate::server::addresses::Entrance;
 use crate::server::answer_budget::{AnswerBudget, ReservationSlot};
+use crate::server::record_check::check_records;
 use crate::server::timestamps::TimestampLimit;
 use crate::service::{
     Appended, Batch, BatchSize, CommitLog, LogInfo, Offset, Record, ServerInfo, ServerRole,
@@ -39,8 +41,9 @@ pub(super) struct LogService<L> {
 impl<L: CommitLog> LogService<L> {
     /// Appends the records of one request.
     async fn append(&self, batch: Batch) -> Result<Appended, Status> {
-        let checked = self.timestamps.check_all(&batch.records);
-        checked.map_err(|error| status(&error))?;
+        let max_record_bytes = self.log.info().max_record_bytes;
+        check_records(&batch.records, max_record_bytes, self.timestamps)
+            .map_err(|invalid| with_record_number(status(&invalid.error), invalid.number))?;
         // The memory for the request's message is reserved already.
         let BatchSize { content_bytes, memory_bytes } = batch.size();
         let n_bytes = memory_bytes - content_bytes;
@@ -104,6 +107,9 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
             self.timestamps,
         );
         let acknowledged = produce::stream(target, batches, self.shutdown.clone());
+        let acknowledged = acknowledged.enumerate().map(|(n_before, acknowledgement)| {
+            acknowledgement.map_err(|status| with_record_number(status, n_before as u64 + 1))
+        });
         Ok(Response::new(Box::pin(long.answer(acknowledged))))
     }
 

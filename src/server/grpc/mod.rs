@@ -18,6 +18,7 @@ mod long_calls;
 mod messages;
 mod produce;
 mod reflection;
+mod rejections;
 mod status;
 
 use std::sync::Arc;
@@ -33,10 +34,11 @@ use self::messages::MessageLimits;
 use super::addresses::Entrance;
 use super::admission::Admission;
 use super::answer_budget::AnswerBudget;
+use super::rejection_log::RejectionLog;
 use super::timestamps::TimestampLimit;
 use super::{ServerConfig, Shutdown};
 use crate::service::CommitLog;
-use crate::telemetry::Metrics;
+use crate::telemetry::{Metrics, Protocol};
 use crate::wire::v1::log_server::LogServer;
 
 pub(super) use self::call::Calls;
@@ -84,6 +86,7 @@ pub(super) fn calls<L: CommitLog>(
         admission: Admission::by(config.protection.guard.clone()),
         limits,
         metrics: CallMetrics::by(metrics),
+        rejections: Arc::new(RejectionLog::new(Protocol::Grpc)),
     }
 }
 

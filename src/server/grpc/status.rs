@@ -25,6 +25,19 @@ pub(super) fn status(error: &ServiceError) -> Status {
     Status::with_error_details(row.grpc, error.to_string(), details)
 }
 
+/// The trailer with the number of the record, from 1, for which an append is rejected.
+const RECORD: &str = "proglog-record";
+
+/// Names the record of a request, or of a stream of requests, that a status is about.
+pub(super) fn with_record_number(mut status: Status, number: u64) -> Status {
+    status.metadata_mut().insert(RECORD, number.into());
+    status
+}
+
+pub(super) fn record_number(status: &Status) -> Option<u64> {
+    status.metadata().get(RECORD)?.to_str().ok()?.parse().ok()
+}
+
 /// The status of an invalid request.
 pub(super) fn invalid(code: &str, message: &str, hint: &str) -> Status {
     with_code(Code::InvalidArgument, code, message, hint)

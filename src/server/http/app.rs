@@ -10,7 +10,7 @@ use crate::server::Shutdown;
 use crate::server::addresses::Addresses;
 use crate::server::admission::Admission;
 use crate::server::answer_budget::AnswerBudget;
-use crate::server::byte_budget::Reservation;
+use crate::server::rejection_log::RejectionLog;
 use crate::server::timestamps::TimestampLimit;
 use crate::service::{CommitLog, Offset, Record, ServiceError};
 use crate::telemetry::Metrics;
@@ -22,6 +22,7 @@ pub(super) struct App<L> {
     pub(super) bodies: BodyLimits,
     pub(super) admission: Admission,
     pub(super) origins: Origins,
+    pub(super) rejections: RejectionLog,
     pub(super) timestamps: TimestampLimit,
     pub(super) answers: Arc<AnswerBudget>,
     pub(super) shutdown: Shutdown,
@@ -35,9 +36,19 @@ pub(super) struct App<L> {
 }
 
 impl<L: CommitLog> App<L> {
-    /// Reads one record, and reserves the memory for an answer with it.
-    pub(super) async fn read(&self, offset: Offset) -> Result<(Record, Reservation), ServiceError> {
-        let read = || self.log.read(offset);
-        self.answers.read(read, |record| 2 * record.memory_bytes()).await
+    /// Reads one record, and makes the body of a response of it, whose memory is reserved until it is sent. Returns the
+    /// record's timestamp, too.
+    pub(super) async fn read(
+        &self,
+        offset: Offset,
+        write: fn(&Record) -> Result<Bytes, ServiceError>,
+    ) -> Result<(Bytes, Option<u64>), ServiceError> {
+        let read = || async {
+            let record = self.log.read(offset).await?;
+            Ok((write(&record)?, record.timestamp_us))
+        };
+        let ((body, timestamp_us), reservation) =
+            self.answers.read(read, |(body, _)| body.len()).await?;
+        Ok((reservation.attach_to(body), timestamp_us))
     }
 }

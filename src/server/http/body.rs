@@ -91,7 +91,8 @@ impl BodyLimits {
         Ok(held)
     }
 
-    /// Reserves more memory for a body: for its next bytes, or for what is made of it.
+    /// Reserves more memory for a body: for its next bytes, or for what is made of it. A request that needs more than
+    /// there is takes all of it, since a retry would never succeed.
     pub(super) fn reserve(
         &self,
         held: &mut RequestBody,

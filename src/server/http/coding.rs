@@ -34,7 +34,7 @@ pub(super) async fn read_body(
     let limits = limits.clone();
     let decompressed = spawn_blocking(move || {
         let _permit = permit;
-        coding.decompress(&body, &limits)
+        coding.decompress(body, &limits)
     });
     // An error means that the decoder panicked. Another attempt would fail, too.
     decompressed.await.unwrap_or(Err(RequestError::Panicked))
@@ -93,26 +93,27 @@ impl Coding {
         }
     }
 
+    /// Replaces the bytes of a body. Its reservation grows: a second one might wait for the first for ever.
     fn decompress(
         self,
-        compressed: &RequestBody,
+        mut body: RequestBody,
         limits: &BodyLimits,
     ) -> Result<RequestBody, RequestError> {
-        let bytes = &compressed.bytes[..];
+        let bytes = &std::mem::take(&mut body.bytes)[..];
         match self {
-            Coding::Identity => self.read(bytes, limits),
-            Coding::Gzip => self.read(MultiGzDecoder::new(bytes), limits),
-            Coding::Deflate => self.read(Inflate::new(bytes), limits),
-            Coding::Zstd => self.read(Zstd::new(bytes, limits.max_bytes()), limits),
+            Coding::Identity => self.read(bytes, body, limits),
+            Coding::Gzip => self.read(MultiGzDecoder::new(bytes), body, limits),
+            Coding::Deflate => self.read(Inflate::new(bytes), body, limits),
+            Coding::Zstd => self.read(Zstd::new(bytes, limits.max_bytes()), body, limits),
         }
     }
 
     fn read(
         self,
         mut decompressed: impl Read,
+        mut held: RequestBody,
         limits: &BodyLimits,
     ) -> Result<RequestBody, RequestError> {
-        let mut held = RequestBody::default();
         let mut bytes = Vec::new();
         let mut step = vec![0; STEP_BYTES];
         loop {

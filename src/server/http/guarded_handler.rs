@@ -1,4 +1,5 @@
 //! Checks each request before its handler runs: where it comes from, who makes it, and whether the log is open.
+//! Logs appends that are rejected, here or by their handler.
 
 use std::pin::Pin;
 
@@ -11,7 +12,8 @@ use super::origin::Origins;
 use super::problem::Problem;
 use super::request_error::RequestError;
 use crate::security::Refusal;
-use crate::server::admission::{Access, Admission};
+use crate::server::admission::{Access, Action, Admission, subject_of};
+use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::ServiceError;
 
 /// A handler, and who may call it.
@@ -26,6 +28,8 @@ pub(super) trait Gate {
     fn admission(&self) -> &Admission;
 
     fn origins(&self) -> &Origins;
+
+    fn rejections(&self) -> &RejectionLog;
 
     /// The error for a request that has to wait until the log is open.
     fn starting(&self, request: &Request) -> Option<ServiceError>;
@@ -44,30 +48,45 @@ where
 
     fn call(self, request: Request, state: S) -> Self::Future {
         Box::pin(async move {
-            let checked = state.origins().check(&request);
-            if checked.is_ok()
-                && let Some(answer) = cors::preflight(state.origins(), &request)
-            {
-                return answer;
+            let is_append = self.access == Access::Needs(Action::Produce);
+            let client = request.extensions().get::<ClientAddress>().copied();
+            let response = self.respond(request, state.clone()).await;
+            if is_append && let Some(rejection) = response.extensions().get() {
+                state.rejections().warn(client, subject_of(&response), rejection);
             }
-            let caller = checked.and_then(|()| {
-                state.admission().admit(self.access, &request).map_err(RequestError::from)
-            });
-            let caller = match caller {
-                Ok(caller) => caller,
-                Err(error) => {
-                    let error = state.refuse(request, error).await;
-                    return Problem::from(error).into_response();
-                }
-            };
-            if self.access.asks_the_log()
-                && let Some(starting) = state.starting(&request)
-            {
-                return Problem::from(state.refuse(request, starting).await).into_response();
-            }
-            let response = self.handler.call(request, state).await;
-            caller.guard_response(response, |_| None)
+            response
         })
+    }
+}
+
+impl<H> GuardedHandler<H> {
+    async fn respond<T, S: Gate>(self, request: Request, state: S) -> Response
+    where
+        H: Handler<T, S>,
+    {
+        let checked = state.origins().check(&request);
+        if checked.is_ok()
+            && let Some(answer) = cors::preflight(state.origins(), &request)
+        {
+            return answer;
+        }
+        let caller = checked.and_then(|()| {
+            state.admission().admit(self.access, &request).map_err(RequestError::from)
+        });
+        let caller = match caller {
+            Ok(caller) => caller,
+            Err(error) => {
+                let error = state.refuse(request, error).await;
+                return Problem::from(error).into_response();
+            }
+        };
+        if self.access.asks_the_log()
+            && let Some(starting) = state.starting(&request)
+        {
+            return Problem::from(state.refuse(request, starting).await).into_response();
+        }
+        let response = self.handler.call(request, state).await;
+        caller.guard_response(response, |_| None)
     }
 }
 

@@ -85,8 +85,10 @@ pub(super) async fn consume<L: CommitLog>(
     let body = app.bodies.read(request).await?;
     let offset = go_json::consume_offset(&body.bytes)
         .map_err(|error| malformed(&error, &body.bytes, CONSUME_BODY))?;
-    let (record, reservation) = app.read(Offset(offset)).await.map_err(Problem::of_the_original)?;
-    Ok(json(record.offset, reservation.attach_to(record_json(&record).into_bytes())))
+    let offset = Offset(offset);
+    let read = app.read(offset, |record| Ok(record_json(record).into())).await;
+    let (document, _) = read.map_err(Problem::of_the_original)?;
+    Ok(json(offset, document))
 }
 
 fn malformed(error: &serde_json::Error, body: &[u8], expected: &'static str) -> RequestError {

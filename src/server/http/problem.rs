@@ -12,8 +12,13 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::request_error::RequestError;
+use crate::server::record_check::InvalidRecord;
+use crate::server::rejection_log::Rejection;
 use crate::server::status_table::{StatusRow, status_row};
 use crate::service::ServiceError;
+
+/// The field with the number of the offending record.
+const RECORD: &str = "record";
 
 /// A problem document. Its type is the default, `about:blank`, so its title is that of the status. The `code` tells the
 /// kinds of errors apart.
@@ -58,6 +63,17 @@ impl Problem {
         let is_out_of_range = matches!(error, ServiceError::OutOfRange { .. });
         let problem = Problem::from(error);
         if is_out_of_range { problem.with_status(StatusCode::NOT_FOUND) } else { problem }
+    }
+
+    /// The problem of a batch of `n_records`, one of which is invalid.
+    pub(super) fn of_record(invalid: InvalidRecord, n_records: usize) -> Problem {
+        let InvalidRecord { number, error } = invalid;
+        let mut problem = Problem::from(error);
+        if n_records > 1 {
+            problem.detail.insert_str(0, &format!("record {number}: "));
+            problem.numbers.insert(RECORD, number);
+        }
+        problem
     }
 
     fn with_status(mut self, status: StatusCode) -> Problem {
@@ -132,6 +148,9 @@ impl IntoResponse for Problem {
         if let Some((name, value)) = self.header {
             headers.insert(name, value);
         }
+        let record = self.numbers.get(RECORD).copied();
+        let rejection = Rejection { code: self.code.to_owned(), reason: self.detail, record };
+        response.extensions_mut().insert(rejection);
         response
     }
 }

@@ -9,7 +9,7 @@ pub(super) enum RequestError {
     /// The body doesn't have the format that the method needs.
     #[error("the body is malformed: {reason}")]
     Malformed { reason: String, expected: &'static str },
-    /// The body is longer than one with the longest record.
+    /// The body is over the limit.
     #[error("the body is over the limit of {max} bytes: nothing was appended")]
     BodyTooLarge { max: u64 },
     /// The body took too long to arrive.
@@ -51,6 +51,9 @@ pub(super) enum RequestError {
     /// The body has more records than one batch may have.
     #[error("the body has more than {max} records: nothing was appended")]
     TooManyRecords { max: usize },
+    /// The records of the body have more headers than one batch may have.
+    #[error("the records have more than {max} headers: nothing was appended")]
+    TooManyHeaders { max: usize },
     /// The request comes from a foreign web page.
     #[error("web pages from {origin} may not send requests")]
     ForeignOrigin { origin: String },
@@ -84,7 +87,9 @@ impl RequestError {
             RequestError::UnsupportedMediaType { .. } => "unsupported_media_type",
             RequestError::NotAcceptable { .. } => "not_acceptable",
             RequestError::RangeNotSatisfiable { .. } => "range_not_satisfiable",
-            RequestError::TooManyRecords { .. } => "batch_too_large",
+            RequestError::TooManyRecords { .. } | RequestError::TooManyHeaders { .. } => {
+                "batch_too_large"
+            }
             RequestError::ForeignOrigin { .. } => "foreign_origin",
             RequestError::ForeignHost { .. } => "foreign_host",
             RequestError::Unauthenticated => "unauthenticated",
@@ -100,9 +105,9 @@ impl RequestError {
             | RequestError::UnknownParameter { .. }
             | RequestError::BadParameter { .. }
             | RequestError::BadHeader { .. } => StatusCode::BAD_REQUEST,
-            RequestError::BodyTooLarge { .. } | RequestError::TooManyRecords { .. } => {
-                StatusCode::PAYLOAD_TOO_LARGE
-            }
+            RequestError::BodyTooLarge { .. }
+            | RequestError::TooManyRecords { .. }
+            | RequestError::TooManyHeaders { .. } => StatusCode::PAYLOAD_TOO_LARGE,
             RequestError::UnsupportedMediaType { .. } => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             RequestError::NotAcceptable { .. } => StatusCode::NOT_ACCEPTABLE,
             RequestError::RangeNotSatisfiable { .. } => StatusCode::RANGE_NOT_SATISFIABLE,
@@ -124,7 +129,7 @@ impl RequestError {
         match self {
             RequestError::Malformed { expected, .. } => format!("send {expected}"),
             RequestError::BodyTooLarge { .. } => {
-                "split the record, or start the server with a larger --max-record-bytes".into()
+                "send fewer records at a time; a single longer record needs a greater --max-record-bytes".into()
             }
             RequestError::BodyTooSlow => "send it again, without pauses".into(),
             RequestError::BodyBroken => "send it again, with the length that its header announces".into(),
@@ -153,7 +158,7 @@ impl RequestError {
                 "send a token, as `Authorization: Bearer …`, or use a client certificate".into()
             }
             RequestError::PermissionDenied => "ask the administrator of the server for this permission".into(),
-            RequestError::TooManyRecords { .. } => "append the records in several batches".into(),
+            RequestError::TooManyRecords { .. } | RequestError::TooManyHeaders { .. } => "append the records in several batches".into(),
             RequestError::Panicked => "see the server's log, and please report it".into(),
         }
     }

@@ -20,10 +20,11 @@ use super::{cors, health, metrics, openapi, original, path, request_log, v1, wel
 use crate::server::addresses::Addresses;
 use crate::server::admission::{Access, Action, Admission};
 use crate::server::answer_budget::AnswerBudget;
+use crate::server::rejection_log::RejectionLog;
 use crate::server::timestamps::TimestampLimit;
 use crate::server::{ServerConfig, Shutdown};
 use crate::service::{CommitLog, ServiceError};
-use crate::telemetry::Metrics;
+use crate::telemetry::{Metrics, Protocol};
 
 /// What the routes of a listener are made of.
 #[derive(Debug)]
@@ -83,6 +84,7 @@ fn app<L>(parts: Parts<'_, L>) -> App<L> {
         has_brief_health: admission.is_guarded(),
         admission,
         origins: Origins::new(config, address),
+        rejections: RejectionLog::new(Protocol::Http),
         timestamps: TimestampLimit::new(config),
         answers: Arc::new(AnswerBudget::new(config.max_record_bytes, config.write_stall_timeout)),
         shutdown,
@@ -131,6 +133,10 @@ impl<L: CommitLog> Gate for Arc<App<L>> {
 
     fn origins(&self) -> &Origins {
         &self.origins
+    }
+
+    fn rejections(&self) -> &RejectionLog {
+        &self.rejections
     }
 
     fn starting(&self, request: &Request) -> Option<ServiceError> {

@@ -22,7 +22,8 @@ use super::body_type::BodyType;
 use super::labels::Labels;
 use super::split::Split;
 use super::{batch, charset};
-use crate::service::{self, Batch, CommitLog, NewRecord, Offset};
+use crate::server::record_check::check_records;
+use crate::service::{self, Batch, CommitLog, Header, NewRecord, Offset};
 
 const KNOWN: &[&str] = &["expect_offset", "split"];
 
@@ -96,7 +97,8 @@ async fn append_body<L: CommitLog>(
     let mut body = coding::read_body(&app.bodies, request).await?;
     let expected_offset = options.expected_offset;
     let records = options.records(&mut body, &app.bodies)?;
-    app.timestamps.check_all(&records)?;
+    let checked = check_records(&records, app.log.info().max_record_bytes, app.timestamps);
+    checked.map_err(|invalid| Problem::of_record(invalid, records.len()))?;
     let appended = app.log.append(Batch { records, expected_offset }).await?;
     drop(body);
     let mut response = created(&appended);
@@ -178,12 +180,11 @@ fn in_json(
     body: &mut RequestBody,
     limits: &BodyLimits,
 ) -> Result<Vec<NewRecord>, RequestError> {
-    if body_type == BodyType::Lines {
-        limits.reserve(body, batch::n_lines(text)? * size_of::<NewRecord>())?;
-        return batch::of_lines(text);
-    }
-    let records = batch::of_document(text)?;
-    limits.reserve(body, records.len() * size_of::<NewRecord>())?;
+    let is_lines = body_type == BodyType::Lines;
+    let records = if is_lines { batch::of_lines(text) } else { batch::of_document(text) }?;
+    let n_headers: usize = records.iter().map(|record| record.headers.len()).sum();
+    limits
+        .reserve(body, records.len() * size_of::<NewRecord>() + n_headers * size_of::<Header>())?;
     Ok(records)
 }
 

@@ -4,6 +4,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
 use super::super::request_error::RequestError;
+use super::header_count;
 use crate::server::config::MAX_BATCH_RECORDS;
 use crate::service::NewRecord;
 use crate::text::json_record;
@@ -14,40 +15,33 @@ const DOCUMENT: &str = r#"one JSON object, such as {"records":[{"text":"hello"},
 /// The byte before each JSON text of `application/json-seq` (RFC 7464). Other JSON never has it.
 const RECORD_SEPARATOR: u8 = 0x1E;
 
-/// The most records that a body of lines can have, so that memory can be reserved for them. An error if it is over the
-/// limit.
-pub(super) fn n_lines(body: &[u8]) -> Result<usize, RequestError> {
-    if body.starts_with(&[RECORD_SEPARATOR]) {
-        return within_limit(memchr::memchr_iter(RECORD_SEPARATOR, body).count());
-    }
-    let n_ends = memchr::memchr_iter(b'\n', body).count();
-    let has_rest = !body.is_empty() && !body.ends_with(b"\n");
-    within_limit(n_ends + usize::from(has_rest))
-}
-
-/// Parses one record in each line. The last line end may be missing. An empty line is an error, as on the command line.
+/// Parses one record in each line, or after each separator of a sequence, where records may contain line ends. Blank
+/// ones are skipped. The last line end may be missing.
 pub(super) fn of_lines(body: &[u8]) -> Result<Vec<NewRecord>, RequestError> {
-    if body.starts_with(&[RECORD_SEPARATOR]) {
-        return of_sequence(body);
+    let is_sequence = body.starts_with(&[RECORD_SEPARATOR]);
+    let separator = if is_sequence { RECORD_SEPARATOR } else { b'\n' };
+    let texts = || {
+        let numbered = split(body, separator).zip(1..);
+        numbered.filter(|(text, _)| !text.trim_ascii().is_empty())
+    };
+    let n_records = texts().count();
+    if n_records > MAX_BATCH_RECORDS {
+        return Err(TOO_MANY);
     }
-    let mut records = Vec::with_capacity(n_lines(body)?);
-    let mut rest = body;
-    while !rest.is_empty() {
-        let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
-        records.push(record(&rest[..end], "line", records.len() + 1)?);
-        rest = rest.get(end + 1..).unwrap_or_default();
+    header_count::check(body, texts().map(|(text, _)| text))?;
+    let mut records = Vec::with_capacity(n_records);
+    for (text, line) in texts() {
+        let (unit, number) =
+            if is_sequence { ("record", records.len() + 1) } else { ("line", line) };
+        records.push(record(text, unit, number)?);
     }
     Ok(records)
 }
 
-/// Parses one record after each separator. Records may contain line ends. Empty texts are skipped.
-fn of_sequence(body: &[u8]) -> Result<Vec<NewRecord>, RequestError> {
-    let mut records = Vec::with_capacity(n_lines(body)?);
-    let texts = body.split(|byte| *byte == RECORD_SEPARATOR).map(<[u8]>::trim_ascii);
-    for text in texts.filter(|text| !text.is_empty()) {
-        records.push(record(text, "record", records.len() + 1)?);
-    }
-    Ok(records)
+/// Splits like `slice::split`, but faster.
+fn split(body: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
+    let ends = memchr::memchr_iter(separator, body).chain([body.len()]);
+    ends.scan(0, |start, end| Some(&body[std::mem::replace(start, end + 1)..end]))
 }
 
 fn record(text: &[u8], unit: &str, number: usize) -> Result<NewRecord, RequestError> {
@@ -57,26 +51,38 @@ fn record(text: &[u8], unit: &str, number: usize) -> Result<NewRecord, RequestEr
     })
 }
 
-/// Parses the records of `{"records":[…]}`.
+/// Parses the records of `{"records":[…]}`, or a single record as a server returns it, with its `offset`.
 pub(super) fn of_document(body: &[u8]) -> Result<Vec<NewRecord>, RequestError> {
-    let records = json_record::parse_document(body).map_err(|reason| malformed(body, reason))?;
-    records.ok_or(TOO_MANY)
+    header_count::check(body, std::iter::once(body))?;
+    match json_record::parse_document(body) {
+        Ok(records) => records.ok_or(TOO_MANY),
+        Err(_) if outline(body).is_ok_and(|outline| outline.offset && !outline.records) => {
+            let record = json_record::parse(body, &NewRecord::default());
+            Ok(vec![record.map_err(|reason| malformed(body, reason))?])
+        }
+        Err(reason) => Err(malformed(body, reason)),
+    }
 }
 
 /// Whether a JSON document is an object with a field `records`.
 pub(super) fn has_records(body: &[u8]) -> Result<bool, RequestError> {
-    #[derive(Deserialize)]
-    struct Outline {
-        #[serde(default, deserialize_with = "is_there")]
-        records: bool,
+    outline(body).map(|outline| outline.records).map_err(|error| malformed(body, error.to_string()))
+}
+
+/// Which fields a JSON document has.
+#[derive(Default, Deserialize)]
+struct Outline {
+    #[serde(default, deserialize_with = "is_there")]
+    records: bool,
+    #[serde(default, deserialize_with = "is_there")]
+    offset: bool,
+}
+
+fn outline(body: &[u8]) -> Result<Outline, serde_json::Error> {
+    if body.trim_ascii_start().starts_with(b"{") {
+        return serde_json::from_slice(body);
     }
-    let is_object = body.trim_ascii_start().starts_with(b"{");
-    let has_records = if is_object {
-        serde_json::from_slice(body).map(|outline: Outline| outline.records)
-    } else {
-        serde_json::from_slice(body).map(|_: IgnoredAny| false)
-    };
-    has_records.map_err(|error| malformed(body, error.to_string()))
+    serde_json::from_slice(body).map(|_: IgnoredAny| Outline::default())
 }
 
 fn is_there<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
@@ -89,13 +95,6 @@ fn malformed(body: &[u8], reason: String) -> RequestError {
 }
 
 const TOO_MANY: RequestError = RequestError::TooManyRecords { max: MAX_BATCH_RECORDS };
-
-const fn within_limit(n_records: usize) -> Result<usize, RequestError> {
-    if n_records > MAX_BATCH_RECORDS {
-        return Err(TOO_MANY);
-    }
-    Ok(n_records)
-}
 
 #[cfg(test)]
 mod tests {
@@ -113,6 +112,12 @@ mod tests {
             assert_eq!(values(records), [b"a".to_vec(), Vec::new()]);
         }
         assert_eq!(values(of_lines(b"").expect("none")), [b""; 0]);
+    }
+
+    #[test]
+    fn blank_lines_are_no_records_and_do_not_count_for_the_limit() {
+        let body = "\n{\"text\":\"a\"}\r\n\r\n \t\n".repeat(MAX_BATCH_RECORDS);
+        assert_eq!(of_lines(body.as_bytes()).expect("records").len(), MAX_BATCH_RECORDS);
     }
 
     #[test]
@@ -142,8 +147,7 @@ mod tests {
     #[test]
     fn an_error_names_its_line() {
         for (body, line) in [
-            ("{\"text\":\"a\"}\n\n{\"text\":\"b\"}", "line 2: the line is empty"),
-            ("\n", "line 1: the line is empty"),
+            ("{\"text\":\"a\"}\n\n \r\n{}", "line 4: has neither"),
             ("{\"text\":\"a\"}\n{\"txt\":\"b\"}\n", "line 2: unknown field"),
             ("{\"text\":\"a\"}\n{\"missing\":{}}\n", "line 2: unknown field `missing`"),
         ] {

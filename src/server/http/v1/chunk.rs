@@ -23,15 +23,14 @@ pub(super) fn in_order(chunk: &Chunk) -> impl Iterator<Item = ChunkItem<'_>> {
     })
 }
 
+/// Whether a chunk has neither records nor missing ones, as at the end of the log.
+pub(super) const fn is_empty(chunk: &Chunk) -> bool {
+    chunk.records.is_empty() && chunk.missing.is_empty()
+}
+
 /// The approximate length of a chunk as JSON. Values in base64 take a third more.
 pub(super) fn text_bytes(chunk: &Chunk) -> usize {
     chunk.records.iter().map(|record| record.value.len() + 96).sum()
-}
-
-/// The approximate memory of a chunk and its JSON, which exist at the same time for a while. The JSON is about as long
-/// as the records, or a third longer with base64.
-pub(super) fn answer_bytes(chunk: &Chunk) -> usize {
-    2 * chunk.records.iter().map(Record::memory_bytes).sum::<usize>()
 }
 
 /// Writes a record as a JSON object.

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::app::App;
-use super::chunk::answer_bytes;
+use bytes::Bytes;
+
 use crate::server::answer_budget::AnswerBudget;
-use crate::server::byte_budget::Reservation;
 use crate::service::{Chunk, CommitLog, Offset, ScanLimits, ServiceError};
 use crate::text::time::now_us;
 
@@ -19,6 +18,9 @@ const CHUNK_RECORDS: u64 = 4096;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReadLimits {
     pub(super) from: Offset,
+    /// The start, if it is a time that no record has reached yet, in Unix microseconds. Older records may still be
+    /// appended, so its offset is known only when one has.
+    pub(super) start_time_us: Option<u64>,
     /// The offset after the last record, if there is a limit.
     pub(super) end: Option<Offset>,
     /// The end, if it is a time in the future, in Unix microseconds. Its offset is known only at that time.
@@ -29,12 +31,26 @@ pub(super) struct ReadLimits {
     pub(super) skips_corrupt: bool,
 }
 
+impl ReadLimits {
+    /// Skips the records before [`ReadLimits::start_time_us`], and returns whether a record has reached it. Timestamps
+    /// never decrease, so all later ones have, too.
+    pub(super) async fn seek_start<L: CommitLog>(&mut self, log: &L) -> Result<bool, ServiceError> {
+        let Some(time_us) = self.start_time_us else { return Ok(true) };
+        // Before the lookup: afterwards an older record may be at the offset that it returns.
+        let next = log.info().next;
+        let start = log.offset_at_time(time_us).await?;
+        self.from = self.from.max(start);
+        if start < next {
+            self.start_time_us = None;
+        }
+        Ok(start < next)
+    }
+}
+
 /// The position of a reader in the log.
 #[derive(Debug)]
 pub(super) struct Cursor<L> {
     log: Arc<L>,
-    /// `None` if the answer has reserved its memory already.
-    budget: Option<Arc<AnswerBudget>>,
     /// What is left to read.
     left: ReadLimits,
     has_started: bool,
@@ -42,22 +58,8 @@ pub(super) struct Cursor<L> {
 }
 
 impl<L: CommitLog> Cursor<L> {
-    /// Starts to read the log of `app`. Each chunk reserves the memory for its answer.
-    pub(super) fn new(app: &App<L>, limits: ReadLimits) -> Cursor<L> {
-        Cursor::over(Arc::clone(&app.log), Some(Arc::clone(&app.answers)), limits)
-    }
-
-    /// Starts to read for an answer that has reserved its memory already.
-    pub(super) fn without_budget(app: &App<L>, limits: ReadLimits) -> Cursor<L> {
-        Cursor::over(Arc::clone(&app.log), None, limits)
-    }
-
-    pub(super) const fn over(
-        log: Arc<L>,
-        budget: Option<Arc<AnswerBudget>>,
-        limits: ReadLimits,
-    ) -> Cursor<L> {
-        Cursor { log, budget, left: limits, has_started: false, is_full: false }
+    pub(super) fn new(log: &Arc<L>, limits: ReadLimits) -> Cursor<L> {
+        Cursor { log: Arc::clone(log), left: limits, has_started: false, is_full: false }
     }
 
     /// The offset of the next record.
@@ -71,9 +73,10 @@ impl<L: CommitLog> Cursor<L> {
         self.is_full || max_records == 0 || max_bytes == 0 || end.is_some_and(|end| from >= end)
     }
 
-    /// Reads the next chunk, and reserves memory for the answer with it. `None` if all that was asked for has been
-    /// read. The chunk is empty at the current end of the log.
-    pub(super) async fn next(&mut self) -> Result<Option<(Chunk, Reservation)>, ServiceError> {
+    /// Reads the next chunk. `None` if all that was asked for has been read. The chunk is empty at the current end of
+    /// the log.
+    pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ServiceError> {
+        let is_at_start = self.left.seek_start(&*self.log).await?;
         if self.time_left() == Some(Duration::ZERO)
             && let Some(time_us) = self.left.end_time_us.take()
         {
@@ -82,28 +85,42 @@ impl<L: CommitLog> Cursor<L> {
         if self.is_done() {
             return Ok(None);
         }
+        if !is_at_start {
+            return Ok(Some(Chunk { next: self.left.from, ..Chunk::default() }));
+        }
         let scan_limits = ScanLimits {
             end: self.left.end,
             max_records: self.left.max_records.min(CHUNK_RECORDS) as usize,
             max_bytes: self.left.max_bytes.min(CHUNK_BYTES) as usize,
             skips_corrupt: self.left.skips_corrupt,
         };
-        let scan = || self.log.scan(self.left.from, scan_limits);
-        let (mut chunk, reservation) = match &self.budget {
-            Some(budget) => budget.read(scan, answer_bytes).await?,
-            None => (scan().await?, Reservation::default()),
-        };
+        let mut chunk = self.log.scan(self.left.from, scan_limits).await?;
         self.subtract(&mut chunk);
-        Ok(Some((chunk, reservation)))
+        Ok(Some(chunk))
     }
 
-    /// Reads like [`Cursor::next`], but returns `None` at the end of the log, too.
-    pub(super) async fn next_existing(
+    /// Reads like [`Cursor::next`], and returns what `write` makes of the chunk. Its memory is reserved until it is
+    /// sent: that is known only now, since JSON may be six times as long as its records.
+    pub(super) async fn next_text(
         &mut self,
-    ) -> Result<Option<(Chunk, Reservation)>, ServiceError> {
-        let before = self.left.from;
-        let chunk = self.next().await?;
-        Ok(chunk.filter(|(chunk, _)| chunk.next > before))
+        budget: &AnswerBudget,
+        write: fn(&Chunk) -> Result<Vec<u8>, ServiceError>,
+    ) -> Result<Option<Bytes>, ServiceError> {
+        // If there is no memory, the chunk is dropped and read again.
+        let read = || async {
+            let mut ahead = Cursor { log: Arc::clone(&self.log), ..*self };
+            let text = ahead.next().await?.as_ref().map(write).transpose()?;
+            Ok((ahead, text))
+        };
+        let ((ahead, text), reservation) =
+            budget.read(read, |(_, text)| text.as_ref().map_or(0, Vec::len)).await?;
+        *self = ahead;
+        Ok(text.map(|text| reservation.attach_to(text)))
+    }
+
+    /// Whether the start is a time that neither the clock nor a record has reached.
+    pub(super) fn starts_in_future(&self) -> bool {
+        self.left.start_time_us.is_some_and(|time_us| time_us > now_us())
     }
 
     /// Waits until the log has the next record.

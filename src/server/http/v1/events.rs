@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::stream::{self, Stream, StreamExt};
 use hyper::StatusCode;
 use hyper::header::{HeaderName, HeaderValue};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::accept::EVENTS;
 use super::super::app::App;
@@ -22,7 +22,7 @@ use super::list_query::{ID_BEFORE_ALL, ListQuery};
 use super::list_response::{log_cut_off, response};
 use crate::log::LogError;
 use crate::server::Shutdown;
-use crate::server::byte_budget::Reservation;
+use crate::server::answer_budget::AnswerBudget;
 use crate::server::peer::{self, Peer};
 use crate::service::{Chunk, CommitLog, Offset, ServiceError};
 
@@ -46,7 +46,7 @@ pub(super) async fn answer<L: CommitLog>(
 ) -> Result<Response, Problem> {
     let on_shutdown = if query.is_bounded() { OnShutdown::BreakOff } else { OnShutdown::End };
     let (first, source) = match begin(app, &query).await {
-        Ok(Some((first, cursor))) => (first, EventSource::Log(cursor)),
+        Ok(Some((first, cursor))) => (first, EventSource::Log(cursor, Arc::clone(&app.answers))),
         Ok(None) => {
             // This status tells the client that it has all of the range, so that it doesn't reconnect.
             let mut response = Response::new(Body::empty());
@@ -82,9 +82,12 @@ async fn begin<L: CommitLog>(
     if let Some(starting) = app.log.starting() {
         return Err(starting);
     }
-    let mut cursor = Cursor::new(app, query.resolve(&*app.log).await?);
-    let Some((chunk, reservation)) = cursor.next().await? else { return Ok(None) };
-    let first = if is_empty(&chunk) { id_before(chunk.next) } else { events(&chunk, reservation)? };
+    let mut cursor = Cursor::new(&app.log, query.resolve(&*app.log).await?);
+    let Some(mut first) = cursor.next_text(&app.answers, events).await? else { return Ok(None) };
+    if first.is_empty() {
+        // A client without an id asks for the same time again, and misses nothing. With one it could get older records.
+        first = if cursor.starts_in_future() { COMMENT } else { id_before(cursor.at()) };
+    }
     Ok(Some((first, cursor)))
 }
 
@@ -98,7 +101,7 @@ fn id_before(next: Offset) -> Bytes {
 enum EventSource<L> {
     /// The log can't be read yet.
     NotYet(Arc<App<L>>, ListQuery),
-    Log(Cursor<L>),
+    Log(Cursor<L>, Arc<AnswerBudget>),
 }
 
 /// What becomes of a stream when the server stops.
@@ -144,7 +147,7 @@ async fn next_events<L: CommitLog>(
     keep_alive: Duration,
 ) -> Result<Option<Bytes>, ServiceError> {
     let next = match source {
-        EventSource::Log(cursor) => next_of_log(cursor, peer, keep_alive).await,
+        EventSource::Log(cursor, budget) => next_of_log(cursor, budget, peer, keep_alive).await,
         EventSource::NotYet(app, query) => {
             tokio::select! {
                 () = app.log.opened() => {}
@@ -152,9 +155,10 @@ async fn next_events<L: CommitLog>(
                 () = sleep(keep_alive) => return Ok(Some(COMMENT)),
             }
             let first_events = begin(app, query).await;
+            let budget = Arc::clone(&app.answers);
             first_events.map(|first| {
                 let (first, cursor) = first?;
-                *source = EventSource::Log(cursor);
+                *source = EventSource::Log(cursor, budget);
                 Some(first)
             })
         }
@@ -168,28 +172,27 @@ async fn next_events<L: CommitLog>(
 
 async fn next_of_log<L: CommitLog>(
     cursor: &mut Cursor<L>,
+    budget: &AnswerBudget,
     peer: Option<&Peer>,
     keep_alive: Duration,
 ) -> Result<Option<Bytes>, ServiceError> {
+    // Records before the start wake the loop, but mustn't put the comment off.
+    let comment_at =
+        Instant::now() + cursor.time_left().map_or(keep_alive, |left| left.min(keep_alive));
     loop {
-        let Some((chunk, reservation)) = cursor.next().await? else { return Ok(None) };
-        if !is_empty(&chunk) {
-            return events(&chunk, reservation).map(Some);
+        let events = cursor.next_text(budget, events).await?;
+        if events.as_ref().is_none_or(|events| !events.is_empty()) {
+            return Ok(events);
         }
-        let pause = cursor.time_left().map_or(keep_alive, |left| left.min(keep_alive));
         tokio::select! {
             waited = cursor.wait() => waited?,
             () = peer::gone(peer) => return Ok(None),
-            () = sleep(pause) => return Ok(Some(COMMENT)),
+            () = sleep_until(comment_at) => return Ok(Some(COMMENT)),
         }
     }
 }
 
-const fn is_empty(chunk: &Chunk) -> bool {
-    chunk.records.is_empty() && chunk.missing.is_empty()
-}
-
-fn events(chunk: &Chunk, reservation: Reservation) -> Result<Bytes, ServiceError> {
+fn events(chunk: &Chunk) -> Result<Vec<u8>, ServiceError> {
     let mut events = Vec::with_capacity(text_bytes(chunk) + 32 * chunk.records.len());
     for item in in_order(chunk) {
         match item {
@@ -206,13 +209,12 @@ fn events(chunk: &Chunk, reservation: Reservation) -> Result<Bytes, ServiceError
         }
         events.extend_from_slice(b"\n\n");
     }
-    Ok(reservation.attach_to(events))
+    Ok(events)
 }
 
 #[cfg(test)]
 mod tests {
     use crate::log::{Log, LogConfig};
-    use crate::server::answer_budget::AnswerBudget;
     use crate::server::shutdown;
     use crate::service::{LocalLog, LocalLogConfig};
 
@@ -226,6 +228,7 @@ mod tests {
         let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
         let limits = ReadLimits {
             from: Offset(0),
+            start_time_us: None,
             end: None,
             end_time_us: None,
             max_records: u64::MAX,
@@ -234,9 +237,9 @@ mod tests {
         };
         let (trigger, shutdown) = shutdown();
         let budget = Arc::new(AnswerBudget::new(1, Duration::ZERO));
-        let cursor = Cursor::over(Arc::new(log), Some(budget), limits);
+        let cursor = Cursor::new(&Arc::new(log), limits);
         let mut events = std::pin::pin!(follow(
-            EventSource::Log(cursor),
+            EventSource::Log(cursor, budget),
             None,
             shutdown,
             OnShutdown::End,

@@ -61,7 +61,7 @@ pub(super) async fn list<L: CommitLog>(
     }
     let mut limits = query.resolve(&*app.log).await?;
     if let Some(wait) = query.wait {
-        wait_for_a_record(&app, &limits, wait, peer).await?;
+        wait_for_a_record(&app, &mut limits, wait, peer).await?;
     }
     // Records that are appended from now on are left to the next request.
     let next = app.log.info().next.max(limits.from);
@@ -79,20 +79,25 @@ pub(super) async fn list<L: CommitLog>(
 /// gone; the answer is then empty.
 async fn wait_for_a_record<L: CommitLog>(
     app: &App<L>,
-    limits: &ReadLimits,
+    limits: &mut ReadLimits,
     wait: Duration,
     peer: Option<&Peer>,
 ) -> Result<(), ServiceError> {
-    let is_there = app.log.info().next > limits.from;
-    if is_there || limits.end.is_some_and(|end| end <= limits.from) {
-        return Ok(());
-    }
+    let arrival = async {
+        loop {
+            let is_there = limits.seek_start(&*app.log).await? && app.log.info().next > limits.from;
+            if is_there || limits.end.is_some_and(|end| end <= limits.from) {
+                return Ok(());
+            }
+            app.log.wait_for(limits.from).await?;
+        }
+    };
     let mut shutdown = app.shutdown.clone();
     tokio::select! {
         biased;
         () = shutdown.requested() => Ok(()),
         () = peer::gone(peer) => Ok(()),
-        waited = app.log.wait_for(limits.from) => waited,
+        waited = arrival => waited,
         () = sleep(wait) => Ok(()),
     }
 }

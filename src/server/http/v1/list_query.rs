@@ -13,6 +13,7 @@ use super::offset_lookup;
 use crate::service::{CommitLog, Offset, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
+use crate::text::time_point::TimePoint;
 
 const KNOWN: &[&str] = &["offset", "limit", "max_bytes", "wait", "skip_corrupt"];
 const OFFERED: &[&str] = &[NDJSON, JSON, EVENTS];
@@ -73,6 +74,7 @@ impl ListQuery {
         let end_time_us = self.future_end();
         Ok(ReadLimits {
             from: range.from,
+            start_time_us: self.start_time(),
             end: range.to.filter(|_| end_time_us.is_none()),
             end_time_us,
             max_records,
@@ -88,6 +90,16 @@ impl ListQuery {
             OffsetSpec::Range { to: Some(_), .. } | OffsetSpec::Times { to: Some(_), .. }
         );
         has_end || self.limit.is_some() || self.max_bytes.is_some()
+    }
+
+    /// The start of a range of times. When a stream is resumed, `now`, `1h` and `today` mean a later time than when it
+    /// began, so they don't count: the client would miss records.
+    fn start_time(&self) -> Option<u64> {
+        let OffsetSpec::Times { from: Some(from), .. } = self.offset else { return None };
+        let now_us = now_us();
+        let time_us = from.to_micros(now_us);
+        let is_fixed = matches!(from, TimePoint::At(_)) || time_us > now_us;
+        (is_fixed || self.resume_at.is_none()).then_some(time_us)
     }
 
     /// The end of a range of times, if it lies in the future. Only event streams wait for that time.

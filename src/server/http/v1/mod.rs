@@ -15,6 +15,7 @@ mod chunk;
 mod cursor;
 mod entity;
 mod events;
+mod header_count;
 mod labels;
 mod list;
 mod list_query;

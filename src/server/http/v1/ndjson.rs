@@ -1,8 +1,9 @@
 //! Answers with records as NDJSON, streamed chunk by chunk. If the rest can't be read, the connection is cut off.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::response::Response;
-use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 
 use super::super::app::App;
@@ -10,7 +11,6 @@ use super::super::problem::Problem;
 use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record};
 use super::cursor::{Cursor, ReadLimits};
 use super::list_response::{log_cut_off, response};
-use crate::server::byte_budget::Reservation;
 use crate::service::{Chunk, CommitLog, ServiceError};
 
 /// Streams records. An error in the first chunk is answered with a problem document; a later one cuts the connection
@@ -20,31 +20,23 @@ pub(super) async fn answer<L: CommitLog>(
     limits: ReadLimits,
     media_type: &'static str,
 ) -> Result<Response, Problem> {
-    let mut cursor = Cursor::new(app, limits);
-    let first = match cursor.next_existing().await? {
-        Some((chunk, reservation)) => lines(&chunk, reservation)?,
-        None => Bytes::new(),
-    };
+    let mut cursor = Cursor::new(&app.log, limits);
+    let first = cursor.next_text(&app.answers, lines).await?.unwrap_or_default();
     // The answer is complete already, so it is sent with its length.
     if cursor.is_done() || first.is_empty() {
         return Ok(response(media_type, Body::from(first)));
     }
-    let rest = stream::try_unfold(cursor, async |mut cursor| {
-        let next = match cursor.next_existing().await {
-            Ok(Some((chunk, reservation))) => lines(&chunk, reservation),
-            Ok(None) => return Ok(None),
-            Err(error) => Err(error),
-        };
-        match next {
-            Ok(lines) => Ok(Some((lines, cursor))),
-            Err(error) => Err(log_cut_off(error)),
-        }
-    });
+    let rest =
+        stream::try_unfold((cursor, Arc::clone(&app.answers)), async |(mut cursor, budget)| {
+            let lines = cursor.next_text(&budget, lines).await.map_err(log_cut_off)?;
+            let lines = lines.filter(|lines| !lines.is_empty());
+            Ok::<_, ServiceError>(lines.map(|lines| (lines, (cursor, budget))))
+        });
     let body = Body::from_stream(stream::once(async { Ok(first) }).chain(rest));
     Ok(response(media_type, body))
 }
 
-fn lines(chunk: &Chunk, reservation: Reservation) -> Result<Bytes, ServiceError> {
+fn lines(chunk: &Chunk) -> Result<Vec<u8>, ServiceError> {
     let mut lines = Vec::with_capacity(text_bytes(chunk));
     for item in in_order(chunk) {
         match item {
@@ -57,5 +49,5 @@ fn lines(chunk: &Chunk, reservation: Reservation) -> Result<Bytes, ServiceError>
         }
         lines.push(b'\n');
     }
-    Ok(reservation.attach_to(lines))
+    Ok(lines)
 }

@@ -1,21 +1,29 @@
 //! Answers with a page of records: one JSON document, which is sent only if it is complete.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::response::Response;
 
 use super::super::accept::JSON;
 use super::super::app::App;
 use super::super::problem::Problem;
-use super::chunk::{text_bytes, write_missing, write_record};
+use super::chunk::{is_empty, text_bytes, write_missing, write_record};
 use super::cursor::{Cursor, ReadLimits};
 use super::list_response::response;
-use crate::service::{CommitLog, Missing, ServiceError};
+use crate::service::{Chunk, CommitLog, Missing, Offset, ServiceError};
+
+const START: &[u8] = b"{\"records\":[";
 
 /// The default and the largest size of a page. All of a page is in memory.
 const DEFAULT_RECORDS: u64 = 1000;
 const MAX_RECORDS: u64 = 10_000;
 const DEFAULT_BYTES: u64 = 1 << 20;
 const MAX_BYTES: u64 = 4 << 20;
+
+/// The most JSON of a page with more than one record. Escapes and headers can make it many times longer than its
+/// records, and another server has to accept it as one batch.
+const MAX_JSON_BYTES: usize = 8 << 20;
 
 /// Applies defaults and limits to the size that a client asks for: records and bytes.
 pub(super) fn size(limit: Option<u64>, max_bytes: Option<u64>) -> (u64, u64) {
@@ -30,26 +38,47 @@ pub(super) async fn answer<L: CommitLog>(
 ) -> Result<Response, Problem> {
     // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could block each
     // other for ever.
-    let n_bytes = usize::try_from(limits.max_bytes.saturating_mul(2)).unwrap_or(usize::MAX);
-    let reservation = app.answers.reserve(n_bytes).await?;
-    let mut cursor = Cursor::without_budget(app, limits);
-    let mut page = b"{\"records\":[".to_vec();
+    let (page, reservation) = app.answers.read(|| read(&app.log, limits), Vec::len).await?;
+    Ok(response(JSON, Body::from(reservation.attach_to(page))))
+}
+
+async fn read<L: CommitLog>(log: &Arc<L>, limits: ReadLimits) -> Result<Vec<u8>, ServiceError> {
+    let mut cursor = Cursor::new(log, limits);
+    let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
-    let mut is_first = true;
-    while let Some((chunk, _)) = cursor.next_existing().await? {
-        page.reserve(text_bytes(&chunk));
-        for record in &chunk.records {
-            if !std::mem::take(&mut is_first) {
-                page.push(b',');
-            }
-            write_record(record, &mut page)?;
-        }
+    let next = loop {
+        let chunk = cursor.next().await?.filter(|chunk| !is_empty(chunk));
+        let Some(chunk) = chunk else { break cursor.at() };
+        let left_out = write_records(&chunk, &mut page)?;
         missing.extend(chunk.missing);
-    }
+        if let Some(next) = left_out {
+            missing.retain(|missing| missing.offsets.start < next);
+            break next;
+        }
+    };
     page.extend_from_slice(b"],");
     write_all_missing(&missing, &mut page)?;
-    page.extend_from_slice(format!("\"next_offset\":{}}}\n", cursor.at()).as_bytes());
-    Ok(response(JSON, Body::from(reservation.attach_to(page))))
+    page.extend_from_slice(format!("\"next_offset\":{next}}}\n").as_bytes());
+    page.shrink_to_fit();
+    Ok(page)
+}
+
+/// Adds records to a page. If one doesn't fit, stops and returns its offset.
+fn write_records(chunk: &Chunk, page: &mut Vec<u8>) -> Result<Option<Offset>, ServiceError> {
+    page.reserve(text_bytes(chunk));
+    for record in &chunk.records {
+        let before = page.len();
+        let is_first = before == START.len();
+        if !is_first {
+            page.push(b',');
+        }
+        write_record(record, page)?;
+        if !is_first && page.len() > MAX_JSON_BYTES {
+            page.truncate(before);
+            return Ok(Some(record.offset));
+        }
+    }
+    Ok(None)
 }
 
 /// Writes the field `missing`, or nothing if no records are missing.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 
 use super::super::accept::{self, BYTES, JSON};
@@ -13,7 +14,7 @@ use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::chunk::write_record;
 use super::entity::Entity;
-use crate::service::{CommitLog, Offset};
+use crate::service::{CommitLog, Offset, Record, ServiceError};
 
 const OFFERED: &[&str] = &[JSON, BYTES];
 
@@ -51,20 +52,23 @@ pub(super) async fn single<L: CommitLog>(
     Query::of(&request, &[])?;
     let offset = offset(request.uri().path())?;
     let media_type = accept::choose(request.headers(), OFFERED)?;
-    let (record, reservation) = app.read(offset).await?;
-    let timestamp_us = record.timestamp_us.unwrap_or_default();
-    let bytes = if media_type == BYTES {
-        reservation.attach_to(record.value)
-    } else {
-        let mut object = Vec::with_capacity(record.value.len() + 128);
-        write_record(&record, &mut object)?;
-        object.push(b'\n');
-        reservation.attach_to(object)
-    };
-    let entity = Entity { media_type, bytes, timestamp_us };
+    let write = if media_type == BYTES { value } else { object };
+    let (bytes, timestamp_us) = app.read(offset, write).await?;
+    let entity = Entity { media_type, bytes, timestamp_us: timestamp_us.unwrap_or_default() };
     let mut response = entity.answer(request.method(), request.headers())?;
     response.extensions_mut().insert(offset);
     Ok(response)
+}
+
+fn value(record: &Record) -> Result<Bytes, ServiceError> {
+    Ok(record.value.clone())
+}
+
+fn object(record: &Record) -> Result<Bytes, ServiceError> {
+    let mut object = Vec::with_capacity(record.value.len() + 128);
+    write_record(record, &mut object)?;
+    object.push(b'\n');
+    Ok(object.into())
 }
 
 fn offset(path: &str) -> Result<Offset, RequestError> {

@@ -49,10 +49,7 @@ fn lines(body: &Bytes) -> Result<Vec<Bytes>, RequestError> {
 
 /// Splits JSON objects, and keeps each byte for byte. There may be several lists, but not within each other.
 fn objects(body: &Bytes) -> Result<Vec<Bytes>, RequestError> {
-    if let Err(error) = std::str::from_utf8(body) {
-        let position = error.valid_up_to() + 1;
-        return Err(malformed(format!("it isn't UTF-8 at byte {position}, so it isn't JSON")));
-    }
+    let utf8_bytes = std::str::from_utf8(body).map_or_else(|error| error.valid_up_to(), str::len);
     let mut objects = Vec::new();
     let mut list = ListPosition::Outside;
     let mut at = 0;
@@ -64,12 +61,18 @@ fn objects(body: &Bytes) -> Result<Vec<Bytes>, RequestError> {
             at += 1;
             continue;
         }
+        if at == utf8_bytes {
+            return Err(not_utf8(at, objects.len()));
+        }
         if byte != b'{' || !list.takes_an_object() {
             return Err(unexpected(body, at, objects.len()));
         }
         let length = length_of_object(&body[at..]).map_err(|reason| {
             malformed(format!("record {}, at byte {}: {reason}", objects.len() + 1, at + 1))
         })?;
+        if at + length > utf8_bytes {
+            return Err(not_utf8(utf8_bytes, objects.len()));
+        }
         push(&mut objects, body.slice(at..at + length))?;
         list = list.after_an_object();
         at += length;
@@ -149,6 +152,11 @@ fn unexpected(body: &Bytes, at: usize, n_before: usize) -> RequestError {
     ))
 }
 
+fn not_utf8(at: usize, n_before: usize) -> RequestError {
+    let (number, position) = (n_before + 1, at + 1);
+    malformed(format!("record {number}: it isn't UTF-8 at byte {position}, so it isn't JSON"))
+}
+
 fn malformed(reason: String) -> RequestError {
     RequestError::Malformed { reason, expected: OBJECTS }
 }
@@ -201,8 +209,13 @@ mod tests {
             let error = split(Split::Json, body).expect_err(body);
             assert!(error.contains(said), "{body}: {error}");
         }
-        let error = Split::Json.values(&Bytes::from_static(b"{}\x92")).expect_err("msgpack");
-        assert!(error.to_string().contains("UTF-8 at byte 3"), "{error}");
+        for (body, said) in [
+            (&b"{}\x92"[..], "record 2: it isn't UTF-8 at byte 3"),
+            (b"[{},{},{\"a\":\"\xE9\"},{}]", "record 3: it isn't UTF-8 at byte 14"),
+        ] {
+            let error = Split::Json.values(&Bytes::from_static(body)).expect_err(said);
+            assert!(error.to_string().contains(said), "{error}");
+        }
     }
 
     #[test]

@@ -1,0 +1,40 @@
+//! Checks the records of a request one by one before the log gets them, so that a rejection can name the record.
+
+use super::timestamps::TimestampLimit;
+use crate::log::TYPE_LOST;
+use crate::service::{NewRecord, ServiceError};
+
+/// A record for which its whole batch is rejected.
+#[derive(Debug)]
+pub(super) struct InvalidRecord {
+    /// Its place in the request, from 1.
+    pub(super) number: u64,
+    pub(super) error: ServiceError,
+}
+
+/// Finds the first record that can't be appended.
+pub(super) fn check_records(
+    records: &[NewRecord],
+    max_record_bytes: u64,
+    timestamps: TimestampLimit,
+) -> Result<(), InvalidRecord> {
+    records.iter().zip(1..).try_for_each(|(record, number)| {
+        check_record(record, max_record_bytes, timestamps)
+            .map_err(|error| InvalidRecord { number, error })
+    })
+}
+
+fn check_record(
+    record: &NewRecord,
+    max: u64,
+    timestamps: TimestampLimit,
+) -> Result<(), ServiceError> {
+    let bytes = record.content_bytes();
+    if bytes > max {
+        return Err(ServiceError::RecordTooLarge { bytes, max });
+    }
+    if record.record_type == TYPE_LOST {
+        return Err(ServiceError::ReservedType { record_type: record.record_type });
+    }
+    timestamps.check(record)
+}
