@@ -32,11 +32,18 @@ Examples:
 pub(crate) struct InfoArgs {
     #[command(flatten)]
     pub(super) server: ServerArgs,
+
+    /// With --server: show a node's own offsets at once, also without a leader; they may be stale
+    #[cfg(feature = "program")]
+    #[arg(long)]
+    allow_unconfirmed: bool,
 }
 
 /// Prints the state of the log.
 pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let info = match args.server.server.clone() {
+        #[cfg(feature = "program")]
+        Some(address) if args.allow_unconfirmed => server::unconfirmed(&address, &args.server)?,
         #[cfg(feature = "program")]
         Some(address) => server::info(&address, &args.server)?,
         None => Info::of(&context.dir)?,
@@ -79,6 +86,9 @@ struct Serving {
     max_record_bytes: u64,
     /// The code of the failure for which appends are refused.
     refusal: Option<String>,
+    /// Whether the offsets may be stale.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unconfirmed: bool,
 }
 
 impl Info {
@@ -145,15 +155,19 @@ impl Info {
 }
 
 impl Serving {
-    fn rows(&self) -> [(&'static str, String); 3] {
-        [
+    fn rows(&self) -> Vec<(&'static str, String)> {
+        let mut rows = vec![
             ("durability", self.durability.to_owned()),
             ("max record", binary_bytes(self.max_record_bytes)),
             (
                 "appends",
                 self.refusal.as_ref().map_or("taken".into(), |code| format!("refused: {code}")),
             ),
-        ]
+        ];
+        if self.unconfirmed {
+            rows.push(("offsets", "unconfirmed; other nodes may have more".to_owned()));
+        }
+        rows
     }
 }
 

@@ -85,7 +85,10 @@ impl AttemptFailure {
     pub(super) fn may_succeed_elsewhere(&self) -> bool {
         match self {
             AttemptFailure::Refused(refusal) => {
-                matches!(&refusal.code[..], "starting" | "closed" | NO_LEADER | TAKES_NO_PART)
+                matches!(
+                    &refusal.code[..],
+                    "starting" | "closed" | "catching_up" | NO_LEADER | TAKES_NO_PART
+                )
             }
             AttemptFailure::TimedOut(_) => true,
             _ => false,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout};
 use tonic::codegen::http::uri::Authority;
+use tonic::metadata::MetadataValue;
 use tonic::{Response, Status};
 
 use super::attempt::AttemptFailure;
@@ -15,7 +16,7 @@ use super::dialer::Connection;
 use super::servers::Servers;
 use super::{ClientConfig, ClientError, LogStatus, RetryConfig};
 use crate::service::{Offset, Record};
-use crate::wire::v1;
+use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
 /// A client of a server, or of a cluster. Cheap to clone; all clones share the connection.
 ///
@@ -94,10 +95,10 @@ impl Client {
     }
 
     /// Returns the status of the log, and for each of `timestamps_us` (Unix microseconds) the first offset at or after
-    /// it.
+    /// it. The offsets are linearizable: they cover everything that was acknowledged before the call.
     ///
     /// # Errors
-    /// No answer in time, or the server failed to read its log.
+    /// No response in time, a cluster without a leader, or the server failed to read its log.
     pub async fn info(&self, timestamps_us: &[u64]) -> Result<LogStatus, ClientError> {
         let request = v1::GetLogRequest { timestamps_us: timestamps_us.to_vec() };
         let call = |mut connection: Connection| {
@@ -110,6 +111,20 @@ impl Client {
             return Err(self.error(AttemptFailure::Unexpected(reason)));
         }
         Ok(LogStatus::from(response))
+    }
+
+    /// For diagnostics: returns the status as one node sees it, also without a leader. In a cluster the offsets may be
+    /// stale, so don't act on them.
+    ///
+    /// # Errors
+    /// No response in time, or the server failed to read its log.
+    pub async fn unconfirmed_info(&self) -> Result<LogStatus, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let mut request = tonic::Request::new(v1::GetLogRequest::default());
+            request.metadata_mut().insert(ALLOW_UNCONFIRMED, MetadataValue::from_static("true"));
+            connection.calls.get_log(request).await
+        };
+        self.repeat(call).await.map(LogStatus::from)
     }
 
     /// Repeats a call until it succeeds, fails for good, or the time for attempts is over.

@@ -185,9 +185,11 @@ impl ClusterLog {
         }
     }
 
-    /// Makes sure that this server knows of a record at `offset` if there is one.
+    /// Waits for a read index unless this node has the record: "out of range" names the end of the log, which must not be
+    /// stale.
     async fn confirm_end(&self, offset: Offset) -> Result<(), ServiceError> {
-        if offset < self.visible().next_offset { Ok(()) } else { self.confirm().await }
+        let local = self.records().lowest_offset()..self.visible().next_offset;
+        if local.contains(&offset) { Ok(()) } else { self.confirm().await }
     }
 
     /// Returns once this server has found no leader for so long that the others may well go on without it. Who waits for
@@ -358,16 +360,6 @@ impl CommitLog for ClusterLog {
 
     async fn change_cluster(&self, change: ClusterChange) -> Result<(), String> {
         self.member.ask_leader_for(change.into()).await
-    }
-
-    async fn info_or_refusal(&self) -> Result<LogInfo, ServiceError> {
-        let refusal = self.refusal.borrow().clone();
-        if refusal.is_none() {
-            self.confirm().await?;
-        }
-        let info = self.info();
-        // The refusal may be over by now, but these offsets weren't confirmed.
-        Ok(LogInfo { refusal: refusal.or(info.refusal), ..info })
     }
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {

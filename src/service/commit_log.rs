@@ -105,7 +105,8 @@ pub trait CommitLog: Send + Sync + 'static {
         async {}
     }
 
-    /// The extent of the log now, and whether it accepts appends. Never waits.
+    /// The extent of the log now, and whether it accepts appends. Never waits, so the offsets of a replicated log may be
+    /// stale; see [`latest_info`](CommitLog::latest_info).
     fn info(&self) -> LogInfo;
 
     /// The cluster that holds the log; `None` if only this server has it. Never waits.
@@ -129,22 +130,25 @@ pub trait CommitLog: Send + Sync + 'static {
         async { Err("the log isn't replicated: only this server has it".to_owned()) }
     }
 
-    /// Like [`info`](CommitLog::info), with everything that was acknowledged before the call. Only a replicated log may
-    /// have to ask for that.
+    /// Like [`info`](CommitLog::info), but linearizable: it covers everything that was acknowledged before the call. A
+    /// replicated log waits for a read index.
     ///
     /// # Errors
-    /// [`ServiceError::Failed`]: there is nobody to ask.
+    /// [`ServiceError::Failed`]: there is no leader, or this node doesn't catch up in time.
     fn latest_info(&self) -> impl Future<Output = Result<LogInfo, ServiceError>> + Send {
         async { Ok(self.info()) }
     }
 
-    /// Like [`latest_info`](CommitLog::latest_info), but at once if the log refuses appends. The answer then has the refusal, and
-    /// its offsets may be those of some time ago.
+    /// For diagnostics: like [`latest_info`](CommitLog::latest_info), but returns at once if the log rejects appends. The
+    /// result then has the refusal, and its offsets are unconfirmed: they may be stale, so don't act on them.
     ///
     /// # Errors
     /// [`ServiceError::Failed`]: there was somebody to ask, but no answer.
     fn info_or_refusal(&self) -> impl Future<Output = Result<LogInfo, ServiceError>> + Send {
-        async { Ok(self.info()) }
+        async {
+            let info = self.info();
+            if info.refusal.is_some() { Ok(info) } else { self.latest_info().await }
+        }
     }
 
     /// Facts about the log that have to be read from its files.

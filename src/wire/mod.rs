@@ -9,6 +9,9 @@ pub(crate) mod read_deadline;
 pub(crate) mod shared_write;
 pub(crate) mod status;
 
+/// The metadata key by which a `GetLog` call accepts offsets without a read index, with the value `true`.
+pub(crate) const ALLOW_UNCONFIRMED: &str = "proglog-allow-unconfirmed";
+
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {

@@ -68,7 +68,7 @@ fn check_ready(status: &LogStatus, expected: Option<u64>, has_others: bool) -> R
         return Err(failure.hint("records can still be read; look at the server's log"));
     }
     let next = status.next;
-    // A server that refuses appends now, such as one without a leader, may not know where the log ends.
+    // A node of version 0.1.0 reports stale offsets while it has no leader.
     match expected.filter(|_| status.refusal.is_none()).map(Offset) {
         Some(expected) if expected != next => {
             Err(Failure::from(&LogError::OffsetMismatch { expected, next }))

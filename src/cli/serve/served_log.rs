@@ -77,10 +77,6 @@ impl CommitLog for ServedLog {
         call!(self, log => log.latest_info().await)
     }
 
-    async fn info_or_refusal(&self) -> Result<LogInfo, ServiceError> {
-        call!(self, log => log.info_or_refusal().await)
-    }
-
     fn cluster(&self) -> Option<ClusterInfo> {
         call!(self, log => log.cluster())
     }

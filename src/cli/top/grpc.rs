@@ -2,31 +2,38 @@
 
 use std::time::{Duration, Instant};
 
+use tokio::runtime::Runtime;
+
 use super::sample::{Counters, Health, Sample};
-use crate::cli::blocking_client::BlockingClient;
+use crate::cli::blocking_client::runtime;
 use crate::cli::failure::Failure;
-use crate::client::{ClientConfig, LogStatus, RetryConfig};
+use crate::client::{Client, ClientConfig, LogStatus, RetryConfig};
 
 /// The time limit for one sample.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A server that is watched over gRPC.
-pub(super) struct GrpcSource(BlockingClient);
+pub(super) struct GrpcSource {
+    runtime: Runtime,
+    client: Client,
+}
 
 impl GrpcSource {
     pub(super) fn connect(address: &str, config: ClientConfig) -> Result<GrpcSource, Failure> {
         // The next sample is the next attempt.
         let retry = RetryConfig { total: Duration::ZERO, ..RetryConfig::default() };
         let config = ClientConfig { retry, call_timeout: CALL_TIMEOUT, ..config };
-        BlockingClient::connect(address, config, Duration::ZERO, &[])
-            .map(|(server, _)| GrpcSource(server))
+        let runtime = runtime()?;
+        let client = runtime.block_on(Client::connect(address, config));
+        Ok(GrpcSource { runtime, client: client.map_err(|error| Failure::from(&error))? })
     }
 
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
-        let GrpcSource(server) = self;
-        let status = server.block_on(server.client.info(&[]));
+        let GrpcSource { runtime, client } = self;
+        // A node without a leader is worth watching, too.
+        let status = runtime.block_on(client.unconfirmed_info());
         let sample = sample(status.map_err(|error| Failure::from(&error))?);
-        Ok(Sample { address: server.block_on(server.client.server()), ..sample })
+        Ok(Sample { address: runtime.block_on(client.server()), ..sample })
     }
 }
 

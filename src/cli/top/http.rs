@@ -125,7 +125,9 @@ async fn look(
     if metrics.status != StatusCode::OK {
         return Err(server.refused(&metrics));
     }
-    let about = if *may_ask_about { Some(server.get(kept, "/v1/log").await?) } else { None };
+    // A node without a leader is worth watching, too.
+    let path = "/v1/log?allow_unconfirmed=true";
+    let about = if *may_ask_about { Some(server.get(kept, path).await?) } else { None };
     let is_denied = |about: &Answer| {
         about.status == StatusCode::FORBIDDEN || about.status == StatusCode::UNAUTHORIZED
     };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures_util::StreamExt;
 use prost::Message;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::batch;
@@ -19,10 +20,12 @@ use crate::server::answer_budget::{AnswerBudget, ReservationSlot};
 use crate::server::record_check::check_records;
 use crate::server::timestamps::TimestampLimit;
 use crate::service::{
-    Appended, Batch, BatchSize, CommitLog, LogInfo, Offset, Record, ServerInfo, ServerRole,
-    ServiceError,
+    Appended, Batch, BatchSize, CommitLog, Offset, Record, ServerInfo, ServerRole, ServiceError,
 };
-use crate::wire::v1;
+use crate::wire::{ALLOW_UNCONFIRMED, v1};
+
+/// The metadata key that marks a response whose offsets may be stale.
+const UNCONFIRMED: &str = "proglog-unconfirmed";
 
 /// The most times that one call may look up.
 const MAX_TIMES: usize = 1000;
@@ -176,14 +179,24 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         request: Request<v1::GetLogRequest>,
     ) -> Result<Response<v1::GetLogResponse>, Status> {
+        let allowed = request.metadata().get(ALLOW_UNCONFIRMED);
+        let is_unconfirmed =
+            allowed.is_some_and(|value| value == "true") && self.log.is_replicated();
         let times = request.into_inner().timestamps_us;
         if times.len() > MAX_TIMES {
             let message =
                 format!("the request has {} times, over the limit of {MAX_TIMES}", times.len());
             return Err(invalid("too_many_times", &message, "ask about fewer at a time"));
         }
+        if !is_unconfirmed {
+            self.log.latest_info().await.map_err(|error| status(&error))?;
+        }
         let described = describe(&*self.log, &times).await;
-        Ok(with_summary(None, described.map_err(|error| status(&error))?))
+        let mut response = with_summary(None, described.map_err(|error| status(&error))?);
+        if is_unconfirmed {
+            response.metadata_mut().insert(UNCONFIRMED, MetadataValue::from_static("true"));
+        }
+        Ok(response)
     }
 }
 
@@ -222,7 +235,6 @@ async fn describe<L: CommitLog>(
     for &timestamp_us in timestamps_us {
         offsets_at.push(log.offset_at_time(timestamp_us).await?.0);
     }
-    let LogInfo { refusal, .. } = log.info_or_refusal().await?;
     let details = log.details().await?;
     // Read last, so that none of the offsets above is past the end that it reports.
     let info = log.info();
@@ -236,7 +248,7 @@ async fn describe<L: CommitLog>(
         size_bytes: details.size_bytes,
         durability: v1::Durability::from(info.durability).into(),
         max_record_bytes: info.max_record_bytes,
-        refusal: refusal.or(info.refusal).map(|refusal| v1::Refusal {
+        refusal: info.refusal.map(|refusal| v1::Refusal {
             code: refusal.code().to_owned(),
             message: refusal.to_string(),
         }),

@@ -10,9 +10,11 @@ use utoipa::ToSchema;
 use super::super::app::App;
 use super::super::document::document;
 use super::super::problem::Problem;
-use super::super::query::Query;
-use crate::service::{Checksums, CommitLog, LogInfo, ServiceError};
+use super::super::query::{Query, truth};
+use crate::service::{Checksums, CommitLog, ServiceError};
 use crate::text::time::display_time;
+
+const ALLOW_UNCONFIRMED: &str = "allow_unconfirmed";
 
 /// A summary of the log.
 #[derive(Serialize, ToSchema)]
@@ -43,6 +45,10 @@ pub(in crate::server::http) struct About {
     max_record_bytes: u64,
     /// Why appends are refused; `null` if they are accepted.
     refusal: Option<Refusal>,
+    /// Present and true if the offsets are those of this node of a cluster, which may be stale.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    unconfirmed: bool,
 }
 
 /// Why appends are refused.
@@ -63,21 +69,29 @@ impl From<ServiceError> for Refusal {
 }
 
 /// Describe the log
+///
+/// The offsets are linearizable: a node of a cluster waits until the leader confirms them.
 #[utoipa::path(
     method(get, head),
     path = "/v1/log",
     tag = "log",
+    params(
+        ("allow_unconfirmed" = Option<bool>, Query, description = "For diagnostics: respond at once, also without a leader, with offsets that may be stale"),
+    ),
     responses(
         (status = 200, description = "A summary of the log", body = About, content_type = "application/json"),
-        (status = 400, description = "The query has a parameter, but none are supported"),
+        (status = 400, description = "A parameter is invalid"),
     ),
 )]
 pub(super) async fn about<L: CommitLog>(
     State(app): State<Arc<App<L>>>,
     request: Request,
 ) -> Result<Response, Problem> {
-    Query::of(&request, &[])?;
-    let LogInfo { refusal, .. } = app.log.info_or_refusal().await?;
+    let allowed = Query::of(&request, &[ALLOW_UNCONFIRMED])?.get(ALLOW_UNCONFIRMED, truth)?;
+    let unconfirmed = allowed == Some(true) && app.log.is_replicated();
+    if !unconfirmed {
+        app.log.latest_info().await?;
+    }
     let details = app.log.details().await?;
     let info = app.log.info();
     let about = About {
@@ -93,7 +107,8 @@ pub(super) async fn about<L: CommitLog>(
         damaged: details.n_damaged,
         role: app.log.cluster().map_or("standalone", |cluster| cluster.role().as_str()),
         max_record_bytes: info.max_record_bytes,
-        refusal: refusal.or(info.refusal).map(Refusal::from),
+        refusal: info.refusal.map(Refusal::from),
+        unconfirmed,
     };
     Ok(document(&about)?)
 }
