@@ -1,11 +1,14 @@
 //! Turns a stream of requests into batches: requests that have arrived together are appended together.
 
+use std::mem;
+
 use futures_util::future::FutureExt;
 use tonic::{Code, Status, Streaming};
 
 use super::batch::new_record;
 use super::status::status;
 use crate::log::TYPE_LOST;
+use crate::server::byte_budget::{ByteBudget, Reservation};
 use crate::server::timestamps::TimestampLimit;
 use crate::service::{Batch, NewRecord, Offset, ServiceError};
 use crate::wire::v1;
@@ -26,9 +29,14 @@ pub(super) struct BatchStream {
     requests: Streaming<v1::ProduceRequest>,
     max_record_bytes: u64,
     timestamps: TimestampLimit,
-    /// A request that didn't fit into the previous batch.
+    /// The next batch so far, and its size in memory.
+    batch: Batch,
+    batch_bytes: u64,
+    /// Counts what was gathered ahead against the server's memory.
+    reservation: Reservation,
+    /// A request that didn't fit into that batch.
     held_back: Option<StreamRecord>,
-    /// How the stream ended, if it did so while a batch was being filled.
+    /// How the stream ended, if it has.
     end: Option<Option<Status>>,
 }
 
@@ -44,50 +52,79 @@ impl BatchStream {
         max_record_bytes: u64,
         timestamps: TimestampLimit,
     ) -> BatchStream {
-        BatchStream { requests, max_record_bytes, timestamps, held_back: None, end: None }
+        BatchStream {
+            requests,
+            max_record_bytes,
+            timestamps,
+            batch: Batch::default(),
+            batch_bytes: 0,
+            reservation: Reservation::default(),
+            held_back: None,
+            end: None,
+        }
     }
 
-    /// The memory of the request that is kept for the next batch.
-    pub(super) fn held_back_bytes(&self) -> u64 {
-        self.held_back.as_ref().map_or(0, |request| request.record.size().memory_bytes)
+    /// The memory of the requests that are kept for the next batch.
+    pub(super) const fn held_back_bytes(&self) -> u64 {
+        self.batch_bytes
     }
 
-    /// Waits for a request, and makes a batch of it and of those that have arrived after it. The future may be dropped
-    /// while it waits: no request is lost.
+    /// Waits for a request, and returns a batch of all that have arrived. Cancel safe.
     pub(super) async fn next(&mut self) -> NextBatch {
-        let first = match self.held_back.take() {
-            Some(request) => request,
-            None => match self.first().await {
-                Ok(first) => first,
-                Err(end) => return NextBatch::End(end),
-            },
-        };
-        let mut bytes = first.record.size().memory_bytes;
-        let StreamRecord { record, expected_offset } = first;
-        let mut batch = Batch { records: vec![record], expected_offset };
-        while batch.records.len() < MAX_BATCH_RECORDS && self.end.is_none() {
-            let Some(request) = self.requests.message().now_or_never() else { break };
-            match self.check(request) {
-                Ok(next) => {
-                    bytes += next.record.size().memory_bytes;
-                    if bytes > MAX_BATCH_BYTES || !follows(&batch, next.expected_offset) {
-                        self.held_back = Some(next);
-                        break;
-                    }
-                    batch.records.push(next.record);
-                }
-                Err(end) => self.end = Some(end),
-            }
+        if self.batch.records.is_empty() && self.end.is_none() {
+            self.receive().await;
+        }
+        while !self.is_complete() && self.receive().now_or_never().is_some() {}
+        if self.batch.records.is_empty() {
+            return NextBatch::End(self.end.clone().flatten());
+        }
+        let batch = mem::take(&mut self.batch);
+        (self.batch_bytes, self.reservation) = (0, Reservation::default());
+        if let Some(request) = self.held_back.take() {
+            self.add(request);
         }
         NextBatch::Batch(batch)
     }
 
-    async fn first(&mut self) -> Result<StreamRecord, Option<Status>> {
-        if let Some(end) = self.end.take() {
-            return Err(end);
+    /// Receives requests until the next batch is complete, or `budget` has no memory for it. Cancel safe.
+    pub(super) async fn gather(&mut self, budget: &ByteBudget) {
+        loop {
+            let held_back = self.held_back.as_ref().map(|request| request.record.size());
+            let bytes = self.batch_bytes + held_back.map_or(0, |size| size.memory_bytes);
+            if budget.resize(&mut self.reservation, budget.clamp(bytes)).is_err()
+                || self.is_complete()
+            {
+                return;
+            }
+            self.receive().await;
         }
+    }
+
+    fn is_complete(&self) -> bool {
+        self.batch.records.len() >= MAX_BATCH_RECORDS
+            || self.held_back.is_some()
+            || self.end.is_some()
+    }
+
+    async fn receive(&mut self) {
         let request = self.requests.message().await;
-        self.check(request)
+        match self.check(request) {
+            Ok(request) => self.add(request),
+            Err(end) => self.end = Some(end),
+        }
+    }
+
+    /// Adds a request to the batch, or holds it back for the one after.
+    fn add(&mut self, request: StreamRecord) {
+        let bytes = self.batch_bytes + request.record.size().memory_bytes;
+        if self.batch.records.is_empty() {
+            self.batch.expected_offset = request.expected_offset;
+        } else if bytes > MAX_BATCH_BYTES || !follows(&self.batch, request.expected_offset) {
+            self.held_back = Some(request);
+            return;
+        }
+        self.batch_bytes = bytes;
+        self.batch.records.push(request.record);
     }
 
     /// Checks what the log would check, so that a bad record doesn't have the whole batch refused, with good records

@@ -77,6 +77,10 @@ impl MessageLimits {
         (request.map(limited), memory)
     }
 
+    pub(super) const fn budget(&self) -> &ByteBudget {
+        &self.budget
+    }
+
     /// Waits until the log takes a batch. If it doesn't at once, `n_bytes` of memory are reserved meanwhile; from then
     /// on the batch counts in the log's own budget.
     ///

@@ -1,8 +1,7 @@
-//! Answers a stream of appends.
+//! Serves `ProduceStream`.
 //!
-//! A task puts requests that have arrived together into a batch, and submits it without waiting for the batch before
-//! it. Meanwhile the answer acknowledges the batches in order. So many batches of a stream can share a sync, and all
-//! that a stream costs is that task and one bounded queue.
+//! A stream has one batch in flight, and its next batch gathers meanwhile. With two in flight the log could reject the
+//! first and accept the second, as it does across a failover. So the log always holds a prefix of the stream.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,23 +14,15 @@ use super::batch_stream::{BatchStream, NextBatch};
 use super::messages::MessageLimits;
 use super::status::status;
 use crate::server::Shutdown;
-use crate::service::{Appended, Batch, CommitLog, PendingAppend, ServiceError};
+use crate::service::{Appended, Batch, CommitLog, ServiceError};
 use crate::wire::v1;
 
-/// The most batches of a stream that are submitted and not yet acknowledged.
-const MAX_UNACKNOWLEDGED: usize = 64;
+/// The most appended batches whose acknowledgements the client hasn't read. Beyond that, backpressure stops the stream.
+const MAX_UNREAD: usize = 64;
 
 /// The answers to a stream of requests.
 pub(super) type Acknowledgements =
     Pin<Box<dyn Stream<Item = Result<v1::ProduceResponse, Status>> + Send>>;
-
-/// The outcome of a batch, or the end of the stream.
-enum Outcome {
-    Pending(PendingAppend),
-    Known(Result<Appended, ServiceError>),
-    /// Ends the stream, after the outcomes of all batches before this.
-    End(Status),
-}
 
 /// The log that batches go to, and the limits on memory for those that wait.
 #[derive(Debug)]
@@ -46,15 +37,9 @@ pub(super) fn stream<L: CommitLog>(
     batches: BatchStream,
     shutdown: Shutdown,
 ) -> Acknowledgements {
-    let (outcomes, submitted) = mpsc::channel(MAX_UNACKNOWLEDGED);
-    tokio::spawn(submit_all(target, batches, outcomes, shutdown));
-    let acknowledged = stream::unfold(Some(submitted), async |submitted| {
-        let mut submitted = submitted?;
-        let acknowledged = acknowledge(submitted.recv().await?).await;
-        // Nothing is acknowledged after a failure.
-        let rest = acknowledged.is_ok().then_some(submitted);
-        Some((acknowledged, rest))
-    });
+    let (results, mut unread) = mpsc::channel(MAX_UNREAD);
+    tokio::spawn(append_all(target, batches, results, shutdown));
+    let acknowledged = stream::poll_fn(move |context| unread.poll_recv(context));
     Box::pin(acknowledged.flat_map(|batch| match batch {
         Ok(appended) => {
             let offsets = appended.first_offset.0..=appended.last_offset.0;
@@ -64,52 +49,48 @@ pub(super) fn stream<L: CommitLog>(
     }))
 }
 
-async fn acknowledge(outcome: Outcome) -> Result<Appended, Status> {
-    match outcome {
-        Outcome::Pending(pending) => pending.await.map_err(|error| status(&error)),
-        Outcome::Known(result) => result.map_err(|error| status(&error)),
-        Outcome::End(status) => Err(status),
-    }
-}
-
-/// Submits batches until the client is done, a batch is refused, the client no longer reads acknowledgements, or the
-/// server stops.
-async fn submit_all<L: CommitLog>(
+/// Appends batches until the client is done or gone, a batch fails, or the server stops.
+async fn append_all<L: CommitLog>(
     target: AppendTarget<L>,
     mut batches: BatchStream,
-    outcomes: mpsc::Sender<Outcome>,
+    results: mpsc::Sender<Result<Appended, Status>>,
     mut shutdown: Shutdown,
 ) {
     loop {
         let next = tokio::select! {
-            next = batches.next() => next,
+            biased;
             () = shutdown.requested() => NextBatch::End(Some(status(&ServiceError::Closed))),
-            () = outcomes.closed() => return,
+            () = results.closed() => return,
+            next = batches.next() => next,
         };
-        let outcome = match next {
-            NextBatch::Batch(batch) => submit(&target, batch, batches.held_back_bytes()).await,
+        let result = match next {
+            NextBatch::Batch(batch) => {
+                append(&target, batch, &mut batches).await.map_err(|error| status(&error))
+            }
             NextBatch::End(None) => return,
-            NextBatch::End(Some(status)) => Outcome::End(status),
+            NextBatch::End(Some(status)) => Err(status),
         };
-        let goes_on = matches!(outcome, Outcome::Pending(_) | Outcome::Known(Ok(_)));
-        if outcomes.send(outcome).await.is_err() || !goes_on {
+        if let Err(status) = result {
+            let _ = results.send(Err(status)).await;
+            return;
+        }
+        if results.send(result).await.is_err() {
             return;
         }
     }
 }
 
-/// Submits a batch. If it expects an offset, waits for its outcome: the batches after it may be appended only if it
-/// was.
-async fn submit<L: CommitLog>(
+/// Appends a batch, and gathers the next one meanwhile.
+async fn append<L: CommitLog>(
     target: &AppendTarget<L>,
     batch: Batch,
-    held_back_bytes: u64,
-) -> Outcome {
-    let is_conditional = batch.expected_offset.is_some();
-    let n_bytes = batch.size().memory_bytes + held_back_bytes;
-    match target.limits.submit(n_bytes, target.log.submit(batch)).await {
-        Ok(pending) if is_conditional => Outcome::Known(pending.await),
-        Ok(pending) => Outcome::Pending(pending),
-        Err(error) => Outcome::Known(Err(error)),
+    batches: &mut BatchStream,
+) -> Result<Appended, ServiceError> {
+    let n_bytes = batch.size().memory_bytes + batches.held_back_bytes();
+    let mut pending = target.limits.submit(n_bytes, target.log.submit(batch)).await?;
+    tokio::select! {
+        biased;
+        result = &mut pending => result,
+        () = batches.gather(target.limits.budget()) => pending.await,
     }
 }
