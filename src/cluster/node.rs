@@ -179,6 +179,7 @@ impl Shared {
             neighbours: Arc::clone(&self.neighbours),
             damage: Arc::default(),
             reads: Default::default(),
+            quorum: Default::default(),
         };
         let (log, thread) = (Arc::new(log), self.thread.clone());
         let started = Consensus::start(log, links.clone(), self.config.timing, thread).await;

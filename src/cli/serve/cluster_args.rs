@@ -24,8 +24,8 @@ use crate::server::reachable;
 use crate::service::ProgressNote;
 use crate::text::time::parse_duration;
 
-/// How often a leader that is waited for says that it is there: so many times within the shortest wait.
-const HEARTBEATS: u32 = 6;
+/// Heartbeats per election timeout. openraft waits one interval for a response, so more would limit the round trip further.
+const HEARTBEATS: u32 = 4;
 
 /// The flags of a cluster.
 #[derive(Args, Clone, Debug)]
@@ -80,6 +80,8 @@ pub(super) struct ClusterArgs {
     peer_tls_ca: Option<PathBuf>,
 
     /// How long the others wait for a silent leader before they elect another one, at least
+    ///
+    /// Failover takes up to twice this time. It has to be at least five times the round trip between nodes.
     #[arg(
         long,
         env = "PROGLOG_ELECTION_TIMEOUT",

@@ -7,6 +7,7 @@
 
 mod answers;
 mod changes;
+mod check_quorum;
 mod copies;
 mod disk_threads;
 mod disk_waits;
@@ -47,6 +48,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 pub(super) use self::changes::{Changed, Turn};
+use self::check_quorum::CheckQuorum;
 use self::log_store::LogStore;
 pub(super) use self::member_list::{list_of_one, read_list};
 pub(super) use self::network::Links;
@@ -58,7 +60,6 @@ use self::shared_log::SharedLog;
 pub(super) use self::shared_log::Visible;
 use self::short_way::ShortWay;
 pub(super) use self::standing::Standing;
-use self::standing::TermStart;
 use self::state_machine::StateMachine;
 pub(super) use self::types::Outcome;
 use self::types::{Data, Types};
@@ -93,7 +94,7 @@ pub(super) struct Consensus {
     /// How long a leader may be without an answer of a majority, and how long it may say nothing to this member.
     patience: Duration,
     thread: TaskThread,
-    elected: Arc<TermStart>,
+    quorum: CheckQuorum,
     reads: PendingReads,
     short_way: ShortWay,
     /// Held during a change of the members.
@@ -113,18 +114,20 @@ impl Consensus {
         let store = LogStore::new(log.clone(), Some(links.clone()))?;
         let machine = StateMachine::new(log.clone());
         let (neighbours, reads) = (Arc::clone(&links.neighbours), links.reads.clone());
+        let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
         // openraft starts its tasks where it is started itself.
         let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
         let (raft, patience) = (raft.map_err(io::Error::other)?, 2 * timing.election);
         log.follow(raft.server_metrics());
+        quorum.watch(raft.metrics(), patience);
         let consensus = Consensus {
             raft,
             log,
             neighbours,
             patience,
             thread,
-            elected: Arc::default(),
+            quorum,
             reads,
             short_way: ShortWay::default(),
             changing: Arc::default(),

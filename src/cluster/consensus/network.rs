@@ -22,6 +22,7 @@ use super::super::damage::Damage;
 use super::super::neighbours::Neighbours;
 use super::super::peer::Peer;
 use super::super::protocol::PROTOCOLS;
+use super::check_quorum::CheckQuorum;
 use super::entries_call::EntriesCall;
 use super::messages;
 use super::pending_reads::PendingReads;
@@ -44,6 +45,7 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) neighbours: Arc<Neighbours>,
     pub(in crate::cluster) damage: Arc<Damage>,
     pub(in crate::cluster) reads: PendingReads,
+    pub(in crate::cluster) quorum: CheckQuorum,
 }
 
 impl Links {
@@ -180,6 +182,9 @@ impl RaftNetworkV2<Types> for Link {
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        if !self.links.quorum.sends_heartbeats() {
+            return Err(Unreachable::from_string("no quorum responds, so heartbeats pause").into());
+        }
         let (mut calls, sent) = (self.calls(Lane::Pulse)?, SentRange::of(&request));
         let request = messages::from_append(request, self.route()).map_err(unreachable)?;
         let answered = in_time(option.hard_ttl(), calls.append_entries(request)).await;

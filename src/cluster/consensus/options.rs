@@ -7,7 +7,7 @@ use openraft::{Config, SnapshotPolicy};
 /// How fast the members notice that a leader is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// How often the leader says that it is there. Default 250 ms.
+    /// The heartbeat interval, and the longest round trip between nodes that works. Default 375 ms.
     pub heartbeat: Duration,
     /// How long the others wait for that before they elect another one: between this time and twice as long. At least three
     /// times `heartbeat`. Default 1.5 s. Disks in clouds may stall for longer than a second.
@@ -16,7 +16,7 @@ pub struct Timing {
 
 impl Default for Timing {
     fn default() -> Timing {
-        Timing { heartbeat: Duration::from_millis(250), election: Duration::from_millis(1500) }
+        Timing { heartbeat: Duration::from_millis(375), election: Duration::from_millis(1500) }
     }
 }
 
@@ -26,12 +26,12 @@ pub(super) fn options(timing: Timing) -> Config {
     let election = ms(timing.election);
     Config {
         heartbeat_interval: ms(timing.heartbeat),
-        // openraft waits for the longer time, and then for a random one between the two: together 1.3 to 1.8 times
-        // `election`. What is left of twice that time is for the votes.
-        election_timeout_min: election.saturating_mul(2) / 5,
+        // openraft waits for the longer time, and then for a random one between the two: together 1.4 to 1.8 times
+        // `election`, counted from the last heartbeat. What is left of twice that time is for the votes.
+        election_timeout_min: election / 2,
         election_timeout_max: election.saturating_mul(9) / 10,
-        // Voters that still hear a leader without a majority would never elect another one.
-        quorum_loss_probe_interval: Some(election.saturating_mul(4)),
+        // It stops heartbeats as soon as the lease ends, so a short pause would cause an election. See `check_quorum`.
+        quorum_loss_probe_interval: None,
         enable_pre_vote: Some(true),
         // A leader that has lost its unsynced tail would give out offsets again.
         enable_leader_restore: Some(false),
@@ -51,13 +51,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_is_replaced_within_twice_the_time_that_was_asked_for() {
+    fn a_leader_is_replaced_between_the_election_timeout_and_twice_that() {
         for election in [300, 1500, 60_000] {
             let heartbeat = Duration::from_millis(election / 3);
             let timing = Timing { heartbeat, election: Duration::from_millis(election) };
             let options = options(timing).validate().expect("options that openraft takes");
             let (shortest, longest) = (options.election_timeout_min, options.election_timeout_max);
-            assert!(longest + shortest > election && 2 * longest < 2 * election);
+            // The last heartbeat before a pause may be a whole interval old.
+            assert!(longest + shortest > election + options.heartbeat_interval);
+            assert!(longest < election);
         }
     }
 }

@@ -1,14 +1,13 @@
 //! How a member sees its cluster: who leads, who belongs to it, and what is wrong with itself.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
-use openraft::{Instant, ServerState};
 use tokio::time::timeout;
 
 use super::super::peer::Peer;
@@ -48,24 +47,6 @@ impl Standing {
             |wait: Duration| format!("its disk hasn't finished a write for {} s", wait.as_secs());
         let wait = || self.disk_wait.map(hangs);
         self.failure.clone().or_else(|| self.shortage.clone()).or_else(wait)
-    }
-}
-
-/// Since when this member has led the current term without an answer of a majority, as far as it was asked.
-#[derive(Debug, Default)]
-pub(super) struct TermStart(Mutex<Option<(u64, tokio::time::Instant)>>);
-
-impl TermStart {
-    /// For how long this has been the current term.
-    fn elapsed(&self, term: u64) -> Duration {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match *seen {
-            Some((last, since)) if last == term => since.elapsed(),
-            _ => {
-                *seen = Some((term, tokio::time::Instant::now()));
-                Duration::ZERO
-            }
-        }
     }
 }
 
@@ -158,17 +139,8 @@ impl Consensus {
     pub(in crate::cluster) fn leader(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        // Nobody has to answer a sole voter.
-        let has_others = metrics.membership_config.membership().voter_ids().count() > 1;
-        let is_cut_off = || {
-            let silence = match &metrics.last_quorum_acked {
-                Some(acked) => acked.elapsed(),
-                None => self.elected.elapsed(metrics.current_term),
-            };
-            has_others && silence > self.patience
-        };
         let leader = metrics.current_leader.filter(|leader| match metrics.state {
-            ServerState::Leader => !is_cut_off(),
+            ServerState::Leader => self.quorum.overdue(&metrics).is_none(),
             ServerState::Shutdown => false,
             _ => self.neighbours.has_led(*leader, self.patience),
         });

@@ -38,6 +38,7 @@ async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
         neighbours: Arc::default(),
         damage: Arc::default(),
         reads: Default::default(),
+        quorum: Default::default(),
     };
     let log = Arc::new(log.expect("a new member"));
     let consensus = Consensus::start(log, links.clone(), Timing::default(), thread).await;
