@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use tonic::Streaming;
 
 use super::channels::Lane;
+use super::keepalive::{self, is_keepalive};
 use super::member::Member;
 use super::proposals::{Verdict, verdict};
 use crate::log::Offset;
@@ -40,7 +41,8 @@ impl Forward {
         let (batches, mut unsent) = mpsc::channel(MAX_UNSENT);
         let messages = stream::poll_fn(move |context| unsent.poll_recv(context));
         // The leader answers before the first batch. So whatever fails until then, none was sent.
-        let answered = timeout(LEADER_TIMEOUT, calls.append(messages)).await.ok()?;
+        let answered =
+            timeout(LEADER_TIMEOUT, calls.append(keepalive::request(messages))).await.ok()?;
         let answered =
             answered.inspect_err(|error| tracing::debug!(%error, "no way to the leader"));
         let (waiting, senders) = mpsc::unbounded_channel();
@@ -76,12 +78,11 @@ async fn hand_out(
     mut answers: Streaming<peers::Appended>,
     mut waiting: mpsc::UnboundedReceiver<(Option<Offset>, oneshot::Sender<Verdict>)>,
 ) {
-    while let Some((expected, sender)) = waiting.recv().await {
-        match answers.message().await {
-            Ok(Some(appended)) => {
-                let _ = sender.send(verdict(appended, expected));
-            }
-            Ok(None) | Err(_) => return,
+    while let Ok(Some(appended)) = answers.message().await {
+        if is_keepalive(&appended) {
+            continue;
         }
+        let Ok((expected, sender)) = waiting.try_recv() else { return };
+        let _ = sender.send(verdict(appended, expected));
     }
 }

@@ -41,6 +41,7 @@ mod figures;
 mod forward;
 mod founding;
 mod incidents;
+mod keepalive;
 mod lags;
 mod leaders;
 mod machine;

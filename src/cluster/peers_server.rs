@@ -17,6 +17,7 @@ use tracing::Instrument;
 
 use super::channels::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES};
 use super::due_verdicts::DueVerdict;
+use super::keepalive;
 use super::machine::{Listener, spawn_blocking};
 use super::member::Member;
 use super::node::Shared;
@@ -206,6 +207,7 @@ impl Peers for PeersService {
         request: Request<Streaming<peers::AppendEntriesRequest>>,
     ) -> Result<Response<Answers>, Status> {
         let member = self.own_member()?;
+        let has_keepalive = keepalive::is_requested(&request);
         let service = PeersService { shared: Arc::clone(&self.shared) };
         let requests = request.into_inner().map(move |request| {
             let request = request?;
@@ -215,9 +217,10 @@ impl Peers for PeersService {
         let start = Some(member.links.start);
         let mut answers = member.consensus.append_all(requests).await;
         let answers = stream::poll_fn(move |context| answers.poll_recv(context));
-        Ok(Response::new(Box::pin(answers.map(move |answer| {
+        let answers = answers.map(move |answer| {
             answer.map(|answer| peers::AppendEntriesResponse { start, ..answer })
-        }))))
+        });
+        Ok(keepalive::respond(answers, has_keepalive))
     }
 
     async fn vote(
@@ -271,10 +274,11 @@ impl Peers for PeersService {
         request: Request<Streaming<peers::Batch>>,
     ) -> Result<Response<Verdicts>, Status> {
         let member = self.own_member()?;
+        let has_keepalive = keepalive::is_requested(&request);
         let batches =
             Batches { member: member.clone(), messages: request.into_inner(), route: None };
         let appended = stream::unfold((batches, FuturesOrdered::new()), next_verdict);
-        Ok(Response::new(Box::pin(appended.map(Ok))))
+        Ok(keepalive::respond(appended.map(Ok), has_keepalive))
     }
 
     async fn get_read_index(

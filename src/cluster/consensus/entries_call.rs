@@ -12,6 +12,7 @@ use tokio::time::{Duration, Interval, MissedTickBehavior, interval};
 use tonic::{Status, Streaming};
 
 use super::super::channels::Lane;
+use super::super::keepalive::{self, is_keepalive};
 use super::messages;
 use super::network::{ENTRIES_TIMEOUT, Link, in_time, unreachable};
 use super::types::Types;
@@ -54,10 +55,11 @@ where
         let is_open = Arc::downgrade(&open);
         let mut calls = link.calls(Lane::Entries)?;
         // hyper would go on to send what is in the channel after the call was dropped.
-        let call = calls.replicate(stream::poll_fn(move |context| match is_open.strong_count() {
+        let unsent = stream::poll_fn(move |context| match is_open.strong_count() {
             0 => Poll::Ready(None),
             _ => unsent.poll_recv(context),
-        }));
+        });
+        let call = calls.replicate(keepalive::request(unsent));
         let answers = in_time(OPEN_TIMEOUT, call).await.map_err(unreachable)?;
         let (is_complete, unanswered) = (false, Unanswered::new());
         let mut checks = interval(CHECK_INTERVAL);
@@ -84,10 +86,13 @@ where
             let sends_more = !self.is_complete && self.unanswered.has_room();
             tokio::select! {
                 biased;
-                answer = self.answers.message() => match self.take(answer) {
-                    Ok(Ok(last))
-                        if self.unanswered.ends_with(last) && self.link.is_read_pending() => {}
-                    taken => return Some(taken),
+                answer = self.answers.message() => match answer {
+                    Ok(Some(answer)) if is_keepalive(&answer) => self.unanswered.note_keepalive(),
+                    answer => match self.take(answer) {
+                        Ok(Ok(last))
+                            if self.unanswered.ends_with(last) && self.link.is_read_pending() => {}
+                        taken => return Some(taken),
+                    },
                 },
                 request = self.requests.next(), if sends_more => match request {
                     Some(request) => if let Err(status) = self.send(request) {

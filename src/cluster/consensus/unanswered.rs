@@ -76,6 +76,11 @@ impl Unanswered {
         self.messages.push_back(sent);
     }
 
+    /// Notes that the peer is alive, though it may still be receiving the first message.
+    pub(super) fn note_keepalive(&mut self) {
+        self.since = Instant::now();
+    }
+
     /// Removes the message that an answer is for.
     pub(super) fn take(&mut self) -> Option<SentRange> {
         let sent = self.messages.pop_front()?;
