@@ -109,7 +109,7 @@ pub(crate) fn run(
         }
         ClusterCommand::Lead { name, server } => {
             let next = name.clone().unwrap_or_else(|| "another server".to_owned());
-            (server, ClusterChange::Lead(name), format!("{next} was asked to lead"))
+            (server, ClusterChange::Lead(name), format!("{next} leads now"))
         }
     };
     let (runtime, client) = server.client(DEFAULT_SERVER)?;

@@ -18,7 +18,7 @@ use super::node::Shared;
 use super::proposals::no_leader;
 use super::reads::Reads;
 use super::retention::LedLog;
-use super::{damage, disk, figures, incidents, leaders, readiness, refusal, status};
+use super::{change_router, damage, disk, figures, incidents, leaders, readiness, refusal, status};
 use crate::log::member::MemberLog;
 use crate::log::{CommittedLog, DEFAULT_MAX_WAITING_BYTES, Durability, LogError, Offset};
 use crate::service::{
@@ -359,7 +359,10 @@ impl CommitLog for ClusterLog {
     }
 
     async fn change_cluster(&self, change: ClusterChange) -> Result<(), String> {
-        self.member.ask_leader_for(change.into()).await
+        if let Some(refusal) = self.info().refusal.filter(refusal::is_final) {
+            return Err(refusal.to_string());
+        }
+        change_router::route(&self.shared, &self.member, change.into()).await
     }
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {

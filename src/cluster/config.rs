@@ -20,7 +20,8 @@ pub struct NodeConfig {
     pub log: LogConfig,
     /// Where it looks for others as long as its directory is empty.
     pub seeds: Seeds,
-    /// Whether it asks for a vote once it has the log, unless another server of its name has one.
+    /// Whether it promotes itself to a voter once it has caught up, in place of the voter of its name if there is one. It
+    /// isn't ready before.
     pub wants_vote: bool,
     /// `HOST:PORT` at which the others reach its port for peers.
     pub peer_address: String,

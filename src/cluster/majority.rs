@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::consensus::{Changed, Turn};
+use super::consensus::{ChangeError, Changed, Turn};
 use super::member::Member;
 use crate::wire::peers;
 
@@ -44,12 +44,10 @@ impl Member {
         self.consensus.ask_for_answers().await;
         while !self.consensus.ready_members(begun, end).contains(&id) {
             if self.consensus.leader() != Some(self.id()) {
-                return Err(
-                    "another server leads by now: look at the servers, and try again".to_owned()
-                );
+                return Err(ChangeError::NotLeader);
             }
             if begun.elapsed() > WAIT {
-                return Err(self.unready(id, name));
+                return Err(self.unready(id, name).into());
             }
             sleep(CHECK_INTERVAL).await;
         }
@@ -89,7 +87,7 @@ impl Member {
                 break;
             }
             if begun.elapsed() > WAIT {
-                return Err(match new {
+                return Err(ChangeError::Rejected(match new {
                     Some(new) => self.unready(new.id, &new.name),
                     None => format!(
                         "{majority} of {} would have to run, but {} doesn't answer or lacks a part of the log: mend or \
@@ -97,7 +95,7 @@ impl Member {
                         names(&voters),
                         names(missing.iter().copied())
                     ),
-                });
+                }));
             }
             sleep(CHECK_INTERVAL).await;
         }
@@ -106,8 +104,7 @@ impl Member {
             Some(leader) if leader == self.id() => {
                 self.consensus.change_voters(turn, added, removed).await
             }
-            Some(_) => Err("another server leads now: try again".to_owned()),
-            None => Err("the cluster has no leader now: try again later".to_owned()),
+            _ => Err(ChangeError::NotLeader),
         }
     }
 }

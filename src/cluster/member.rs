@@ -9,7 +9,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use super::channels::Lane;
-use super::consensus::{Changed, Consensus, Links, Undecided};
+use super::consensus::{ChangeError, Changed, Consensus, Links, Undecided};
 use super::disk::Disk;
 use super::lags::Lags;
 use super::machine::spawn_blocking;
@@ -18,7 +18,7 @@ use super::proposals::{Proposals, no_leader};
 use crate::log::{LogError, Offset};
 use crate::service::{ClusterChange, ServiceError};
 use crate::wire::peers::peers_client::PeersClient;
-use crate::wire::peers::{self, ChangeRequest, change_request::Change};
+use crate::wire::peers::{self, change_request::Change};
 
 /// How long a leader that stops waits until another one leads.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -47,6 +47,12 @@ pub(super) struct Member {
 impl Member {
     pub(super) const fn id(&self) -> u64 {
         self.links.from
+    }
+
+    /// Where this node calls another member.
+    pub(super) fn address_of(&self, id: u64) -> String {
+        let agreed = || self.consensus.peer(id).unwrap_or_default().address;
+        self.links.neighbours.address(id).unwrap_or_else(agreed)
     }
 
     /// The methods of another member.
@@ -104,25 +110,13 @@ impl Member {
             return Err(format!(
                 "another server called {} runs: each one needs a name of its own",
                 peer.name
-            ));
+            )
+            .into());
         }
         for lost in namesakes.iter().filter(|other| !other.is_voter) {
             self.consensus.remove_learner(&turn, lost.id).await?;
         }
         self.consensus.add_learner(&turn, id, peer).await
-    }
-
-    /// Asks the leader, which may be this server, for a change of who votes or leads.
-    pub(super) async fn ask_leader_for(&self, change: Change) -> Changed {
-        let no_leader = || "the cluster has no leader now".to_owned();
-        let leader = self.consensus.leader().ok_or_else(no_leader)?;
-        if leader == self.id() {
-            return self.change(change).await;
-        }
-        let mut calls = self.calls(leader, Lane::Clients).map_err(|_| no_leader())?;
-        let request = ChangeRequest { route: Some(self.links.route(leader)), change: Some(change) };
-        let changed = calls.change(request).await;
-        changed.map(drop).map_err(|status| status.message().to_owned())
     }
 
     /// Changes who votes or leads, as this leader.
@@ -137,12 +131,12 @@ impl Member {
         let turn = self.consensus.begin_change().await?;
         match change {
             Change::Add(name) if self.find(&name, true).is_some() => {
-                Err(match self.find(&name, false) {
+                Err(ChangeError::Rejected(match self.find(&name, false) {
                     Some(_) => format!(
                         "{name} had a vote before it lost its disk: `proglog cluster replace {name}` gives it back"
                     ),
                     None => format!("{name} has a vote already"),
-                })
+                }))
             }
             Change::Add(name) => {
                 let new = self.find(&name, false).ok_or_else(|| {
@@ -153,7 +147,7 @@ impl Member {
             Change::Remove(name) => match (self.find(&name, true), self.find(&name, false)) {
                 (Some(voter), _) => self.change_voters(&turn, None, Some(voter)).await,
                 (None, Some(learner)) => self.consensus.remove_learner(&turn, learner).await,
-                (None, None) => Err(format!("no server is called {name}")),
+                (None, None) => Err(format!("no server is called {name}").into()),
             },
             Change::Replace(name) => {
                 let old =
@@ -177,7 +171,7 @@ impl Member {
                 }
                 // Until the others elect one by themselves, nobody would lead.
                 if !self.consensus.is_answered_by(next) {
-                    return Err(format!("{name} doesn't answer: start it first"));
+                    return Err(format!("{name} doesn't answer: start it first").into());
                 }
                 self.expect_whole_log(next, &name).await?;
                 self.consensus.hand_over(next).await

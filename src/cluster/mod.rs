@@ -26,6 +26,7 @@
 //! ```
 
 mod appends;
+mod change_router;
 mod channels;
 mod clock;
 mod cluster_log;

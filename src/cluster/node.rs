@@ -95,7 +95,7 @@ impl Node {
         tasks.spawn(remove_old_segments(member.clone()));
         tasks.spawn(majority::finish_changes(member.clone()));
         if shared.config.wants_vote {
-            tasks.spawn(own_vote::get(member.clone(), shared.config.name.clone()));
+            tasks.spawn(own_vote::get(Arc::clone(&shared), member.clone()));
         }
         let log = ClusterLog::new(Arc::clone(&shared), member, max_record_bytes, metrics.as_ref());
         Ok(Node { log: Arc::new(log), _tasks: tasks })

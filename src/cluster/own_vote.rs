@@ -1,53 +1,55 @@
-//! How a new server gets a vote without a person, if it was started to do so.
+//! Promotes a learner that was started with `--vote`, once it has caught up. One that came back with an empty directory
+//! replaces the voter of its name.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::change_router;
 use super::member::Member;
+use super::node::Shared;
 use crate::wire::peers::{self, change_request::Change};
 
-/// The pause between two questions. The log may be long, and others may join at the same time.
-const ASK_INTERVAL: Duration = Duration::from_secs(2);
+/// The pause between two requests. The log may be long, and others may join at the same time.
+const ASK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Asks the leader for a vote until this server, which is called `name`, has one.
-pub(super) async fn get(member: Member, name: String) {
+/// Asks the leader for a vote until this node has one.
+pub(super) async fn get(shared: Arc<Shared>, member: Member) {
     let mut told = String::new();
     loop {
-        match stage(member.id(), &name, &member.consensus.standing().members) {
-            Stage::Votes => return,
-            Stage::MayAsk => match member.ask_leader_for(Change::Add(name.clone())).await {
-                Ok(()) => tracing::info!("this server has the log, and now it has a vote"),
+        match stage(member.id(), &shared.config.name, &member.consensus.standing().members) {
+            Stage::Voter => return,
+            Stage::Learner(change) => match change_router::route(&shared, &member, change).await {
+                Ok(()) => tracing::info!("this node has caught up, and is a voter now"),
                 Err(reason) if reason == told => {}
                 Err(reason) => {
-                    tracing::info!("this server has no vote yet: {reason}");
+                    tracing::info!("this node is no voter yet: {reason}");
                     told = reason;
                 }
             },
-            Stage::Waits => {}
+            Stage::Removed => {}
         }
         sleep(ASK_INTERVAL).await;
     }
 }
 
-/// How far a server is on its way to a vote.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 enum Stage {
-    Votes,
-    MayAsk,
-    /// It isn't a member, or a voter has its name: this server before it lost its disk. Only a person replaces that one,
-    /// since the disk may come back.
-    Waits,
+    Voter,
+    /// This change promotes it.
+    Learner(Change),
+    Removed,
 }
 
+/// Replacing is safe even if the old disk comes back: it takes a quorum of the old voters, and removes the old ID for good.
 fn stage(id: u64, name: &str, members: &[peers::Member]) -> Stage {
-    let mut voters = members.iter().filter(|other| other.is_voter);
-    if voters.clone().any(|voter| voter.id == id) {
-        Stage::Votes
-    } else if voters.all(|voter| voter.name != name) && members.iter().any(|other| other.id == id) {
-        Stage::MayAsk
-    } else {
-        Stage::Waits
+    let has_old_vote = members.iter().any(|other| other.is_voter && other.name == name);
+    match members.iter().find(|other| other.id == id) {
+        None => Stage::Removed,
+        Some(me) if me.is_voter => Stage::Voter,
+        Some(_) if has_old_vote => Stage::Learner(Change::Replace(name.to_owned())),
+        Some(_) => Stage::Learner(Change::Add(name.to_owned())),
     }
 }
 
@@ -56,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_asks_for_no_vote_in_place_of_the_one_that_it_was() {
+    fn a_learner_replaces_the_voter_of_its_name() {
         let member = |id, name: &str, is_voter| peers::Member {
             id,
             name: name.to_owned(),
@@ -64,10 +66,12 @@ mod tests {
             ..peers::Member::default()
         };
         let [a, old, new] = [member(1, "a", true), member(2, "b", true), member(3, "b", false)];
-        assert_eq!(stage(3, "b", &[a.clone(), old.clone(), new.clone()]), Stage::Waits);
-        assert_eq!(stage(3, "b", &[a.clone(), new]), Stage::MayAsk);
-        assert_eq!(stage(3, "b", &[a.clone(), member(3, "b", true)]), Stage::Votes);
-        // It was removed.
-        assert_eq!(stage(3, "b", &[a]), Stage::Waits);
+        assert_eq!(
+            stage(3, "b", &[a.clone(), old.clone(), new.clone()]),
+            Stage::Learner(Change::Replace("b".into()))
+        );
+        assert_eq!(stage(3, "b", &[a.clone(), new]), Stage::Learner(Change::Add("b".into())));
+        assert_eq!(stage(3, "b", &[a.clone(), member(3, "b", true)]), Stage::Voter);
+        assert_eq!(stage(3, "b", &[a]), Stage::Removed);
     }
 }

@@ -16,6 +16,7 @@ use tonic::{Request, Response, Status, Streaming};
 use tracing::Instrument;
 
 use super::channels::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES};
+use super::consensus::ChangeError;
 use super::due_verdicts::DueVerdict;
 use super::keepalive;
 use super::machine::{Listener, spawn_blocking};
@@ -187,7 +188,10 @@ impl Peers for PeersService {
         let member = member.filter(|member| member.links.cluster == new.cluster);
         let member = member.ok_or_else(|| Status::failed_precondition("it is another cluster"))?;
         let peer = Peer { name: new.name, address: new.address };
-        member.take_in(new.id, peer).await.map_err(Status::unavailable)?;
+        member
+            .take_in(new.id, peer)
+            .await
+            .map_err(|error| Status::unavailable(error.to_string()))?;
         Ok(Response::new(Done {}))
     }
 
@@ -308,7 +312,10 @@ impl Peers for PeersService {
         let peers::ChangeRequest { route, change } = request.into_inner();
         let change = change.ok_or_else(|| Status::invalid_argument("the message has no change"))?;
         let changed = self.member(route)?.change(change).await;
-        changed.map_err(Status::failed_precondition)?;
+        changed.map_err(|error| match error {
+            ChangeError::Rejected(reason) => Status::failed_precondition(reason),
+            ChangeError::NotLeader => Status::aborted(error.to_string()),
+        })?;
         Ok(Response::new(Done {}))
     }
 }

@@ -52,7 +52,8 @@ pub(super) struct ClusterArgs {
 
     /// Take a vote once this server has joined and has the log, without `proglog cluster add`
     ///
-    /// A server that has lost its disk still waits for `proglog cluster replace`.
+    /// A node that has lost its disk takes its old vote back, without `proglog cluster replace`. It isn't ready before it
+    /// votes.
     #[arg(long)]
     vote: bool,
 

@@ -24,8 +24,30 @@ const TURN_WAIT: Duration = Duration::from_secs(5);
 
 const UNDER_WAY: &str = "another change is still under way: try again shortly";
 
-/// Whether a change of the members or a transfer was refused, and why.
-pub(in crate::cluster) type Changed = Result<(), String>;
+/// The result of a membership change or a leadership transfer.
+pub(in crate::cluster) type Changed = Result<(), ChangeError>;
+
+#[derive(Clone, Debug, thiserror::Error)]
+pub(in crate::cluster) enum ChangeError {
+    /// The reason is for people.
+    #[error("{0}")]
+    Rejected(String),
+    /// The node doesn't lead, or has stopped leading. The next leader may still commit the change.
+    #[error("the leader has changed")]
+    NotLeader,
+}
+
+impl From<String> for ChangeError {
+    fn from(reason: String) -> ChangeError {
+        ChangeError::Rejected(reason)
+    }
+}
+
+impl From<&str> for ChangeError {
+    fn from(reason: &str) -> ChangeError {
+        ChangeError::Rejected(reason.to_owned())
+    }
+}
 
 /// The right to change who belongs to the cluster and who votes. One change at a time has it, so that what was found out
 /// about the members still holds when they are changed.
@@ -37,9 +59,10 @@ pub(in crate::cluster) struct Turn(
 impl Consensus {
     /// Waits until no other change is under way. Finishes one that an earlier leader has left half done: otherwise, a voter
     /// that it removes would stay as a member without a vote.
-    pub(in crate::cluster) async fn begin_change(&self) -> Result<Turn, String> {
+    pub(in crate::cluster) async fn begin_change(&self) -> Result<Turn, ChangeError> {
         let turn = timeout(TURN_WAIT, Arc::clone(&self.changing).lock_owned()).await;
         let turn = Turn(Arc::new(turn.map_err(|_| UNDER_WAY.to_owned())?));
+        self.wait_for_first_commit().await?;
         if self.half_done_change().is_some() {
             let nobody_new = ChangeMembers::AddVoterIds(BTreeSet::new());
             let raft = self.raft.clone();
@@ -47,6 +70,19 @@ impl Consensus {
                 .await?;
         }
         Ok(turn)
+    }
+
+    /// Waits until this leader has committed an entry of its term. Before that, another node may hold a membership change
+    /// that conflicts with a new one, and this version of openraft doesn't check for it.
+    async fn wait_for_first_commit(&self) -> Changed {
+        let is_decided = |metrics: &RaftMetrics<Types>| {
+            let term = metrics.cluster_committed.map(|id| id.leader_id.term);
+            !metrics.state.is_leader() || term == Some(metrics.current_term)
+        };
+        match self.raft.wait(Some(TURN_WAIT)).metrics(is_decided, "the first commit").await {
+            Ok(metrics) if metrics.state.is_leader() => Ok(()),
+            _ => Err(ChangeError::NotLeader),
+        }
     }
 
     /// Sends the log to a new member, which doesn't vote.
@@ -108,11 +144,11 @@ impl Consensus {
         };
         match timeout(DECISION_WAIT, tokio::spawn(change)).await {
             Ok(Ok(changed)) => changed.map(drop).map_err(reason),
-            Ok(Err(_)) => Err("the change was given up: look at the leader's log".to_owned()),
+            Ok(Err(_)) => Err("the change was given up: look at the leader's log".into()),
             Err(_) => Err(format!(
                 "not done after {} s, but it goes on: see `proglog cluster status` for who is missing or behind",
                 DECISION_WAIT.as_secs()
-            )),
+            ).into()),
         }
     }
 
@@ -150,19 +186,16 @@ impl Consensus {
     /// Asks another voter to lead.
     pub(in crate::cluster) async fn hand_over(&self, to: u64) -> Changed {
         let _shut = self.shut_short_way().await;
-        self.raft.trigger().transfer_leader(to).await.map_err(|_| TAKES_NO_PART.to_owned())
+        self.raft.trigger().transfer_leader(to).await.map_err(|_| TAKES_NO_PART.into())
     }
 }
 
 /// Why the members weren't changed.
-fn reason(error: RaftError<Types, ClientWriteError<Types>>) -> String {
-    match error {
-        RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => {
-            "another server leads now: try again".to_owned()
-        }
-        RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => {
-            "the leader has changed meanwhile: look at the servers, and try again".to_owned()
-        }
+fn reason(error: RaftError<Types, ClientWriteError<Types>>) -> ChangeError {
+    ChangeError::Rejected(match error {
+        RaftError::APIError(
+            ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
+        ) => return ChangeError::NotLeader,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(
             ChangeMembershipError::InProgress(_),
         )) => UNDER_WAY.to_owned(),
@@ -171,5 +204,5 @@ fn reason(error: RaftError<Types, ClientWriteError<Types>>) -> String {
         )) => "it is the only voter: let another server vote first".to_owned(),
         RaftError::APIError(error) => format!("the members can't be changed like this: {error}"),
         RaftError::Fatal(_) => TAKES_NO_PART.to_owned(),
-    }
+    })
 }

@@ -47,7 +47,7 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-pub(super) use self::changes::{Changed, Turn};
+pub(super) use self::changes::{ChangeError, Changed, Turn};
 use self::check_quorum::CheckQuorum;
 use self::log_store::LogStore;
 pub(super) use self::member_list::{list_of_one, read_list};

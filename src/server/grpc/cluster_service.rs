@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tonic::{Code, Request, Response, Status};
 
 use super::status::{invalid, status, with_code};
-use crate::service::{ClusterChange, CommitLog};
+use crate::service::{ClusterChange, CommitLog, TAKES_NO_PART};
 use crate::wire::v1;
 use crate::wire::v1::cluster_server::{Cluster, ClusterServer};
 
@@ -45,6 +45,11 @@ impl<L: CommitLog> Cluster for ClusterService<L> {
         let change = change.ok_or_else(|| {
             invalid("missing_change", "the request has no change", "set one of its fields")
         })?;
+        // Clients fail over to another node after this status.
+        if let Some(refusal) = self.log.info().refusal.filter(|error| error.code() == TAKES_NO_PART)
+        {
+            return Err(status(&refusal));
+        }
         let changed = self.log.change_cluster(change).await;
         changed.map_err(|reason| {
             let hint = "`GetCluster` shows the servers and what is wrong with them";
