@@ -51,6 +51,10 @@ pub(crate) struct ClusterArgs {
 enum ClusterCommand {
     /// Show all servers, and what is wrong in plain words; works without a leader
     Status {
+        /// Exit with code 1 if there is a problem
+        #[arg(long)]
+        check: bool,
+
         #[command(flatten)]
         server: ServerArgs,
     },
@@ -92,7 +96,7 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let (server, change, done) = match args.command {
-        ClusterCommand::Status { server } => return status(&server, context, out),
+        ClusterCommand::Status { check, server } => return status(&server, check, context, out),
         ClusterCommand::Init(args) => return init::run(&args, context, out),
         ClusterCommand::Recover(args) => return recover::run(&args, context, out),
         ClusterCommand::Forget => return forget::run(context, out),
@@ -140,7 +144,12 @@ fn majority_without(name: &str, cluster: &ClusterInfo) -> String {
     format!("{} of {} have to run now", left.len() / 2 + 1, left.join(", "))
 }
 
-fn status(server: &ServerArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+fn status(
+    server: &ServerArgs,
+    check: bool,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
     let (runtime, client) = server.client(DEFAULT_SERVER)?;
     let cluster = runtime.block_on(client.cluster()).map_err(|error| Failure::from(&error))?;
     if context.is_json() {
@@ -148,7 +157,9 @@ fn status(server: &ServerArgs, context: &Context, out: &mut impl Write) -> anyho
     } else {
         print(&cluster, out)?;
     }
-    Ok(Exit::Done)
+    let has_problem = !cluster.problems.is_empty()
+        || cluster.servers.iter().any(|server| server.problem.is_some());
+    Ok(if check && has_problem { Exit::Failed } else { Exit::Done })
 }
 
 fn to_json(cluster: &ClusterInfo) -> Value {

@@ -48,8 +48,8 @@ impl Exit {
         match self {
             Exit::Done => "done; also if the reader of standard output has closed it",
             Exit::Failed => {
-                "failed: an error of the input, the system or the network; also if `acl check` denies or \
-                 `token inspect --key` rejects"
+                "failed: an error of the input, the system or the network; also if `acl check` denies, \
+                 `token inspect --key` rejects, or `cluster status --check` finds a problem"
             }
             Exit::Usage => "usage: the command line, the environment or the configuration file",
             Exit::Damaged => "damaged data was found, and not printed as if it were sound",

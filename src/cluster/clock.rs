@@ -4,14 +4,10 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use tokio::time::{Instant, sleep};
-
 use super::member::Member;
 
 /// How far a clock may differ from those of the others.
 pub(super) const MAX_DIFFERENCE: Duration = Duration::from_secs(10);
-
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long the others may take to elect a leader. After that, this server may be the only one that has the whole log.
 const ELECTION_WAIT: Duration = Duration::from_secs(10);
@@ -22,25 +18,22 @@ pub(super) fn now_us() -> u64 {
     u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Sees to it that this member doesn't lead while its clock is wrong. Never ends.
-pub(super) async fn watch(member: Member) {
-    let (mut led_at, mut was_wrong) = (Instant::now(), false);
-    loop {
-        sleep(CHECK_INTERVAL).await;
-        if member.consensus.leader().is_some() {
-            led_at = Instant::now();
-        }
+/// Keeps this node out of elections while its clock is wrong.
+#[derive(Debug, Default)]
+pub(super) struct ClockCheck {
+    was_wrong: bool,
+}
+
+impl ClockCheck {
+    /// Returns whether the clock is wrong.
+    pub(super) fn check(&mut self, member: &Member, leaderless_for: Duration) -> bool {
         let is_wrong = member.has_wrong_clock(member.id());
-        if is_wrong && !was_wrong {
-            tracing::warn!(
-                "the clock differs from those of the other servers: this one won't lead"
-            );
+        if is_wrong && !self.was_wrong {
+            tracing::warn!("the clock differs from those of the other nodes: this one won't lead");
         }
-        was_wrong = is_wrong;
-        member.consensus.stand_for_election(!is_wrong || led_at.elapsed() > ELECTION_WAIT);
-        if is_wrong {
-            member.hand_over_to_fit().await;
-        }
+        self.was_wrong = is_wrong;
+        member.consensus.stand_for_election(!is_wrong || leaderless_for > ELECTION_WAIT);
+        is_wrong
     }
 }
 

@@ -12,13 +12,14 @@ use tokio::time::{sleep, timeout};
 use super::appends::{Courier, LEADER_WAIT};
 use super::channels::Lane;
 use super::consensus::Visible;
+use super::health::{self, Health};
 use super::machine::spawn_blocking;
 use super::member::Member;
 use super::node::Shared;
 use super::proposals::no_leader;
 use super::reads::Reads;
 use super::retention::LedLog;
-use super::{change_router, damage, disk, figures, incidents, leaders, readiness, refusal, status};
+use super::{change_router, damage, disk, figures, refusal, status};
 use crate::log::member::MemberLog;
 use crate::log::{CommittedLog, DEFAULT_MAX_WAITING_BYTES, Durability, LogError, Offset};
 use crate::service::{
@@ -27,7 +28,7 @@ use crate::service::{
     ScanLimits, ServiceError, read_chunk,
 };
 use crate::telemetry::Metrics;
-use crate::wire::peers::TruncateRequest;
+use crate::wire::peers::{self, TruncateRequest};
 
 /// How often readers in other processes are told what is committed.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,13 +42,10 @@ pub struct ClusterLog {
     queue: Queue,
     reads: Reads,
     meter: Meter,
-    /// Why appends are refused, if they are.
-    refusal: Arc<watch::Sender<Option<ServiceError>>>,
-    /// Why clients should ask another server, if they should.
-    unready: Arc<watch::Sender<Option<ServiceError>>>,
+    health: watch::Sender<Health>,
     /// Ends when the last batch has its answer.
     courier: Mutex<Option<JoinHandle<()>>>,
-    upkeep: [JoinHandle<()>; 6],
+    upkeep: [JoinHandle<()>; 3],
     /// The threads of retention and for the disk.
     threads: std::sync::Mutex<Vec<PeriodicThread>>,
 }
@@ -68,24 +66,15 @@ impl ClusterLog {
         let meter = Meter::new(metrics.cloned());
         let courier = Courier::new(member.clone(), meter.clone()).run(waiting);
         let courier = member.consensus.spawn(courier);
-        let refusal = Arc::new(watch::Sender::new(Some(no_leader())));
-        let unready = Arc::new(watch::Sender::new(Some(no_leader())));
-        let n_leader_changes = Arc::default();
+        let health = watch::Sender::new(Health::unavailable(no_leader()));
         let upkeep = [
-            tokio::spawn(leaders::watch(member.consensus.clone(), Arc::clone(&n_leader_changes))),
-            tokio::spawn(refusal::watch(Arc::clone(&shared), member.clone(), Arc::clone(&refusal))),
+            tokio::spawn(health::monitor(Arc::clone(&shared), member.clone(), health.clone())),
             tokio::spawn(refusal::look_for_room(member.consensus.clone())),
-            tokio::spawn(incidents::run(Arc::clone(&shared))),
-            tokio::spawn(readiness::watch(
-                member.consensus.clone(),
-                refusal.subscribe(),
-                Arc::clone(&unready),
-            )),
             tokio::spawn(save_committed(Arc::clone(member.consensus.member()))),
         ];
         if let Some(metrics) = metrics {
-            figures::watch_log(metrics, &member, refusal.subscribe());
-            figures::watch(metrics, &shared, n_leader_changes);
+            figures::watch_log(metrics, &member, health.subscribe());
+            figures::watch(metrics, &shared, health.subscribe());
         }
         let reads = Reads::new(member.clone());
         let courier = Mutex::new(Some(courier));
@@ -96,8 +85,7 @@ impl ClusterLog {
             queue,
             reads,
             meter,
-            refusal,
-            unready,
+            health,
             courier,
             upkeep,
             threads: std::sync::Mutex::default(),
@@ -126,10 +114,20 @@ impl ClusterLog {
     }
 
     /// Removes old segments from now on, as `retention` demands, whenever this server leads. The others follow.
+    /// The status of the cluster warns if nodes were given different limits.
     ///
     /// # Errors
     /// The system can't start a thread.
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
+        let max_age_ms =
+            retention.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
+        let _ = self
+            .shared
+            .retention
+            .set(peers::Retention { max_age_ms, max_bytes: retention.max_bytes });
+        if retention.keeps_all() {
+            return Ok(());
+        }
         let log = LedLog { member: self.member.clone(), runtime: Handle::current() };
         let mut keeper = Keeper::new(retention, log);
         let work = move || keeper.tick();
@@ -175,7 +173,7 @@ impl ClusterLog {
         if self.shared.is_removed() {
             return Err(ServiceError::Failed(LogError::Removed));
         }
-        let refusal = self.refusal.borrow().clone();
+        let refusal = self.health.borrow().refusal.clone();
         match refusal {
             Some(refusal) if refusal::is_final(&refusal) => Err(refusal),
             Some(refusal @ ServiceError::DiskFull(_)) if self.member.consensus.waits_for_room() => {
@@ -195,18 +193,18 @@ impl ClusterLog {
     /// Returns once this server has found no leader for so long that the others may well go on without it. Who waits for
     /// its next record would wait for ever.
     async fn cut_off(&self) {
-        let mut unready = self.unready.subscribe();
-        let has_no_leader = |reason: &Option<ServiceError>| {
-            matches!(reason, Some(ServiceError::Failed(LogError::NoLeader)))
+        let mut health = self.health.subscribe();
+        let has_no_leader = |health: &Health| {
+            matches!(health.unready, Some(ServiceError::Failed(LogError::NoLeader)))
         };
         loop {
             // This fails only if the sender is dropped, which `self` keeps.
-            let _ = unready.wait_for(has_no_leader).await;
+            let _ = health.wait_for(has_no_leader).await;
             // A server that has just been started may not have heard of the leader yet.
             if timeout(LEADER_WAIT, self.member.consensus.wait_for_leader()).await.is_err() {
                 return;
             }
-            let _ = unready.changed().await;
+            let _ = health.changed().await;
         }
     }
 
@@ -223,8 +221,10 @@ impl ClusterLog {
         // It fails only if it panicked, which has been reported.
         let _ = courier.await;
         self.upkeep.iter().for_each(JoinHandle::abort);
-        self.refusal.send_replace(Some(ServiceError::Closed));
-        self.unready.send_replace(Some(ServiceError::Closed));
+        self.health.send_modify(|health| {
+            (health.refusal, health.unready) =
+                (Some(ServiceError::Closed), Some(ServiceError::Closed));
+        });
         self.member.hand_over().await;
         self.member.consensus.close().await.map_err(ServiceError::from)
     }
@@ -243,7 +243,7 @@ impl Drop for ClusterLog {
 
 impl CommitLog for ClusterLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        match &*self.refusal.borrow() {
+        match &self.health.borrow().refusal {
             // A leader may be elected before the batch has waited too long.
             None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
             Some(refusal) => return Err(refusal.clone()),
@@ -283,15 +283,14 @@ impl CommitLog for ClusterLog {
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
         let mut visible = self.member.consensus.visible();
-        let mut refusal = self.refusal.subscribe();
-        let is_final =
-            |refused: &Option<ServiceError>| refused.as_ref().is_some_and(refusal::is_final);
+        let mut health = self.health.subscribe();
+        let is_final = |health: &Health| health.refusal.as_ref().is_some_and(refusal::is_final);
         tokio::select! {
             reached = visible.wait_for(|visible| visible.next_offset > offset) => {
                 reached.map(drop).map_err(|_| ServiceError::Closed)
             }
-            refused = refusal.wait_for(is_final) => {
-                Err(refused.ok().and_then(|refusal| refusal.clone()).unwrap_or(ServiceError::Closed))
+            refused = health.wait_for(is_final) => {
+                Err(refused.ok().and_then(|health| health.refusal.clone()).unwrap_or(ServiceError::Closed))
             }
             () = self.cut_off() => Err(no_leader()),
         }
@@ -322,18 +321,18 @@ impl CommitLog for ClusterLog {
     }
 
     fn unready(&self) -> Option<ServiceError> {
-        self.unready.borrow().clone()
+        self.health.borrow().unready.clone()
     }
 
     async fn refused(&self) -> ServiceError {
-        let mut unready = self.unready.subscribe();
-        let reason = unready.wait_for(Option::is_some).await;
-        reason.ok().and_then(|reason| reason.clone()).unwrap_or(ServiceError::Closed)
+        let mut health = self.health.subscribe();
+        let health = health.wait_for(|health| health.unready.is_some()).await;
+        health.ok().and_then(|health| health.unready.clone()).unwrap_or(ServiceError::Closed)
     }
 
     async fn ready(&self) {
         // This fails only if the sender is dropped, which `self` keeps.
-        let _ = self.unready.subscribe().wait_for(Option::is_none).await;
+        let _ = self.health.subscribe().wait_for(|health| health.unready.is_none()).await;
     }
 
     fn info(&self) -> LogInfo {
@@ -344,7 +343,7 @@ impl CommitLog for ClusterLog {
             committed: next,
             durability: Durability::Fsync,
             max_record_bytes: self.max_record_bytes,
-            refusal: self.refusal.borrow().clone(),
+            refusal: self.health.borrow().refusal.clone(),
             disk: self.member.disk.usage(),
         }
     }

@@ -1,14 +1,16 @@
 //! How members keep in touch: each tells all others how it is, and asks how they are.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::disk;
 use super::machine::spawn_blocking;
-use super::neighbours::JUST_MET;
+use super::member::Member;
+use super::neighbours::{CallFailure, JUST_MET};
 use super::node::{MEET_INTERVAL, Shared};
 use crate::wire::peers::{self, Role, Server};
 
@@ -22,18 +24,12 @@ pub(super) async fn keep_in_touch(shared: Arc<Shared>) {
         for other in others.filter(|other| other.id != member.id()) {
             if last.get(&other.id).is_none_or(AbortHandle::is_finished) {
                 let id = other.id;
-                last.insert(id, meetings.spawn(meet(Arc::clone(&shared), other)));
+                last.insert(id, meetings.spawn(meet(Arc::clone(&shared), member.clone(), other)));
             }
         }
         sleep(MEET_INTERVAL).await;
         while meetings.try_join_next().is_some() {}
 
-        let mut met = shared.neighbours.met(JUST_MET);
-        met.retain(|server| server.cluster == member.links.cluster);
-        if let Some(leader) = newest_leader(&met, member.consensus.standing().term) {
-            let is_member = leader.members.iter().any(|other| other.id == member.id());
-            shared.set_removed(!is_member);
-        }
         disk::check_majority(member);
         // A disk that hangs doesn't hold up the rest.
         if saving.as_ref().is_none_or(JoinHandle::is_finished) {
@@ -43,23 +39,58 @@ pub(super) async fn keep_in_touch(shared: Arc<Shared>) {
     }
 }
 
-/// Meets another member, at any of the addresses that may be right.
-async fn meet(shared: Arc<Shared>, other: peers::Member) {
-    let told = shared.neighbours.address(other.id);
-    // If all addresses have changed, only those of this server's own configuration are right.
-    let founders = shared.config.seeds.founders().into_iter();
-    let configured = founders.filter(|peer| peer.name == other.name).map(|peer| peer.address);
-    let mut tried = Vec::new();
-    for address in told.into_iter().chain([other.address]).chain(configured) {
-        // Mostly they are the same.
-        if tried.contains(&address) {
-            continue;
-        }
-        if shared.meet(&address).await.is_ok_and(|server| server.id == other.id) {
-            return;
-        }
-        tried.push(address);
+/// Gossips with a member at the address that Raft uses, and notes the result. If that fails, looks for it elsewhere.
+async fn meet(shared: Arc<Shared>, member: Member, other: peers::Member) {
+    let (address, begun) = (member.address_of(other.id), Instant::now());
+    let result = match shared.meet(&address).await {
+        Ok(server) if server.id == other.id => Ok(begun.elapsed()),
+        Ok(server) => Err(wrong_node(&address, &server, member.links.cluster)),
+        Err(status) => Err(CallFailure {
+            error: shared.explain(&address, &status).await,
+            is_other_cluster: false,
+        }),
+    };
+    let has_failed = result.is_err();
+    shared.neighbours.note_call(other.id, result);
+    if has_failed {
+        let mut addresses = other_addresses(&shared, &other);
+        addresses.remove(&address);
+        // Whoever responds says where it is.
+        join_all(addresses.iter().map(|address| shared.meet(address))).await;
     }
+    let mut met = shared.neighbours.met(JUST_MET);
+    met.retain(|server| server.cluster == member.links.cluster);
+    // Only a fresh response counts: an older one may be from before this node joined.
+    let leader = newest_leader(&met, member.consensus.standing().term);
+    if let Some(leader) = leader.filter(|leader| leader.id == other.id && !has_failed) {
+        shared.set_removed(leader.members.iter().all(|other| other.id != member.id()));
+    }
+}
+
+fn wrong_node(address: &str, found: &Server, cluster: u64) -> CallFailure {
+    let is_other_cluster = found.cluster != 0 && found.cluster != cluster;
+    let error = match is_other_cluster {
+        true => format!(
+            "{} at {address} belongs to another cluster, {:016x}",
+            found.name, found.cluster
+        ),
+        false => format!("{} at {address} has another node ID", found.name),
+    };
+    CallFailure { error, is_other_cluster }
+}
+
+/// Where else a member may be: where the membership or other nodes have it, and at `--initial-nodes` or `--join`, which are
+/// the only right addresses after all nodes have moved.
+fn other_addresses(shared: &Shared, other: &peers::Member) -> BTreeSet<String> {
+    let met = shared.neighbours.met(JUST_MET);
+    let listed = met.iter().flat_map(|server| &server.members).filter(|found| found.id == other.id);
+    let listed = listed.chain([other]).map(|found| found.address.clone());
+    let is_taken = |address: &String| {
+        *address == shared.config.peer_address
+            || met.iter().any(|server| server.id != other.id && server.peer_address == *address)
+    };
+    let all = listed.chain(shared.config.seeds.addresses());
+    all.filter(|address| !address.is_empty() && !is_taken(address)).collect()
 }
 
 /// The server that surely knows the members: the leader of the newest term. One that was suspended may still take itself

@@ -31,7 +31,7 @@ impl Damage {
         let mut first = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if first.is_none() {
             let damage = damage.to_string();
-            tracing::error!("{damage}; other servers answer in its place: replace this one");
+            tracing::error!("{damage}; `proglog cluster status` says what to do");
             *first = Some(damage);
         }
     }

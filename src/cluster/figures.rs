@@ -1,34 +1,29 @@
 //! What the metrics show of a cluster.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::health::Health;
 use super::member::Member;
 use super::node::Shared;
-use super::status::count_voters;
-use crate::service::ServiceError;
+use super::voters::count_voters;
 use crate::telemetry::{LagFigures, LogFigures, Metrics, PeerFigures, RaftFigures};
 use crate::wire::peers;
 
 /// Shows in the metrics how this server sees its cluster.
-pub(super) fn watch(metrics: &Metrics, shared: &Arc<Shared>, n_leader_changes: Arc<AtomicU64>) {
+pub(super) fn watch(metrics: &Metrics, shared: &Arc<Shared>, health: watch::Receiver<Health>) {
     let (shared, started) = (Arc::downgrade(shared), Instant::now());
     metrics.watch_raft(move || {
         let shared = shared.upgrade()?;
-        let n_leader_changes = n_leader_changes.load(Ordering::Relaxed);
+        let n_leader_changes = health.borrow().n_leader_changes;
         Some(RaftFigures { n_leader_changes, ..figures(shared.member()?, started) })
     });
 }
 
 /// Shows the log's offsets and size in the metrics.
-pub(super) fn watch_log(
-    metrics: &Metrics,
-    member: &Member,
-    refusal: watch::Receiver<Option<ServiceError>>,
-) {
+pub(super) fn watch_log(metrics: &Metrics, member: &Member, health: watch::Receiver<Health>) {
     let log = Arc::downgrade(member.consensus.member());
     metrics.watch_log(move || {
         let log = log.upgrade()?;
@@ -38,7 +33,7 @@ pub(super) fn watch_log(
             next_offset: records.next_offset().0,
             n_segments: segments.len() as u64,
             store_bytes: segments.iter().map(|segment| segment.store_bytes).sum(),
-            is_writable: refusal.borrow().is_none(),
+            is_writable: health.borrow().refusal.is_none(),
         })
     });
 }
@@ -69,7 +64,8 @@ fn figures(member: &Member, started: Instant) -> RaftFigures {
         commit_offset: member.consensus.visible().borrow().next_offset.0,
         proposals_pending_bytes: member.proposals.pending_bytes(),
         is_quorum_reachable: standing.problem().is_none()
-            && count_voters(member, &standing.members).have_majority(),
+            && !member.is_leader_stalled()
+            && count_voters(member, &standing.members).have_quorum(),
         peers: others.into_iter().map(peer).collect(),
     }
 }

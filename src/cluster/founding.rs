@@ -79,9 +79,11 @@ impl Shared {
         let addresses = self.config.seeds.addresses().into_iter();
         let others = addresses.filter(|address| *address != self.config.peer_address);
         let ask = |address: String| async move {
-            let server = self.meet(&address).await;
-            let server = server.inspect_err(|error| tracing::debug!(address, %error, "no answer"));
-            Answer { address, server: server.ok() }
+            let server = match self.meet(&address).await {
+                Ok(server) => Ok(server),
+                Err(status) => Err(self.explain(&address, &status).await),
+            };
+            Answer { address, server }
         };
         // A server may find itself among the addresses of others.
         let answers = join_all(others.map(ask)).await.into_iter();
@@ -89,7 +91,7 @@ impl Shared {
         let is_other = |server: &Server| {
             (&server.name, server.id, &server.peer_address) != (&me.name, me.id, &me.peer_address)
         };
-        answers.filter(|answer| answer.server.as_ref().is_none_or(is_other)).collect()
+        answers.filter(|answer| answer.server.as_ref().map_or(true, is_other)).collect()
     }
 
     /// Whether the cluster has begun, and this server knows whether it is a member. If not, does the next step to that.
@@ -103,7 +105,7 @@ impl Shared {
             return false;
         }
         let answers = self.ask_seeds().await;
-        let servers = || answers.iter().filter_map(|answer| answer.server.as_ref());
+        let servers = || answers.iter().filter_map(|answer| answer.server.as_ref().ok());
         let callers = self.neighbours.met(Duration::MAX);
         let begun = servers()
             .chain(&callers)
@@ -128,7 +130,8 @@ impl Shared {
                 .say("its disk is nearly full: it may get no more of the log until there is room"),
             Ok(()) => {
                 let next = member.consensus.member().records().next_offset();
-                search.notices.expect_entries(next, end, &self.config.peer_address);
+                let error = servers().find_map(|server| reported_error(server, member.id()));
+                search.notices.expect_entries(next, end, error);
             }
         }
         false
@@ -207,6 +210,17 @@ impl Shared {
     }
 }
 
+/// Why `server` can't reach the node `id`, if it says so.
+fn reported_error(server: &Server, id: u64) -> Option<String> {
+    let report =
+        server.reports.iter().find(|report| report.id == id && !report.error.is_empty())?;
+    let advice = match report.error.contains(", resolved to ") {
+        true => "if that isn't this node's address, wait for DNS or correct it",
+        false => "check the firewall, --peer-addr and --advertise-peer",
+    };
+    Some(format!("{} can't reach this node ({}): {advice}", server.name, report.error))
+}
+
 /// What a server knows while it looks for its cluster.
 struct Search {
     /// Whether it had the log of its cluster when it was started. If that doesn't list it, it was removed, and only a person
@@ -236,19 +250,18 @@ impl Notices {
         Notices { progress, last: None, got: None }
     }
 
-    /// The cluster knows this server, so its entries should come now, the one that names this server last. If none come, the
-    /// leader calls a wrong address.
-    fn expect_entries(&mut self, next: Offset, end: Option<Offset>, address: &str) {
+    /// The cluster knows this node, so its entries should come now, the one that names this node last. `error` is why
+    /// another node can't reach this one, if it says so.
+    fn expect_entries(&mut self, next: Offset, end: Option<Offset>, error: Option<String>) {
         let (before, since) = *self.got.get_or_insert_with(|| (next, Instant::now()));
         if next > before {
             self.got = Some((next, Instant::now()));
             let end = end.unwrap_or_default().max(next);
             self.progress.wait(format!("it gets the log, and is at offset {next} of {end}"));
         } else if since.elapsed() > ENTRIES_WAIT {
-            self.say(&format!(
-                "the leader can't reach this server at {address}: start it with an address for the others, by --peer-addr \
-                 or --advertise-peer"
-            ));
+            self.say(&error.unwrap_or_else(|| {
+                format!("the leader sends nothing after offset {next}: see `proglog cluster status` there")
+            }));
         }
     }
 
@@ -276,7 +289,7 @@ mod tests {
         let progress = ProgressNote::default();
         let mut notices = Notices::new(progress.clone());
         let mut reason_at = |next: u64| {
-            notices.expect_entries(Offset(next), Some(Offset(9)), "here:1");
+            notices.expect_entries(Offset(next), Some(Offset(9)), None);
             progress.reason_to_wait().unwrap_or_default()
         };
         assert_eq!(reason_at(0), "");
@@ -285,6 +298,17 @@ mod tests {
             assert_eq!(reason_at(next), format!("it gets the log, and is at offset {next} of 9"));
         }
         tokio::time::advance(2 * ENTRIES_WAIT).await;
-        assert!(reason_at(6).contains("can't reach this server at here:1"));
+        assert!(reason_at(6).contains("sends nothing after offset 6"));
+    }
+
+    #[test]
+    fn stale_dns_is_not_blamed_on_a_flag() {
+        let said = |error: &str| {
+            let report = peers::PeerReport { id: 7, error: error.to_owned(), ..Default::default() };
+            reported_error(&Server { reports: vec![report], ..Server::default() }, 7).expect(error)
+        };
+        let stale = said("log-b:8401, resolved to 10.0.0.7:8401: no response");
+        assert!(stale.contains("10.0.0.7") && !stale.contains("--advertise-peer"), "{stale}");
+        assert!(said("127.0.0.1:8401: refused").contains("--advertise-peer"));
     }
 }

@@ -1,37 +1,18 @@
 //! Writes to the server's log what a person on call has to know of the cluster: each change once.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::node::Shared;
 use super::status;
-
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long something has to be wrong before it is worth a line. An election takes less.
 const MIN_AGE: Duration = Duration::from_secs(3);
 
 /// The subject of what is wrong with no server alone.
 const WHOLE: &str = "the cluster";
-
-/// Never ends.
-pub(super) async fn run(shared: Arc<Shared>) {
-    let (mut incidents, mut is_first) = (Incidents::default(), true);
-    loop {
-        let (found, subjects) = find_problems(&shared, is_first);
-        for line in incidents.update(found, &subjects, Instant::now()) {
-            match line {
-                Line::Wrong(text) => tracing::warn!("{text}"),
-                Line::Over(text) => tracing::info!("{text}"),
-            }
-        }
-        is_first = false;
-        sleep(CHECK_INTERVAL).await;
-    }
-}
 
 /// Something that is wrong now.
 struct Finding {
@@ -81,22 +62,37 @@ enum Line {
 
 /// What was wrong at the last check, by its subject.
 #[derive(Debug, Default)]
-struct Incidents(BTreeMap<String, Incident>);
+pub(super) struct Incidents {
+    open: BTreeMap<String, Incident>,
+    has_checked: bool,
+}
 
 #[derive(Debug)]
 struct Incident {
-    /// Its text without numbers, since those may change all the time.
+    /// Its text without numbers and without the error in parentheses, since those may change all the time.
     kind: String,
     since: Instant,
     is_logged: bool,
 }
 
 impl Incidents {
+    /// Logs what has begun or ended since the last check.
+    pub(super) fn check(&mut self, shared: &Shared) {
+        let (found, subjects) = find_problems(shared, !self.has_checked);
+        self.has_checked = true;
+        for line in self.update(found, &subjects, Instant::now()) {
+            match line {
+                Line::Wrong(text) => tracing::warn!("{text}"),
+                Line::Over(text) => tracing::info!("{text}"),
+            }
+        }
+    }
+
     /// Takes note of what is wrong now, and returns what is worth a line. A server that isn't among the `subjects` any more was
     /// removed: it isn't well.
     fn update(&mut self, found: Vec<Finding>, subjects: &[String], now: Instant) -> Vec<Line> {
         let mut lines = Vec::new();
-        self.0.retain(|subject, incident| {
+        self.open.retain(|subject, incident| {
             let lasts = found.iter().any(|finding| finding.subject == *subject);
             if !lasts && incident.is_logged && subjects.contains(subject) {
                 lines.push(Line::Over(format!("{subject} is well again")));
@@ -104,9 +100,13 @@ impl Incidents {
             lasts
         });
         for Finding { subject, text, is_logged } in found {
-            let kind: String = text.chars().filter(|letter| !letter.is_ascii_digit()).collect();
+            let kind: String = text
+                .chars()
+                .take_while(|letter| *letter != '(')
+                .filter(|letter| !letter.is_ascii_digit())
+                .collect();
             let new = || Incident { kind: kind.clone(), since: now, is_logged };
-            let incident = self.0.entry(subject).or_insert_with(new);
+            let incident = self.open.entry(subject).or_insert_with(new);
             if incident.kind != kind {
                 // It has lasted under another name, so this one needs no time to prove itself.
                 (incident.kind, incident.is_logged) = (kind, is_logged);

@@ -85,6 +85,16 @@ pub(super) fn connect_lazily(endpoint: &Endpoint) -> Channel {
     endpoint.connect_lazy()
 }
 
+/// The socket addresses that `HOST:PORT` resolves to now; none if it doesn't.
+pub(super) async fn resolve(address: &str) -> Vec<String> {
+    #[cfg(feature = "simulation")]
+    if simulation::current().is_some() {
+        return Vec::new();
+    }
+    let found = tokio::net::lookup_host(address).await.into_iter().flatten();
+    found.map(|address| address.to_string()).collect()
+}
+
 /// Where other servers connect to.
 pub(super) trait Listener: Send + 'static {
     type Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static;

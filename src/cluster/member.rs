@@ -9,7 +9,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use super::channels::Lane;
-use super::consensus::{ChangeError, Changed, Consensus, Links, Undecided};
+use super::consensus::{ChangeError, Changed, Consensus, Links, Standing, Undecided};
 use super::disk::Disk;
 use super::lags::Lags;
 use super::machine::spawn_blocking;
@@ -197,6 +197,18 @@ impl Member {
         let met = self.links.neighbours.get(id).and_then(|neighbour| neighbour.met);
         let takes_part = met.is_none_or(|(server, _)| server.refusal.is_empty());
         takes_part && self.disk_refusal(id).is_none() && !self.has_wrong_clock(id)
+    }
+
+    /// Whether the leader that this node follows, or is, has no quorum that commits its entries.
+    pub(super) fn is_leader_stalled(&self) -> bool {
+        let Standing { leader, term, .. } = self.consensus.standing();
+        match leader {
+            Some(leader) if leader != self.id() => {
+                let met = self.links.neighbours.get(leader).and_then(|neighbour| neighbour.met);
+                met.is_some_and(|(server, _)| server.is_stalled && server.term == term)
+            }
+            _ => self.consensus.is_stalled(),
+        }
     }
 
     /// Why a member takes no records because of its disk, as it last said.

@@ -1,6 +1,6 @@
 //! What a server knows of the others: what they said of themselves, when they were heard of, and whether they are trusted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::protocol::{TOO_DIFFERENT, is_common};
 use super::trust::{self, Distrust, KeptFacts, Start};
 use crate::log::Offset;
-use crate::wire::peers::{self, Server};
+use crate::wire::peers::{self, Fence, PeerReport, Server};
 
 /// How long after its last word a server surely still runs. The members talk to each other each second.
 pub(super) const JUST_MET: Duration = Duration::from_secs(3);
@@ -18,6 +18,9 @@ pub(super) const JUST_MET: Duration = Duration::from_secs(3);
 /// How long the last messages of a server that has stopped may be under way. Who still speaks after that runs beside a copy
 /// of its disk.
 const MAX_MESSAGE_DELAY: Duration = Duration::from_secs(60);
+
+/// How many round trips are kept for each peer. The shortest counts, so that a busy moment doesn't.
+const N_ROUND_TRIPS: usize = 5;
 
 /// All servers that this one has met, by their numbers.
 #[derive(Debug, Default)]
@@ -45,10 +48,33 @@ pub(super) struct Neighbour {
     led: Option<Instant>,
     /// When it was noticed that it had been started again.
     renewed: Option<Instant>,
+    /// The last failure of this node's calls to it, and when they began to fail. Its own calls may still arrive.
+    failure: Option<(CallFailure, Instant)>,
+    round_trips: VecDeque<Duration>,
     kept: KeptFacts,
 }
 
+/// Why a call didn't reach a peer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct CallFailure {
+    /// For people.
+    pub(super) error: String,
+    /// Whether a node of another cluster has responded at its address.
+    pub(super) is_other_cluster: bool,
+}
+
 impl Neighbour {
+    /// Why this node's calls fail, and for how long they have, if that is more than a moment.
+    pub(super) fn outage(&self) -> Option<(&CallFailure, Duration)> {
+        let (failure, since) = self.failure.as_ref()?;
+        Some((failure, since.elapsed())).filter(|(_, elapsed)| *elapsed >= JUST_MET)
+    }
+
+    pub(super) fn round_trip(&self) -> Option<Duration> {
+        let has_enough = self.round_trips.len() == N_ROUND_TRIPS;
+        self.round_trips.iter().min().copied().filter(|_| has_enough)
+    }
+
     /// Whether a message comes from the last start of the server, which may be a new one.
     fn recognizes(&mut self, start: Start) -> bool {
         let is_new = !self.kept.is_last(start);
@@ -105,8 +131,45 @@ impl Neighbours {
             neighbour.kept.lose_trust(&server.name, distrust);
             return;
         }
+        // A peer that doesn't know of a fence could make a quorum with the fenced node.
+        let is_fenced = neighbour.distrust().is_some();
+        let reports = if is_fenced { Vec::new() } else { server.reports.clone() };
         neighbour.met = Some((server, Instant::now()));
         neighbour.heard = Some(Instant::now());
+        for report in reports {
+            if let Some(distrust) = Distrust::from_message(report.fence()) {
+                all.entry(report.id).or_default().kept.lose_trust(&report.name, distrust);
+            }
+        }
+    }
+
+    /// Notes the round trip of a call to a member, or why it failed.
+    pub(super) fn note_call(&self, id: u64, result: Result<Duration, CallFailure>) {
+        let mut all = self.all_locked();
+        let neighbour = all.entry(id).or_default();
+        let failing_since = neighbour.failure.take().map(|(_, since)| since);
+        match result {
+            Ok(round_trip) => {
+                neighbour.round_trips.push_front(round_trip);
+                neighbour.round_trips.truncate(N_ROUND_TRIPS);
+            }
+            Err(failure) => {
+                neighbour.failure = Some((failure, failing_since.unwrap_or_else(Instant::now)));
+            }
+        }
+    }
+
+    /// What others should know of a member: that it is fenced, or can't be reached.
+    pub(super) fn report(&self, member: &peers::Member) -> Option<PeerReport> {
+        let all = self.all_locked();
+        let neighbour = all.get(&member.id)?;
+        let (fence, outage) = (neighbour.kept.fence(), neighbour.outage());
+        (fence != Fence::Unspecified || outage.is_some()).then(|| PeerReport {
+            id: member.id,
+            name: member.name.clone(),
+            fence: fence.into(),
+            error: outage.map(|(failure, _)| failure.error.clone()).unwrap_or_default(),
+        })
     }
 
     /// Notes that a member has just answered this server.
@@ -138,7 +201,7 @@ impl Neighbours {
         let Some(neighbour) = all.get(&id) else { return false };
         let has_failed = neighbour.met.as_ref().is_some_and(|(met, _)| !met.refusal.is_empty());
         let is_silent = neighbour.heard.is_none_or(|at| at.elapsed() > within);
-        !is_silent && !has_failed && neighbour.refusal().is_none()
+        !is_silent && !has_failed && neighbour.outage().is_none() && neighbour.refusal().is_none()
     }
 
     /// The offset after the last committed record of a server, as it last told it.
@@ -194,6 +257,11 @@ impl Neighbours {
     /// Whether a server has broken a promise, so that it has to be replaced.
     pub(super) fn is_distrusted(&self, id: u64) -> bool {
         self.all_locked().get(&id).is_some_and(|neighbour| neighbour.distrust().is_some())
+    }
+
+    /// Why nothing goes between two nodes, if nothing does: either may be fenced.
+    pub(super) fn refusal_between(&self, one: u64, other: u64) -> Option<&'static str> {
+        self.refusal(one).or_else(|| self.refusal(other))
     }
 
     /// Notes that a server has all committed entries below `end`.

@@ -1,25 +1,26 @@
 //! A server of a cluster, from its start with an empty directory to its end.
 
+use std::error::Error;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, OnceCell};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::channels::{Channels, Lane};
-use super::clock::{self, now_us};
+use super::clock::now_us;
 use super::cluster_log::ClusterLog;
 use super::config::{NodeConfig, PeerTls};
 use super::consensus::{Consensus, Links, Standing};
 use super::contact::keep_in_touch;
 use super::directory::{failed, random_id};
 use super::lags;
-use super::machine::{Listener, files, spawn_blocking};
+use super::machine::{Listener, files, resolve, spawn_blocking};
 use super::majority;
 use super::member::Member;
 use super::neighbours::Neighbours;
@@ -90,7 +91,6 @@ impl Node {
         }
         let member = shared.find_cluster().await?;
         tasks.spawn(keep_in_touch(Arc::clone(&shared)));
-        tasks.spawn(clock::watch(member.clone()));
         tasks.spawn(lags::watch(member.clone()));
         tasks.spawn(remove_old_segments(member.clone()));
         tasks.spawn(majority::finish_changes(member.clone()));
@@ -124,6 +124,10 @@ pub(super) struct Shared {
     /// Held while this server decides to which cluster it belongs.
     deciding: Mutex<()>,
     removed: AtomicBool,
+    /// What this node keeps when it leads, once that is known.
+    pub(super) retention: OnceLock<peers::Retention>,
+    /// When this node last knew a leader, or was started.
+    pub(super) led_at: std::sync::Mutex<Instant>,
 }
 
 impl Shared {
@@ -132,7 +136,18 @@ impl Shared {
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
         let (member, deciding) = (OnceCell::new(), Mutex::default());
         let (neighbours, removed) = (Arc::default(), AtomicBool::new(false));
-        Shared { config, neighbours, channels, thread, member, deciding, removed }
+        let (retention, led_at) = (OnceLock::new(), Instant::now().into());
+        Shared {
+            config,
+            neighbours,
+            channels,
+            thread,
+            member,
+            deciding,
+            removed,
+            retention,
+            led_at,
+        }
     }
 
     /// This server as a member of its cluster, if it has one.
@@ -205,6 +220,11 @@ impl Shared {
         self.removed.store(is_removed, Ordering::Relaxed);
     }
 
+    /// For how long this node has known no leader, to within a second.
+    pub(super) fn leaderless_for(&self) -> Duration {
+        self.led_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+    }
+
     /// What this server says of itself.
     pub(super) fn describe(&self) -> Server {
         let config = &self.config;
@@ -224,7 +244,14 @@ impl Shared {
         let Some(member) = self.member() else { return server };
         let standing = member.consensus.standing();
         let refusal = standing.problem().unwrap_or_default();
-        let Standing { role, term, leader, members, .. } = standing;
+        let Standing { role, term, leader, mut members, .. } = standing;
+        let reports = members.iter().filter_map(|other| self.neighbours.report(other)).collect();
+        // After a move, a node learns the new addresses of all others from any one of them.
+        for other in &mut members {
+            if let Some(address) = self.neighbours.address(other.id) {
+                other.address = address;
+            }
+        }
         let identity = member.consensus.member().identity();
         let next_offset = member.consensus.member().records().next_offset().0;
         let (disk_percent, disk_low_percent) = match member.disk.refusal() {
@@ -247,6 +274,9 @@ impl Shared {
             disk_low_percent,
             disk_used_percent: member.disk.usage().map(|disk| u32::from(disk.used_percent())),
             damage: member.links.damage.first().unwrap_or_default(),
+            reports,
+            is_stalled: member.consensus.is_stalled(),
+            retention: self.retention.get().copied(),
             ..server
         }
     }
@@ -255,10 +285,28 @@ impl Shared {
     pub(super) async fn meet(&self, address: &str) -> Result<Server, Status> {
         let mut calls = self.channels.to(address, Lane::Pulse)?;
         let met = timeout(MEET_TIMEOUT, calls.meet(self.describe())).await;
-        let late = |_| Status::deadline_exceeded(format!("no answer from {address}"));
+        let late = |_| Status::deadline_exceeded(format!("no response within {MEET_TIMEOUT:?}"));
         let server = met.map_err(late)??.into_inner();
-        self.neighbours.meet(server.clone());
+        // A list of addresses may have this node's own.
+        if self.member().is_none_or(|member| member.id() != server.id) {
+            self.neighbours.meet(server.clone());
+        }
         Ok(server)
+    }
+
+    /// Describes a failed call for people. It names what a host name resolves to, since DNS may be stale.
+    pub(super) async fn explain(&self, address: &str, status: &Status) -> String {
+        let mut cause: &dyn Error = status;
+        while let Some(source) = cause.source() {
+            cause = source;
+        }
+        let cause =
+            if status.source().is_some() { cause.to_string() } else { status.message().to_owned() };
+        let resolved = timeout(MEET_TIMEOUT, resolve(address)).await.unwrap_or_default();
+        match resolved.is_empty() || resolved == [address] {
+            true => format!("{address}: {cause}"),
+            false => format!("{address}, resolved to {}: {cause}", resolved.join(" and ")),
+        }
     }
 }
 

@@ -1,7 +1,8 @@
 //! The port for peers: what other servers of the cluster ask of this one.
 
+use std::fmt::Display;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::stream::FuturesOrdered;
@@ -11,7 +12,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status, Streaming};
 use tracing::Instrument;
 
@@ -50,7 +51,7 @@ pub(super) async fn serve(listener: impl Listener, shared: Arc<Shared>) {
     let methods = PeersServer::new(PeersService { shared })
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let mut connections = JoinSet::new();
+    let (mut connections, warnings) = (JoinSet::new(), Arc::new(HandshakeWarnings::default()));
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept(), if connections.len() < MAX_CONNECTIONS => accepted,
@@ -64,16 +65,36 @@ pub(super) async fn serve(listener: impl Listener, shared: Arc<Shared>) {
                 continue;
             }
         };
-        let (tls, methods) = (tls.clone(), methods.clone());
+        let (tls, methods, warnings) = (tls.clone(), methods.clone(), Arc::clone(&warnings));
         connections.spawn(async move {
             match tls {
                 None => converse(stream, methods).await,
                 Some(tls) => match tls.accept(stream, HANDSHAKE_TIMEOUT).await {
                     Ok(stream) => converse(stream, methods).await,
-                    Err(error) => tracing::warn!(%error, "a connection of a server is refused"),
+                    Err(error) => warnings.warn(&error),
                 },
             }
         });
+    }
+}
+
+/// When a failed handshake was last logged. A peer with wrong flags connects several times a second.
+#[derive(Default)]
+struct HandshakeWarnings(Mutex<Option<Instant>>);
+
+impl HandshakeWarnings {
+    const INTERVAL: Duration = Duration::from_secs(60);
+
+    fn warn(&self, error: &impl Display) {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.is_none_or(|at| at.elapsed() >= Self::INTERVAL) {
+            *last = Some(Instant::now());
+            tracing::warn!(
+                %error,
+                "a TLS handshake on the peer port failed: all nodes need the --peer-tls flags and the same CA \
+                 (logged once a minute)"
+            );
+        }
     }
 }
 
@@ -120,7 +141,7 @@ impl PeersService {
         if !is_common(route.lowest_protocol, route.highest_protocol) {
             return Err(Status::failed_precondition(TOO_DIFFERENT));
         }
-        if let Some(reason) = self.shared.neighbours.refusal(route.from) {
+        if let Some(reason) = self.shared.neighbours.refusal_between(route.from, route.to) {
             return Err(Status::failed_precondition(reason));
         }
         if !self.shared.neighbours.recognize(route.from, route.start) {

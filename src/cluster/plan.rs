@@ -18,16 +18,16 @@ pub(super) enum Plan {
     Wait(String),
 }
 
-/// What another server has answered: what it says of itself, or nothing.
+/// What another server has answered: what it says of itself, or why the call failed.
 pub(super) struct Answer {
     pub(super) address: String,
-    pub(super) server: Option<Server>,
+    pub(super) server: Result<Server, String>,
 }
 
 /// Decides for the server called `name`. `callers` are those that have introduced themselves: members of a cluster look for
 /// a server that has lost its disk, also if it isn't told of them.
 pub(super) fn plan(name: &str, seeds: &Seeds, answers: &[Answer], callers: &[Server]) -> Plan {
-    let servers = || answers.iter().filter_map(|answer| answer.server.as_ref());
+    let servers = || answers.iter().filter_map(|answer| answer.server.as_ref().ok());
     // A caller from another cluster may look for a server that was at this address before.
     let misses_me = |caller: &&Server| caller.members.iter().any(|member| member.name == name);
     let others = || servers().chain(callers.iter().filter(misses_me));
@@ -55,8 +55,7 @@ pub(super) fn plan(name: &str, seeds: &Seeds, answers: &[Answer], callers: &[Ser
     }
     let silent: Vec<&str> = answers
         .iter()
-        .filter(|answer| answer.server.is_none())
-        .map(|answer| &answer.address[..])
+        .filter_map(|answer| answer.server.as_ref().err().map(String::as_str))
         .collect();
     let founders = seeds.founders();
     let has_other_list = |server: &&Server| to_peers(&server.founders) != founders;
@@ -70,13 +69,13 @@ pub(super) fn plan(name: &str, seeds: &Seeds, answers: &[Answer], callers: &[Ser
     }
     let misnamed = founders.iter().find_map(|founder| {
         let answer = answers.iter().find(|answer| answer.address == founder.address)?;
-        check_name(founder, answer.server.as_ref()?).err()
+        check_name(founder, answer.server.as_ref().ok()?).err()
     });
     if let Some(reason) = misnamed {
         return Plan::Wait(reason);
     }
     if !silent.is_empty() {
-        return Plan::Wait(format!("no cluster yet, and no answer from {}", silent.join(", ")));
+        return Plan::Wait(format!("no cluster yet, and no response from {}", silent.join("; ")));
     }
     if founders.is_empty() {
         return Plan::Wait("the others belong to no cluster yet".to_owned());
@@ -154,11 +153,11 @@ mod tests {
             leader: u64::from(!members.is_empty()),
             ..Server::default()
         };
-        Answer { address: format!("{name}:8401"), server: Some(server) }
+        Answer { address: format!("{name}:8401"), server: Ok(server) }
     }
 
     fn silent(name: &str) -> Answer {
-        Answer { address: format!("{name}:8401"), server: None }
+        Answer { address: format!("{name}:8401"), server: Err(format!("{name}:8401")) }
     }
 
     fn waits_for(plan: &Plan, part: &str) {
@@ -212,7 +211,7 @@ mod tests {
     #[test]
     fn nobody_founds_or_joins_among_servers_that_it_does_not_understand() {
         let mut newer = answer("b", "ab", 7, "ab");
-        if let Some(server) = &mut newer.server {
+        if let Ok(server) = &mut newer.server {
             (server.version, server.lowest_protocol) = ("9.0.0".to_owned(), 1000);
         }
         let (seeds, caller) = (Seeds::Found(peers("ab")), newer.server.clone().expect("b"));
@@ -227,7 +226,7 @@ mod tests {
             plan("d", &seeds, &[silent("a"), answer("b", "ab", 7, "ab")], &[]),
             Plan::Join(7)
         );
-        waits_for(&plan("d", &seeds, &[silent("a"), silent("b")], &[]), "a:8401, b:8401");
+        waits_for(&plan("d", &seeds, &[silent("a"), silent("b")], &[]), "a:8401; b:8401");
         waits_for(
             &plan("d", &seeds, &[answer("a", "ab", 0, ""), silent("b")], &[]),
             "no cluster yet",

@@ -3,13 +3,10 @@
 //! A server is ready if it belongs to the cluster, follows a leader, and has what was committed some seconds ago. The few
 //! seconds of an election don't count, since requests wait for longer.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
-use super::consensus::Consensus;
 use super::proposals::no_leader;
 use crate::log::LogError;
 use crate::service::ServiceError;
@@ -17,44 +14,16 @@ use crate::service::ServiceError;
 /// How long a server may know no leader, and how far it may be behind: half of the time that requests wait.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Publishes why a server isn't ready, if it isn't. `refusal` is why it refuses appends. Ends with that one's sender.
-pub(super) async fn watch(
-    consensus: Consensus,
-    mut refusal: watch::Receiver<Option<ServiceError>>,
-    published: Arc<watch::Sender<Option<ServiceError>>>,
-) {
-    let mut readiness = Readiness::new(Instant::now());
-    loop {
-        let refused = refusal.borrow_and_update().clone();
-        let progress = Progress {
-            has: consensus.visible().borrow().next_index,
-            committed: consensus.committed_end(),
-        };
-        let unready = readiness.check(refused, progress, Instant::now());
-        let code = |reason: &Option<ServiceError>| reason.as_ref().map(ServiceError::code);
-        published.send_if_modified(|now| {
-            let has_changed = code(now) != code(&unready);
-            *now = unready;
-            has_changed
-        });
-        if let Ok(Err(_)) = timeout(CHECK_INTERVAL, refusal.changed()).await {
-            return;
-        }
-    }
-}
-
 /// How many entries a server has, and how many are committed.
 #[derive(Clone, Copy, Debug)]
-struct Progress {
-    has: u64,
-    committed: u64,
+pub(super) struct Progress {
+    pub(super) has: u64,
+    pub(super) committed: u64,
 }
 
 /// What is known from earlier checks.
 #[derive(Debug)]
-struct Readiness {
+pub(super) struct Readiness {
     /// When there was a leader last. `None` before there was one.
     led_at: Option<Instant>,
     is_behind: bool,
@@ -63,12 +32,12 @@ struct Readiness {
 }
 
 impl Readiness {
-    fn new(now: Instant) -> Readiness {
+    pub(super) fn new(now: Instant) -> Readiness {
         Readiness { led_at: None, is_behind: true, goal: (0, now) }
     }
 
     /// Why the server isn't ready, if it isn't.
-    fn check(
+    pub(super) fn check(
         &mut self,
         refusal: Option<ServiceError>,
         progress: Progress,
@@ -97,7 +66,8 @@ impl Readiness {
     fn note(&mut self, Progress { has, committed }: Progress, now: Instant) {
         let (goal, since) = self.goal;
         let is_late = now - since > MAX_WAIT;
-        if has >= committed {
+        // A new leader knows of no committed entry before it has committed one of its own.
+        if has >= committed && committed > 0 {
             self.is_behind = false;
         } else if has < goal {
             self.is_behind |= is_late;

@@ -1,65 +1,42 @@
 //! Whether a server takes appends, and why not.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::consensus::Consensus;
 use super::member::Member;
 use super::node::Shared;
 use super::proposals::no_leader;
+use super::voters::other_cluster;
 use crate::log::LogError;
 use crate::service::ServiceError;
 
-/// How often a server checks by itself whether it can take appends.
+/// How often a full disk is checked for free space.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Publishes why appends are refused: there is no leader, or this server takes no part.
-pub(super) async fn watch(
-    shared: Arc<Shared>,
-    member: Member,
-    published: Arc<watch::Sender<Option<ServiceError>>>,
-) {
-    let Member { consensus, disk, .. } = &member;
-    let mut changes = consensus.changes();
-    loop {
-        let shortage = consensus.shortage_of_sole_voter().map(ServiceError::from);
-        let standing = consensus.standing();
-        let cause = standing.failure;
-        let failed = cause.map(|cause| ServiceError::Failed(LogError::TakesNoPart { cause }));
-        // Also if the disk is full, which can last: clients turn to another server.
-        let hangs = || {
-            let seconds = consensus.useless_for()?.as_secs();
-            Some(ServiceError::Failed(LogError::DiskHangs { seconds }))
-        };
-        let removed = || shared.is_removed().then_some(ServiceError::Failed(LogError::Removed));
-        let no_leader = || standing.leader.is_none().then(no_leader);
-        let leads = || standing.leader == Some(consensus.id());
-        let full_disk = || disk.refusal_as_leader().filter(|_| leads());
-        let refusal = failed.or(shortage).or_else(hangs).or_else(removed).or_else(no_leader);
-        let refusal = refusal.or_else(full_disk);
-        published.send_if_modified(|now| {
-            let kind = |refusal: &Option<ServiceError>| {
-                refusal.as_ref().map(|refusal| (refusal.code(), refusal.hint()))
-            };
-            let has_changed = kind(now) != kind(&refusal);
-            if has_changed {
-                report(now.as_ref(), refusal.as_ref());
-            }
-            *now = refusal;
-            has_changed
-        });
-        if consensus.useless_for().is_some() {
-            member.hand_over_to_fit().await;
-        }
-        // A leader that no majority answers any more isn't told so.
-        let _ = timeout(CHECK_INTERVAL, changes.next()).await;
-    }
+/// Why this node rejects appends now, if it does.
+pub(super) fn find(shared: &Shared, member: &Member) -> Option<ServiceError> {
+    let Member { consensus, disk, .. } = member;
+    let standing = consensus.standing();
+    let unavailable = |cause| ServiceError::Failed(LogError::TakesNoPart { cause });
+    let shortage = || consensus.shortage_of_sole_voter().map(ServiceError::from);
+    // Also if the disk is full, which can last: clients fail over.
+    let hangs = || {
+        let seconds = consensus.useless_for()?.as_secs();
+        Some(ServiceError::Failed(LogError::DiskHangs { seconds }))
+    };
+    let removed = || shared.is_removed().then_some(ServiceError::Failed(LogError::Removed));
+    let leaderless = || {
+        let reason = || other_cluster(member, &standing).map_or_else(no_leader, unavailable);
+        standing.leader.is_none().then(reason)
+    };
+    let full_disk = || disk.refusal_as_leader().filter(|_| standing.leader == Some(member.id()));
+    let failed = standing.failure.clone().map(unavailable);
+    failed.or_else(shortage).or_else(hangs).or_else(removed).or_else(leaderless).or_else(full_disk)
 }
 
-/// Looks again and again whether a full disk has room. That may wait for the disk, and [`watch`] has to report a disk that
+/// Looks again and again whether a full disk has room. That may wait for the disk, and the health monitor has to report a disk that
 /// hangs.
 pub(super) async fn look_for_room(consensus: Consensus) {
     loop {
@@ -80,7 +57,7 @@ pub(super) const fn is_final(refusal: &ServiceError) -> bool {
 }
 
 /// Logs why this server can't take appends any more.
-fn report(before: Option<&ServiceError>, refusal: Option<&ServiceError>) {
+pub(super) fn report(before: Option<&ServiceError>, refusal: Option<&ServiceError>) {
     if let Some(ServiceError::Failed(LogError::DiskHangs { .. })) = before {
         tracing::info!("the disk has answered");
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::machine::files;
 use crate::log::fs::Access;
-use crate::wire::peers;
+use crate::wire::peers::{self, Fence};
 
 /// What is kept of a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,11 +53,20 @@ pub(super) enum Distrust {
 impl Distrust {
     pub(super) const fn reason(self) -> &'static str {
         match self {
-            Distrust::OldDisk => "it has been started from an old copy of its disk: replace it",
-            Distrust::CopiedDisk => {
-                "two servers run with copies of its disk: stop both, and replace it"
+            Distrust::OldDisk => "it is fenced, since it was started from an old copy of its disk",
+            Distrust::CopiedDisk => "it is fenced, since two nodes run with copies of its disk",
+            Distrust::LostEntries => {
+                "it is fenced, since it has lost entries that it had acknowledged"
             }
-            Distrust::LostEntries => "it has lost entries that it had acknowledged: replace it",
+        }
+    }
+
+    pub(super) const fn from_message(fence: Fence) -> Option<Distrust> {
+        match fence {
+            Fence::Unspecified => None,
+            Fence::OldDisk => Some(Distrust::OldDisk),
+            Fence::CopiedDisk => Some(Distrust::CopiedDisk),
+            Fence::LostEntries => Some(Distrust::LostEntries),
         }
     }
 }
@@ -100,9 +109,18 @@ impl KeptFacts {
         self.distrust.map(Distrust::reason)
     }
 
+    pub(super) const fn fence(&self) -> Fence {
+        match self.distrust {
+            None => Fence::Unspecified,
+            Some(Distrust::OldDisk) => Fence::OldDisk,
+            Some(Distrust::CopiedDisk) => Fence::CopiedDisk,
+            Some(Distrust::LostEntries) => Fence::LostEntries,
+        }
+    }
+
     pub(super) fn lose_trust(&mut self, name: &str, distrust: Distrust) {
         if self.distrust.is_none() {
-            tracing::error!(server = name, "server {name} is shut out: {}", distrust.reason());
+            tracing::error!(server = name, "{name}: {}", distrust.reason());
             self.distrust = Some(distrust);
         }
     }

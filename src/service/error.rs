@@ -178,7 +178,7 @@ impl ServiceError {
                 "ask for an offset from `lowest` on and below `next`"
             }
             ServiceError::Corrupt(_) => {
-                "the other records can still be read; stop the server and run `proglog verify`, then `proglog repair`"
+                "the other records can still be read; stop the server and run `proglog verify`, which says what to do"
             }
             ServiceError::Lost { .. } => "the records before and after it can be read",
             ServiceError::InUse(_) => "stop the other writer, or use another directory",
@@ -199,10 +199,13 @@ impl ServiceError {
             ServiceError::EmptyBatch => "send at least one record",
             ServiceError::Busy { .. } => "try again shortly, and slower",
             ServiceError::Failed(LogError::NoLeader) => {
-                "try again shortly; if it lasts, look which servers are missing: a majority has to run"
+                "retry shortly; if it lasts, `proglog cluster status` says why"
             }
             ServiceError::Failed(LogError::CatchingUp) => "ask another server, or try again later",
             ServiceError::Failed(LogError::Removed) => "ask another server",
+            ServiceError::Failed(LogError::TakesNoPart { .. }) => {
+                "ask another node; `proglog cluster status` says what this one needs"
+            }
             ServiceError::Failed(LogError::DiskHangs { .. }) => {
                 "ask another server; this one goes on by itself once its disk takes writes again: if it is full, free some \
                  space"

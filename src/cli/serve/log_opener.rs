@@ -47,10 +47,8 @@ impl ClusterOpener {
         let node = Node::start(self.listener, self.config, Some(Arc::clone(&self.metrics))).await?;
         let watched = node.log().watch_disk(self.disk);
         watched.map_err(|error| failed("start the thread for the disk", &error))?;
-        if !self.retention.keeps_all() {
-            let retained = node.log().retain(self.retention);
-            retained.map_err(|error| failed("start the thread for retention", &error))?;
-        }
+        let retained = node.log().retain(self.retention);
+        retained.map_err(|error| failed("start the thread for retention", &error))?;
         Ok(node)
     }
 }

@@ -1,5 +1,6 @@
 //! What a member answers to the others. Each question may change its term or its log.
 
+use std::fmt::Display;
 use std::future::ready;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
@@ -8,6 +9,7 @@ use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 use tonic::Status;
 
+use super::types::cause_of;
 use super::{Consensus, messages};
 use crate::wire::peers;
 
@@ -91,6 +93,6 @@ impl Consensus {
     }
 }
 
-fn stopped(error: impl ToString) -> Status {
-    Status::unavailable(error.to_string())
+fn stopped(error: impl Display) -> Status {
+    Status::unavailable(cause_of(&error))
 }

@@ -120,6 +120,14 @@ impl Consensus {
         members.log_id().as_ref().map(|id| id.index).filter(|_| is_half_done)
     }
 
+    /// Whether this node votes, and isn't being added or removed by a change that is half done.
+    pub(in crate::cluster) fn is_full_voter(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let sets = metrics.membership_config.membership().get_joint_config();
+        !sets.is_empty() && sets.iter().all(|voters| voters.contains(&metrics.id))
+    }
+
     /// Removes a member that doesn't vote.
     pub(in crate::cluster) async fn remove_learner(&self, turn: &Turn, id: u64) -> Changed {
         let removed = ChangeMembers::RemoveNodes(BTreeSet::from([id]));

@@ -39,7 +39,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::Either;
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ReadPolicy;
 use openraft::{Raft, RaftMetrics};
@@ -62,7 +62,7 @@ use self::short_way::ShortWay;
 pub(super) use self::standing::Standing;
 use self::state_machine::StateMachine;
 pub(super) use self::types::Outcome;
-use self::types::{Data, Types};
+use self::types::{Data, Types, cause_of};
 use super::machine::spawn_blocking;
 use super::neighbours::Neighbours;
 use super::peer::Peer;
@@ -118,7 +118,7 @@ impl Consensus {
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
         // openraft starts its tasks where it is started itself.
         let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
-        let (raft, patience) = (raft.map_err(io::Error::other)?, 2 * timing.election);
+        let (raft, patience) = (raft.map_err(stopped)?, 2 * timing.election);
         log.follow(raft.server_metrics());
         quorum.watch(raft.metrics(), patience);
         let consensus = Consensus {
@@ -133,7 +133,7 @@ impl Consensus {
             changing: Arc::default(),
         };
         // Once openraft answers, its metrics have the members.
-        consensus.raft.is_initialized().await.map_err(io::Error::other)?;
+        consensus.raft.is_initialized().await.map_err(stopped)?;
         consensus.lead_if_alone().await;
         Ok(consensus)
     }
@@ -159,7 +159,7 @@ impl Consensus {
     pub(super) async fn found(&self, voters: BTreeMap<u64, Peer>) -> io::Result<()> {
         match self.raft.initialize(voters).await {
             Ok(()) | Err(RaftError::APIError(_)) => Ok(()),
-            Err(RaftError::Fatal(error)) => Err(io::Error::other(error)),
+            Err(RaftError::Fatal(error)) => Err(stopped(error)),
         }
     }
 
@@ -241,7 +241,7 @@ impl Consensus {
             self.raft.wait(Some(DECISION_WAIT)).metrics(is_applied, "the entry is applied").await;
         applied.map_err(io::Error::other)?;
         let trigger = self.raft.trigger();
-        trigger.snapshot().await.map_err(io::Error::other)?;
+        trigger.snapshot().await.map_err(stopped)?;
         let is_built = |metrics: &RaftMetrics<Types>| {
             metrics.snapshot.is_some_and(|boundary| boundary.index >= index)
         };
@@ -249,7 +249,7 @@ impl Consensus {
             self.raft.wait(Some(DECISION_WAIT)).metrics(is_built, "the boundary is known").await;
         built.map_err(io::Error::other)?;
         self.log.plan_purge(index);
-        trigger.purge_log(index).await.map_err(io::Error::other)
+        trigger.purge_log(index).await.map_err(stopped)
     }
 
     /// Stops to take part, and closes the log.
@@ -273,4 +273,8 @@ impl Consensus {
             runtime.spawn(async move { raft.shutdown().await });
         }
     }
+}
+
+fn stopped(error: Fatal<Types>) -> io::Error {
+    io::Error::other(cause_of(&error))
 }

@@ -56,7 +56,7 @@ impl Links {
         peer: &Peer,
         lane: Lane,
     ) -> Result<PeersClient<Channel>, Status> {
-        if let Some(reason) = self.neighbours.refusal(id) {
+        if let Some(reason) = self.neighbours.refusal_between(id, self.from) {
             return Err(Status::failed_precondition(reason));
         }
         let address = self.neighbours.address(id);

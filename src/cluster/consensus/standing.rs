@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::super::peer::Peer;
 use super::Consensus;
-use super::types::Types;
+use super::types::{Types, cause_of};
 use crate::log::LogError;
 use crate::wire::peers::{Member, Role};
 
@@ -21,6 +21,9 @@ const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long a write may take at least before the disk is said to hang.
 const MIN_HANG: Duration = Duration::from_secs(3);
+
+/// How long a commit may take at least before the leader is said to have no quorum.
+const MIN_COMMIT_STALL: Duration = Duration::from_secs(5);
 
 /// Why a member takes no part that has met a defect of its own.
 const PANICKED: &str = "it has met a defect of its own, which its log describes: start it again";
@@ -83,15 +86,16 @@ impl Consensus {
             ServerState::Leader => Role::Leader,
             ServerState::Shutdown => Role::Unspecified,
         };
-        let ended = metrics.running_state.as_ref().err().map(ToString::to_string);
+        let ended = metrics.running_state.as_ref().err().map(cause_of);
         let ended = ended.or_else(|| self.has_panicked().then(|| PANICKED.to_owned()));
         let cause = |error| self.member().refusal().map_or(error, |cause| cause.to_string());
+        let fenced = || self.neighbours.refusal(metrics.id).map(str::to_owned);
         Standing {
             role,
             term: metrics.current_term,
             leader,
             members: membership.nodes().map(member).collect(),
-            failure: ended.map(cause),
+            failure: ended.map(cause).or_else(fenced),
             disk_wait: self.disk_wait(),
             shortage: self.log.room.shortage().map(|shortage| shortage.to_string()),
         }
@@ -145,6 +149,13 @@ impl Consensus {
             _ => self.neighbours.has_led(*leader, self.patience),
         });
         leader.filter(|_| !self.has_panicked())
+    }
+
+    /// Whether this node was elected, but has no quorum that commits its entries.
+    pub(in crate::cluster) fn is_stalled(&self) -> bool {
+        let is_elected = self.raft.metrics().borrow_watched().state.is_leader();
+        let is_stuck = self.quorum.commit_stall() > self.patience.max(MIN_COMMIT_STALL);
+        is_elected && (is_stuck || self.leader().is_none())
     }
 
     pub(in crate::cluster) async fn wait_for_leader(&self) -> u64 {

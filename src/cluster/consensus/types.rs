@@ -79,6 +79,13 @@ impl fmt::Display for Data {
     }
 }
 
+/// The message of an error of openraft, without the operation and the type that it puts before a storage error.
+pub(super) fn cause_of(error: &impl fmt::Display) -> String {
+    let text = error.to_string();
+    let Some((_, cause)) = text.split_once("std::io::error::Error: ") else { return text };
+    cause.split("; source: ").next().unwrap_or(cause).to_owned()
+}
+
 pub(super) fn log_id(id: EntryId) -> LogIdOf<Types> {
     LogIdOf::<Types> { leader_id: CommittedLeaderId::new(id.term), index: id.index }
 }
@@ -149,4 +156,13 @@ fn records_of(entry: &EntryOf<Types>) -> Vec<NewRecord<'_>> {
         }
         _ => Vec::new(),
     }
+}
+
+#[test]
+fn a_storage_error_is_shown_as_the_log_has_put_it() {
+    use openraft::StorageError;
+    use openraft::errors::{ErrorSource, Fatal};
+    let error = io::Error::other(LogError::Closed);
+    let fatal = Fatal::from(StorageError::<Types>::read_logs(ErrorSource::from_error(&error)));
+    assert_eq!(cause_of(&fatal), LogError::Closed.to_string());
 }

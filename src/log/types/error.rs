@@ -115,7 +115,7 @@ pub enum LogError {
     #[error("a thread panicked while it wrote to the log")]
     Panicked,
     /// The log is replicated, and no server leads now that could do what was asked.
-    #[error("no server of the cluster leads it now: nothing was done")]
+    #[error("the cluster has no leader with a quorum: nothing was done")]
     NoLeader,
     /// The log is replicated, and this server still lacks records that were committed.
     #[error("this server lacks records that its cluster has committed: nothing was done")]
@@ -130,7 +130,7 @@ pub enum LogError {
         reason: String,
     },
     /// The server takes no part in its cluster after a failure, until it is started again.
-    #[error("this server takes no part in its cluster: {cause}")]
+    #[error("this node is unavailable: {cause}")]
     TakesNoPart {
         /// The failure, as a clause.
         cause: String,

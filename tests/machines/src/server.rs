@@ -136,7 +136,7 @@ impl Server {
         let messages = fs::read_to_string(&self.messages);
         let messages =
             messages.map_err(|error| format!("no messages of {}: {error}", self.name))?;
-        let is_wrong = |line: &&str| line.contains("panicked") || line.contains("is shut out");
+        let is_wrong = |line: &&str| line.contains("panicked") || line.contains("is fenced");
         match messages.lines().find(is_wrong) {
             Some(line) => Err(format!("{} says: {line}", self.name)),
             None => Ok(()),
