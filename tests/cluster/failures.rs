@@ -178,8 +178,7 @@ async fn a_server_whose_disk_is_full_does_not_go_on_leading() {
     })
     .await;
     let lead = ClusterChange::Lead(Some(name));
-    nodes.log(leader).change_cluster(lead).await.expect("it is asked to lead");
-    until("it leads", async || nodes.log(full).is_leader().then_some(())).await;
+    until("it leads", async || nodes.log(leader).change_cluster(lead.clone()).await.ok()).await;
     until("a server with room leads", async || {
         nodes.log(leader).append(batch(&["y"])).await.ok().map(drop)
     })
@@ -211,7 +210,7 @@ async fn damage_on_the_leader_costs_neither_a_record_nor_the_leader() {
         |servers: Vec<ServerInfo>| servers.into_iter().filter_map(|server| server.problem);
     let cluster = nodes.log(leader).cluster().expect("a cluster");
     let problems: Vec<_> = problem(cluster.servers).collect();
-    assert!(matches!(&problems[..], [damage] if damage.contains("others answer")), "{problems:?}");
+    assert!(matches!(&problems[..], [damage] if damage.contains("replace it")), "{problems:?}");
 
     nodes.stop(leader).await;
     nodes.start(leader).await;

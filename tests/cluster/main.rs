@@ -7,8 +7,11 @@
 //! - `readiness`: when clients should ask another one
 //! - `offline`: clusters of one, begun or made out of a server that is left
 //! - `processes`: the program itself, killed and stopped under many clients
+//! - `stale_reads`, `streams`: linearizable offsets and streams without holes, through each interface
+//! - `status`: what the status says, and what it advises
+//! - `slow_links`: slow transfers, long round trips and short pauses
 //!
-//! `nodes` starts and stops servers within the test's process.
+//! `nodes` starts and stops nodes within the test's process, `servers` as processes.
 
 mod appends;
 mod failures;
@@ -19,3 +22,8 @@ mod nodes;
 mod offline;
 mod processes;
 mod readiness;
+mod servers;
+mod slow_links;
+mod stale_reads;
+mod status;
+mod streams;

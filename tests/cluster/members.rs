@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use proglog::cluster::{Node, NodeConfig, Seeds};
-use proglog::log::LogError;
-use proglog::service::{ClusterChange, CommitLog, ServerRole, ServiceError};
+use proglog::cluster::{Node, NodeConfig, Seeds, StoppedServer};
+use proglog::log::{LogError, Offset};
+use proglog::service::{ClusterChange, CommitLog, ServerInfo, ServerRole, ServiceError};
 use tokio::time::timeout;
 
 use crate::nodes::{Nodes, PATIENCE, batch, config, listen, until};
@@ -129,7 +129,7 @@ fn roles(nodes: &Nodes, name: &str) -> Vec<bool> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_takes_a_vote_by_itself_but_not_that_of_a_lost_disk() {
+async fn a_node_takes_a_vote_by_itself_and_is_not_ready_before() {
     let nodes = Nodes::found(&["a", "b", "c"]).await;
     let [first, second] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
     let d = start_voter(&nodes, "d", first.path()).await;
@@ -140,14 +140,62 @@ async fn a_server_takes_a_vote_by_itself_but_not_that_of_a_lost_disk() {
     .await;
 
     drop(d);
-    let _d = start_voter(&nodes, "d", second.path()).await;
-    until("it is back without its disk", async || (roles(&nodes, "d").len() == 2).then_some(()))
-        .await;
-    // It would have asked by now.
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    assert_eq!(roles(&nodes, "d"), [false, true]);
-    let replace = ClusterChange::Replace("d".to_owned());
-    until("a person replaces it", async || nodes.log(0).change_cluster(replace.clone()).await.ok())
-        .await;
-    until("every server knows", async || (roles(&nodes, "d") == [true]).then_some(())).await;
+    let d = start_voter(&nodes, "d", second.path()).await;
+    timeout(PATIENCE, d.log().ready()).await.expect("it gets ready");
+    let seen = d.log().cluster().expect("a cluster");
+    assert_eq!((seen.role(), seen.servers.len()), (ServerRole::Follower, 5), "{seen:?}");
+    until("every node knows", async || (roles(&nodes, "d") == [true]).then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_wait_through_a_failover() {
+    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+    nodes.append(0, &["x"]).await;
+    let leader = nodes.leader().await;
+    nodes.kill(leader);
+    let [dead, asked, other] = [0, 1, 2].map(|number| (leader + number) % 3);
+    let log = nodes.log(asked);
+    log.change_cluster(ClusterChange::Remove(nodes.peers[dead].name.clone()))
+        .await
+        .expect("a removal");
+    for next in [asked, other, asked] {
+        let lead = ClusterChange::Lead(Some(nodes.peers[next].name.clone()));
+        log.change_cluster(lead).await.expect("a transfer");
+        assert!(nodes.log(next).is_leader(), "it leads when the call returns");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_find_each_other_by_join_after_all_have_moved() {
+    let dir = tempfile::tempdir().expect("a directory");
+    StoppedServer::create(&dir.path().join("a"), "a", Offset(0)).expect("a cluster of one");
+    for _ in 0..2 {
+        let (mut running, mut first) = (Vec::new(), Vec::new());
+        for name in ["a", "b", "c"] {
+            let (listener, address) = listen().await;
+            let config = config(name, dir.path().join(name), &address, Seeds::Join(first.clone()));
+            let node = Node::start(listener, NodeConfig { wants_vote: true, ..config }, None);
+            running.push(node.await.expect("a node"));
+            first.extend((name == "a").then_some(address));
+        }
+        for node in &running {
+            until("it reaches both others", async || {
+                let seen = node.log().cluster()?;
+                let is_well =
+                    |node: &ServerInfo| node.problem.is_none() && node.role != ServerRole::Learner;
+                (seen.servers.iter().filter(|node| is_well(node)).count() == 3).then_some(())
+            })
+            .await;
+        }
+        running[2].log().append(batch(&["x"])).await.expect("an append");
+        for node in running {
+            node.log().close().await.expect("a clean end");
+        }
+        for name in ["a", "b", "c"] {
+            until("its directory is free", async || {
+                StoppedServer::inspect(&dir.path().join(name)).ok()
+            })
+            .await;
+        }
+    }
 }

@@ -4,143 +4,19 @@
 //! release build.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use proglog::client::{Client, ClientConfig, ClientError, RecordsOptions, RetryConfig};
-use proglog::service::{Batch, NewRecord, Offset, ServerRole};
+use proglog::client::{Client, ClientConfig, ClientError, RetryConfig};
+use proglog::service::{Batch, NewRecord, Offset};
 use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
-use rustix::process::{Pid, Signal, kill_process};
-use tempfile::TempDir;
+use rustix::process::Signal;
 use tokio::task::JoinSet;
 
 use crate::nodes::until;
-
-const NAMES: [&str; 3] = ["a", "b", "c"];
-
-/// An address of this machine that nobody else uses. A free port of 127.0.0.1 might be taken by another test before the
-/// server listens there, and so might one that the system gives to connections.
-fn own_address() -> String {
-    static N_GIVEN: AtomicU16 = AtomicU16::new(0);
-    let [_, high, middle, low] = std::process::id().to_be_bytes();
-    let port = 20_000 + N_GIVEN.fetch_add(1, Ordering::Relaxed);
-    format!("127.{}.{middle}.{low}:{port}", 100 + high)
-}
-
-/// Servers as processes of their own.
-struct Servers {
-    dir: TempDir,
-    /// The addresses for peers, of gRPC, and of gRPC for clients from outside.
-    peers: Vec<String>,
-    grpc: Vec<String>,
-    external_grpc: Vec<String>,
-    running: Vec<Option<Child>>,
-}
-
-impl Servers {
-    async fn start() -> Servers {
-        let dir = tempfile::tempdir().expect("a directory");
-        let [peers, grpc, external_grpc] = [(); 3].map(|()| NAMES.map(|_| own_address()).to_vec());
-        let running = vec![None, None, None];
-        let mut servers = Servers { dir, peers, grpc, external_grpc, running };
-        for number in 0..NAMES.len() {
-            servers.start_one(number);
-        }
-        servers.leader().await;
-        servers
-    }
-
-    fn log_dir(&self, number: usize) -> PathBuf {
-        self.dir.path().join(NAMES[number])
-    }
-
-    fn start_one(&mut self, number: usize) {
-        let list: Vec<String> = NAMES
-            .iter()
-            .zip(&self.peers)
-            .map(|(name, address)| format!("{name}={address}"))
-            .collect();
-        let said = self.dir.path().join(format!("{}.log", NAMES[number]));
-        let said = File::options().create(true).append(true).open(said);
-        let program = std::env::var_os("PROGLOG_BIN");
-        let program = program.unwrap_or_else(|| env!("CARGO_BIN_EXE_proglog").into());
-        let started = Command::new(program)
-            .arg("--dir")
-            .arg(self.log_dir(number))
-            .args(["serve", "--node-name", NAMES[number], "--initial-nodes", &list.join(",")])
-            .args(["--http-addr", "127.0.0.1:0", "--grpc-addr", &self.grpc[number]])
-            .args(["--external-grpc-addr", &self.external_grpc[number]])
-            .args(["--advertise-external-grpc", &format!("{}.example.com:8400", NAMES[number])])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(said.expect("a file"))
-            .spawn();
-        self.running[number] = Some(started.expect("proglog runs"));
-    }
-
-    fn client(&self, patience: Duration) -> Client {
-        let retry = RetryConfig { total: patience, ..RetryConfig::default() };
-        let config = ClientConfig { retry, ..ClientConfig::default() };
-        Client::lazy(&self.grpc.join(","), config).expect("addresses")
-    }
-
-    async fn leader(&self) -> usize {
-        let client = self.client(Duration::ZERO);
-        until("a leader", async || {
-            let cluster = client.cluster().await.ok()?;
-            let mut servers = cluster.servers.iter();
-            let leader = servers.find(|server| server.role == ServerRole::Leader)?;
-            let number = NAMES.iter().position(|name| *name == leader.name)?;
-            // What another one says may be from before it ended.
-            self.running[number].is_some().then_some(number)
-        })
-        .await
-    }
-
-    fn signal(&self, number: usize, signal: Signal) {
-        let child = self.running[number].as_ref().expect("a server that runs");
-        let id = Pid::from_raw(child.id().cast_signed()).expect("a process");
-        kill_process(id, signal).expect("a signal");
-    }
-
-    /// Ends a server by a signal, and returns whether it ended well.
-    fn end(&mut self, number: usize, signal: Signal) -> bool {
-        self.signal(number, signal);
-        let mut child = self.running[number].take().expect("a server that runs");
-        child.wait().expect("its end").success()
-    }
-
-    /// The values of all records, as one server returns them.
-    async fn values(&self, number: usize) -> Vec<Vec<u8>> {
-        let client = Client::lazy(&self.grpc[number], ClientConfig::default()).expect("an address");
-        let (mut records, mut values) =
-            (client.records(Offset(0), RecordsOptions::default()), Vec::new());
-        while let Some(chunk) = records.next_chunk().await.expect("a chunk") {
-            values.extend(chunk.records.into_iter().map(|record| record.value.to_vec()));
-        }
-        values
-    }
-}
-
-impl Drop for Servers {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            for name in NAMES {
-                let said = std::fs::read_to_string(self.dir.path().join(format!("{name}.log")));
-                eprintln!("what {name} said:\n{}", said.unwrap_or_default());
-            }
-        }
-        for child in self.running.iter_mut().flatten() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
+use crate::servers::{NAMES, Servers, proglog};
 
 fn seconds(default: u64) -> Duration {
     let text = std::env::var("PROGLOG_CLUSTER_SECONDS").ok();
@@ -192,6 +68,32 @@ async fn append(client: Client, writer: usize, answers: Arc<Answers>) {
     }
 }
 
+/// Asks one node where the log ends, through the client and the command line by turns, until it is over. Returns how often
+/// it got a result.
+async fn read_end(address: String, answers: Arc<Answers>) -> u64 {
+    let client = Client::lazy(&address, ClientConfig::default()).expect("an address");
+    let mut n_results = 0;
+    while !answers.is_over.load(Ordering::Relaxed) {
+        let newest = answers.acknowledged.lock().expect("no panic").keys().next_back().copied();
+        let next = if n_results % 2 == 0 {
+            client.info(&[]).await.ok().map(|status| status.next.0)
+        } else {
+            let read =
+                ["read", "--server", &address, "--retry-for=9s", "--offset=-1", "--format=%o"];
+            let printed = proglog(&read).await.ok();
+            printed.map(|printed| printed.trim().parse().map_or(0, |last: u64| last + 1))
+        };
+        if let Some(next) = next {
+            assert!(
+                newest < Some(Offset(next)) || newest.is_none(),
+                "STALE: {newest:?} is past the end, {next}"
+            );
+            n_results += 1;
+        }
+    }
+    n_results
+}
+
 async fn check(servers: &Servers, answers: &Answers, what: &str) {
     let acknowledged = answers.acknowledged.lock().expect("no panic").clone();
     let first = servers.values(0).await;
@@ -225,6 +127,9 @@ async fn what_was_acknowledged_is_there_after_each_leader_was_killed() {
         let client = servers.client(Duration::from_secs(60));
         writers.spawn(append(client, writer, Arc::clone(&answers)));
     }
+    let readers =
+        servers.grpc.iter().map(|address| read_end(address.clone(), Arc::clone(&answers)));
+    let readers: JoinSet<u64> = readers.collect();
     let begun = Instant::now();
     while begun.elapsed() < seconds(10) {
         let next_kill = Instant::now() + INTERVAL.min(seconds(10) / 2);
@@ -237,6 +142,7 @@ async fn what_was_acknowledged_is_there_after_each_leader_was_killed() {
     answers.end_pause();
     answers.is_over.store(true, Ordering::Relaxed);
     writers.join_all().await;
+    assert!(readers.join_all().await.iter().all(|n_results| *n_results > 0));
     check(&servers, &answers, "leaders killed").await;
 }
 

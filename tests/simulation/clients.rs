@@ -52,6 +52,13 @@ pub(crate) async fn read(log: Arc<ClusterLog>, world: World) {
     let mut next = log.info().next.0;
     while world.state().is_busy {
         pause(&world).await;
+        if world.state().random.happens(20) {
+            let begun = now();
+            if let Ok(info) = log.latest_info().await {
+                world.read(info.next.0, begun, Found::Nothing);
+            }
+            continue;
+        }
         let is_earlier = world.state().random.happens(20);
         let offset = if is_earlier { world.state().random.within(0..=next) } else { next };
         let begun = now();

@@ -1,5 +1,6 @@
 //! Clients that append and read through any server, and note what they were told.
 
+use std::process::Command;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -10,6 +11,7 @@ use crate::answer::answer_of;
 use crate::archive::records_of;
 use crate::history::{Answer, Batch, Found, History, Span};
 use crate::http::{Connection, Reply};
+use crate::needs;
 use crate::network::{NAMES, address};
 use crate::numbers::Numbers;
 use crate::progress::Progress;
@@ -41,7 +43,11 @@ impl Clients {
                 progress: Arc::clone(&progress),
                 history: History::default(),
             };
-            let work = if number < n_writers { Client::write } else { Client::read };
+            let work = match number.checked_sub(n_writers) {
+                None => Client::write,
+                Some(reader) if reader % 3 == 2 => Client::read_by_command,
+                Some(_) => Client::read,
+            };
             thread::spawn(move || client.work(work))
         });
         Clients { running: running.collect(), progress }
@@ -142,6 +148,25 @@ impl Client {
         self.history.append(batch, span, answer);
     }
 
+    /// Asks for the newest record with the command line, and so with the client library.
+    fn read_by_command(&mut self, _: u64) {
+        self.leave_server();
+        let begun = self.progress.now();
+        let output = Command::new("timeout")
+            .arg("5")
+            .arg(needs::proglog())
+            .args(["read", "--offset=-1", "--format=%o", "--retry-for=0s", "--server"])
+            .arg(format!("{}:8400", address(self.server)))
+            .output()
+            .expect("proglog runs");
+        if output.status.success() {
+            let last = String::from_utf8_lossy(&output.stdout).trim().parse::<u64>();
+            let span = Span { begun, ended: self.progress.now() };
+            self.history.read(last.map_or(0, |last| last + 1), span, Found::Nothing);
+        }
+        thread::sleep(PAUSE);
+    }
+
     /// Reads at the end of the log or close to it.
     fn read(&mut self, _: u64) {
         if self.numbers.one_in(5) {
@@ -178,10 +203,7 @@ impl Client {
         let (server, end) = (NAMES[self.server], self.progress.end());
         let asked = self.ask(|connection| connection.get("/v1/log"));
         let Some((span, Some(Reply { body, .. }))) = asked else { return };
-        // A server that refuses appends may not know the newest records, and says so.
-        let Some(next) = body["next_offset"].as_u64().filter(|_| body["refusal"].is_null()) else {
-            return;
-        };
+        let Some(next) = body["next_offset"].as_u64() else { return };
         if next < end {
             let answer =
                 format!("STALE: the log had {end} records when {server} was asked: {body}");

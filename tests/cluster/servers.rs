@@ -1,0 +1,197 @@
+//! Three nodes as processes of the program, or of the build that `PROGLOG_BIN` names.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::Duration;
+
+use proglog::client::{Client, ClientConfig, RecordsOptions, RetryConfig};
+use proglog::service::{Batch, NewRecord, Offset, ServerRole};
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::nodes::until;
+
+pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
+
+/// An address of this machine that nobody else uses. A free port of 127.0.0.1 might be taken by another test before the
+/// server listens there, and so might one that the system gives to connections.
+pub(crate) fn own_address() -> String {
+    static N_GIVEN: AtomicU16 = AtomicU16::new(0);
+    let [_, high, middle, low] = std::process::id().to_be_bytes();
+    let port = 20_000 + N_GIVEN.fetch_add(1, Ordering::Relaxed);
+    format!("127.{}.{middle}.{low}:{port}", 100 + high)
+}
+
+fn program() -> OsString {
+    std::env::var_os("PROGLOG_BIN").unwrap_or_else(|| env!("CARGO_BIN_EXE_proglog").into())
+}
+
+/// Runs a command, and returns its output; or, if it fails, all that it printed.
+pub(crate) async fn proglog(args: &[&str]) -> Result<String, String> {
+    let mut command = tokio::process::Command::new(program());
+    let output = command.args(args).stdin(Stdio::null()).kill_on_drop(true).output().await;
+    let output = output.expect("proglog runs");
+    let [out, error] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    if output.status.success() { Ok(out.into_owned()) } else { Err(format!("{out}{error}")) }
+}
+
+/// Servers as processes of their own.
+pub(crate) struct Servers {
+    dir: TempDir,
+    /// The addresses for peers, of gRPC, and of gRPC for clients from outside.
+    pub(crate) peers: Vec<String>,
+    pub(crate) grpc: Vec<String>,
+    pub(crate) external_grpc: Vec<String>,
+    http: Vec<String>,
+    /// Further flags for the next start of each.
+    pub(crate) flags: [Vec<String>; 3],
+    running: Vec<Option<Child>>,
+}
+
+impl Servers {
+    pub(crate) async fn start() -> Servers {
+        Servers::start_with(&[]).await
+    }
+
+    pub(crate) async fn start_with(flags: &[&str]) -> Servers {
+        let dir = tempfile::tempdir().expect("a directory");
+        let [peers, grpc, external_grpc, http] =
+            [(); 4].map(|()| NAMES.map(|_| own_address()).to_vec());
+        let running = vec![None, None, None];
+        let flags = NAMES.map(|_| flags.iter().map(ToString::to_string).collect());
+        let mut servers = Servers { dir, peers, grpc, external_grpc, http, flags, running };
+        for number in 0..NAMES.len() {
+            servers.start_one(number);
+        }
+        servers.leader().await;
+        servers
+    }
+
+    pub(crate) fn log_dir(&self, number: usize) -> PathBuf {
+        self.dir.path().join(NAMES[number])
+    }
+
+    pub(crate) fn start_one(&mut self, number: usize) {
+        let list: Vec<String> = NAMES
+            .iter()
+            .zip(&self.peers)
+            .map(|(name, address)| format!("{name}={address}"))
+            .collect();
+        let said = self.dir.path().join(format!("{}.log", NAMES[number]));
+        let said = File::options().create(true).append(true).open(said);
+        let started = Command::new(program())
+            .arg("--dir")
+            .arg(self.log_dir(number))
+            .args(["serve", "--node-name", NAMES[number], "--initial-nodes", &list.join(",")])
+            .args(["--http-addr", &self.http[number], "--grpc-addr", &self.grpc[number]])
+            .args(["--external-grpc-addr", &self.external_grpc[number]])
+            .args(["--advertise-external-grpc", &format!("{}.example.com:8400", NAMES[number])])
+            .args(&self.flags[number])
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(said.expect("a file"))
+            .spawn();
+        self.running[number] = Some(started.expect("proglog runs"));
+    }
+
+    pub(crate) fn client(&self, patience: Duration) -> Client {
+        let retry = RetryConfig { total: patience, ..RetryConfig::default() };
+        let config = ClientConfig { retry, ..ClientConfig::default() };
+        Client::lazy(&self.grpc.join(","), config).expect("addresses")
+    }
+
+    pub(crate) async fn leader(&self) -> usize {
+        let client = self.client(Duration::ZERO);
+        until("a leader", async || {
+            let cluster = client.cluster().await.ok()?;
+            let mut servers = cluster.servers.iter();
+            let leader = servers.find(|server| server.role == ServerRole::Leader)?;
+            let number = NAMES.iter().position(|name| *name == leader.name)?;
+            // What another one says may be from before it ended.
+            self.running[number].is_some().then_some(number)
+        })
+        .await
+    }
+
+    pub(crate) fn signal(&self, number: usize, signal: Signal) {
+        let child = self.running[number].as_ref().expect("a server that runs");
+        let id = Pid::from_raw(child.id().cast_signed()).expect("a process");
+        kill_process(id, signal).expect("a signal");
+    }
+
+    /// Ends a server by a signal, and returns whether it ended well.
+    pub(crate) fn end(&mut self, number: usize, signal: Signal) -> bool {
+        self.signal(number, signal);
+        let mut child = self.running[number].take().expect("a server that runs");
+        child.wait().expect("its end").success()
+    }
+
+    /// Appends a batch through the leader.
+    pub(crate) async fn append(&self, values: &[&str]) {
+        let records = values.iter().map(|value| NewRecord::new((*value).to_owned())).collect();
+        let client = Client::lazy(&self.grpc[self.leader().await], ClientConfig::default());
+        let batch = Batch { records, expected_offset: None };
+        client.expect("an address").append(batch).await.expect("an append");
+    }
+
+    /// The status and the body of a request over HTTP; `None` if the node doesn't listen.
+    pub(crate) async fn get(&self, number: usize, path: &str) -> Option<(u16, String)> {
+        let address = &self.http[number];
+        let mut connection = TcpStream::connect(address).await.ok()?;
+        let request =
+            format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+        connection.write_all(request.as_bytes()).await.ok()?;
+        let mut response = String::new();
+        connection.read_to_string(&mut response).await.ok()?;
+        let (head, body) = response.split_once("\r\n\r\n")?;
+        Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
+    }
+
+    pub(crate) async fn wait_for_status(&self, number: usize, path: &str, status: u16) -> String {
+        let has_it = async || self.get(number, path).await.filter(|(got, _)| *got == status);
+        until(&format!("{path} of {} is {status}", NAMES[number]), has_it).await.1
+    }
+
+    /// Waits until `cluster status --check` at a node fails with these words, and returns all that it printed.
+    pub(crate) async fn wait_for_problem(&self, number: usize, words: &str) -> String {
+        let status = ["cluster", "status", "--check", "--server", &self.grpc[number]];
+        until(words, async || proglog(&status).await.err().filter(|said| said.contains(words)))
+            .await
+    }
+
+    /// What a node has logged, over all its starts.
+    pub(crate) fn said(&self, number: usize) -> String {
+        let file = self.dir.path().join(format!("{}.log", NAMES[number]));
+        std::fs::read_to_string(file).unwrap_or_default()
+    }
+
+    /// The values of all records, as one server returns them.
+    pub(crate) async fn values(&self, number: usize) -> Vec<Vec<u8>> {
+        let client = Client::lazy(&self.grpc[number], ClientConfig::default()).expect("an address");
+        let (mut records, mut values) =
+            (client.records(Offset(0), RecordsOptions::default()), Vec::new());
+        while let Some(chunk) = records.next_chunk().await.expect("a chunk") {
+            values.extend(chunk.records.into_iter().map(|record| record.value.to_vec()));
+        }
+        values
+    }
+}
+
+impl Drop for Servers {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            for (number, name) in NAMES.iter().enumerate() {
+                eprintln!("what {name} said:\n{}", self.said(number));
+            }
+        }
+        for child in self.running.iter_mut().flatten() {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
