@@ -57,6 +57,8 @@ mod encoding;
 pub mod fuzzing;
 pub mod log;
 #[cfg(feature = "program")]
+mod net;
+#[cfg(feature = "program")]
 pub mod security;
 #[cfg(feature = "program")]
 pub mod server;

@@ -15,6 +15,7 @@ use super::backoff::Backoff;
 use super::dialer::Connection;
 use super::servers::Servers;
 use super::{ClientConfig, ClientError, LogStatus, RetryConfig};
+use crate::net;
 use crate::service::{Offset, Record};
 use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
@@ -39,16 +40,16 @@ pub(super) struct Shared {
 }
 
 impl Client {
-    /// Connects to a server at `host:port`, or to the first one of several that answers, as in `a:8400,b:8400,c:8400`.
-    /// If the connection breaks later, the next call replaces it.
+    /// Connects to a server at `host:port`, or to the first one of several that responds, as in `a:8400,b:8400,c:8400`.
+    /// If the connection breaks later, the next call replaces it. Logs a warning with `tracing` if the servers belong to
+    /// different clusters.
     ///
     /// # Errors
     /// [`ClientError::BadAddress`], [`ClientError::InsecureToken`], and [`ClientError::Unavailable`] if no server can
     /// be reached now.
     pub async fn connect(address: &str, config: ClientConfig) -> Result<Client, ClientError> {
         let client = Client::lazy(address, config)?;
-        let connection = client.connection().await.map_err(|failed| client.error(failed))?;
-        client.shared.servers.learn(&connection).await;
+        client.connection().await.map_err(|failed| client.error(failed))?;
         Ok(client)
     }
 
@@ -230,8 +231,8 @@ pub(crate) fn authority(address: &str, config: &ClientConfig) -> Result<Authorit
 }
 
 fn is_this_machine(host: &str) -> bool {
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
-    host == "localhost" || bare.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+    host == "localhost"
+        || net::bare(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
 /// Returns the message of the innermost cause, which is the most precise one.

@@ -14,7 +14,7 @@ pub struct ClientConfig {
     pub tls: Option<Arc<ClientTls>>,
     /// The token that is sent with each call. Without TLS it is only sent to servers on this machine. Default none.
     pub token: Option<Token>,
-    /// How long connecting may take. Default 5 s.
+    /// How long each address of a server may take to connect and respond. A DNS lookup has 30 s of its own. Default 5 s.
     pub connect_timeout: Duration,
     /// How long one attempt at a call may take: until its answer, or, in a stream that doesn't follow the log, until
     /// the next records. Default 30 s.
@@ -52,7 +52,7 @@ impl Default for ClientConfig {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetryConfig {
     /// How long after the first failure another attempt may begin. In a stream, this time starts again with each
-    /// message that arrives. Zero for no second attempt. Default 30 s.
+    /// message that arrives, and after it has followed an idle log for `max_pause`. Zero for no second attempt. Default 30 s.
     pub total: Duration,
     /// The pause before the second attempt. Each further pause is twice as long. Half of each pause is random, so that
     /// clients that failed together don't come back together. Default 50 ms.

@@ -1,25 +1,28 @@
-//! Makes connections: to the first of several servers that answers.
+//! Makes connections: to the first of several servers that responds. A process that hangs still accepts connections, so
+//! a server has to respond to `GetServers`, which needs neither a leader nor the disk.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use hyper::Uri;
-use hyper::rt::{Read, Write};
-use tokio::time::timeout;
+use hyper_util::rt::TokioIo;
+use tokio::time::{Instant, timeout};
 use tonic::codec::CompressionEncoding;
 use tonic::service::interceptor::InterceptedService;
-use tonic::transport::{Channel, Endpoint, Error};
-use tower::{BoxError, Service, ServiceExt, service_fn};
+use tonic::transport::Endpoint;
+use tower::service_fn;
 
+use super::attempt::AttemptFailure;
 use super::token::CallHeaders;
-use super::{ClientConfig, connector, innermost};
+use super::{ClientConfig, innermost};
+use crate::net;
+use crate::security::tls;
+use crate::wire::channel::Channel;
+use crate::wire::coalesce::Coalescer;
+use crate::wire::shared_write::SharedWrite;
 use crate::wire::v1::cluster_client::ClusterClient;
 use crate::wire::v1::log_client::LogClient;
-use crate::wire::v1::{GetLogRequest, GetServersRequest};
-
-/// How long a server has to answer before the next one is tried as well. A machine that is switched off never does.
-const HEAD_START: Duration = Duration::from_millis(500);
+use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
 /// The longest time for connecting to a server that the user hasn't listed. The network may not lead to it at all, and
 /// a listed one may be back meanwhile.
@@ -31,14 +34,20 @@ const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 
 type CallChannel = InterceptedService<Channel, CallHeaders>;
 
+/// The methods of the log, over one connection.
+pub(crate) type LogCalls = LogClient<CallChannel>;
+
 /// A connection to one server, with its methods. Each call carries the token and the caller's trace.
 #[derive(Clone, Debug)]
 pub(super) struct Connection {
-    pub(super) calls: LogClient<CallChannel>,
+    pub(super) calls: LogCalls,
     pub(super) cluster_calls: ClusterClient<CallChannel>,
     pub(super) server: Uri,
     pub(super) number: u64,
 }
+
+/// A new connection, and what its server has said about its cluster, unless it has rejected the call.
+pub(super) type Connected = (Connection, Option<GetServersResponse>);
 
 /// A server that may be connected to.
 #[derive(Clone, Debug)]
@@ -51,7 +60,7 @@ pub(super) struct Candidate {
 }
 
 /// Connects as the configuration of a client says.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Dialer(ClientConfig);
 
 impl Dialer {
@@ -68,55 +77,79 @@ impl Dialer {
         self.0.token.is_none() || self.0.tls.is_some()
     }
 
-    /// Connects to one of the servers, preferably to an early one. If none can be reached, the error is that of the
-    /// first to fail.
+    /// Connects to one of the servers, preferably to an early one. The error says how each has failed.
     pub(super) async fn connect(
         &self,
-        candidates: Vec<Candidate>,
+        candidates: &[Candidate],
         number: u64,
-    ) -> Result<Connection, String> {
-        let (mut candidates, mut attempts) = (candidates.into_iter(), FuturesUnordered::new());
-        let mut failure = None;
-        loop {
-            attempts.extend(candidates.next().map(|candidate| self.connect_to(candidate, number)));
-            match timeout(HEAD_START, attempts.next()).await {
-                Ok(Some(Ok(connection))) => return Ok(connection),
-                Ok(Some(Err(reason))) => drop(failure.get_or_insert(reason)),
-                Ok(None) => return Err(failure.unwrap_or_default()),
-                Err(_) => {}
-            }
-        }
+    ) -> Result<Connected, String> {
+        let is_sole = candidates.len() == 1;
+        let attempts = candidates.iter().map(|server| self.connect_to(server, is_sole, number));
+        net::first_success(attempts.collect()).await.map_err(|reasons| reasons.join("; "))
     }
 
-    async fn connect_to(&self, server: Candidate, number: u64) -> Result<Connection, String> {
-        let ClientConfig { connect_timeout, .. } = self.0;
-        let longest = if server.is_listed { connect_timeout } else { LEARNED_TIMEOUT };
-        let within = connect_timeout.min(longest);
-        let connecting = timeout(within, async {
-            let channel = self.channel(&server.uri).await.map_err(|error| innermost(&error))?;
-            let connection = self.connection(channel, server.uri.clone(), number);
-            match server.cluster {
-                0 => Ok(connection),
-                _ => connection.check_cluster(&server).await,
-            }
-        });
-        connecting.await.unwrap_or_else(|_| Err(format!("no answer within {within:?}")))
+    /// Connects to the first address of a server that responds.
+    pub(super) async fn connect_to(
+        &self,
+        server: &Candidate,
+        is_sole: bool,
+        number: u64,
+    ) -> Result<Connected, String> {
+        let host = server.uri.host().unwrap_or_default();
+        let port = server.uri.port_u16().unwrap_or_default();
+        let attempt = |address| self.connect_at(address, server, is_sole, number);
+        net::connect(host, port, attempt).await.map_err(|failed| failed.describe(host, port))
     }
 
-    async fn channel(&self, server: &Uri) -> Result<Channel, Error> {
+    async fn connect_at(
+        &self,
+        address: SocketAddr,
+        server: &Candidate,
+        is_sole: bool,
+        number: u64,
+    ) -> Result<Connected, String> {
+        let longest = if server.is_listed { Duration::MAX } else { LEARNED_TIMEOUT };
+        let (within, start) = (self.0.connect_timeout.min(longest), Instant::now());
+        let channel = net::within(within, self.channel(address, &server.uri)).await?;
+        let mut connection = self.connection(channel, server.uri.clone(), number);
+        let probe = connection.calls.get_servers(GetServersRequest {});
+        let response = match timeout(within.saturating_sub(start.elapsed()), probe).await {
+            Ok(Ok(response)) => Some(response.into_inner()),
+            Ok(Err(status)) => match AttemptFailure::of(&status) {
+                AttemptFailure::Unreached(reason) | AttemptFailure::Broken(reason) => {
+                    return Err(reason);
+                }
+                // The next call will tell what is wrong.
+                _ if server.is_listed => None,
+                _ => return Err(status.message().to_owned()),
+            },
+            // With nothing to choose or to check, a slow server gets the time of a call.
+            Err(_) if is_sole && server.cluster == 0 => None,
+            Err(_) => return Err(net::no_response(within)),
+        };
+        response.as_ref().map_or(Ok(()), |response| server.check_cluster(response))?;
+        Ok((connection, response))
+    }
+
+    /// Makes a channel that ends with its connection, instead of replacing that by itself: the next connection may have
+    /// to lead to another server.
+    async fn channel(&self, address: SocketAddr, server: &Uri) -> Result<Channel, String> {
         let ClientConfig { connect_timeout, keep_alive_interval, keep_alive_timeout, .. } = self.0;
+        let tls = self.0.tls.as_ref().map(|tls| tls.connector(connect_timeout));
+        let stream = tls::open(address, server.host().unwrap_or_default(), tls.as_ref()).await;
+        let stream = SharedWrite::new(stream.map_err(|error| error.to_string())?);
+        let coalescer = Coalescer::default();
+        let mut stream = Some(TokioIo::new(coalescer.client(stream)));
+        let once = service_fn(move |_: Uri| {
+            std::future::ready(stream.take().ok_or("the connection has ended"))
+        });
         let endpoint = Endpoint::from(server.clone())
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .http2_keep_alive_interval(keep_alive_interval)
             .keep_alive_timeout(keep_alive_timeout);
-        match &self.0.tls {
-            None => connect_once(endpoint, connector::plain(connect_timeout)).await,
-            Some(tls) => {
-                let tls = connector::share_writes(tls.connector(connect_timeout));
-                connect_once(endpoint, tls).await
-            }
-        }
+        let calls = endpoint.connect_with_connector(once).await;
+        Ok(Channel::new(calls.map_err(|error| innermost(&error))?, coalescer))
     }
 
     fn connection(&self, channel: Channel, server: Uri, number: u64) -> Connection {
@@ -134,42 +167,20 @@ impl Dialer {
     }
 }
 
-impl Connection {
+impl Candidate {
     /// An address that a server has named may lead elsewhere from here, such as to another cluster on this machine. And a list
     /// may have a server of another cluster by mistake: records would go there as soon as the others are gone.
-    async fn check_cluster(mut self, candidate: &Candidate) -> Result<Connection, String> {
-        let answer = self.calls.get_servers(GetServersRequest {}).await;
-        let mut answer = answer.map(|answer| answer.into_inner().cluster_id);
-        if answer.as_ref().is_ok_and(|cluster| *cluster == 0) {
-            // One that is starting doesn't know its cluster yet, but it refuses this call.
-            let open = self.calls.get_log(GetLogRequest::default()).await;
-            answer = open.map(|_| 0);
-        }
-        match answer {
-            Ok(cluster) if cluster == candidate.cluster => Ok(self),
-            Ok(_) => Err(format!("{} belongs to another cluster", self.server)),
-            // The next call will tell what is wrong.
-            Err(_) if candidate.is_listed => Ok(self),
-            Err(status) => Err(status.message().to_owned()),
+    fn check_cluster(&self, response: &GetServersResponse) -> Result<(), String> {
+        match cluster_of(response) {
+            _ if self.cluster == 0 => Ok(()),
+            Some(cluster) if cluster == self.cluster => Ok(()),
+            Some(_) => Err("it belongs to another cluster".to_owned()),
+            None => Err("it is starting, or belongs to no cluster yet".to_owned()),
         }
     }
 }
 
-/// Makes a channel that ends with its connection, instead of replacing that by itself: the next connection may have to
-/// lead to another server.
-async fn connect_once<C>(endpoint: Endpoint, connector: C) -> Result<Channel, Error>
-where
-    C: Service<Uri, Error: Into<BoxError>> + Send + 'static,
-    C::Response: Read + Write + Unpin + Send,
-    C::Future: Send,
-{
-    let mut connector = Some(connector);
-    let once = service_fn(move |uri: Uri| {
-        let connector = connector.take();
-        async move {
-            let connector = connector.ok_or("the connection has ended")?;
-            connector.oneshot(uri).await.map_err(Into::into)
-        }
-    });
-    endpoint.connect_with_connector(once).await
+/// The cluster of a server: 0 if it stands alone, `None` if it doesn't know yet.
+pub(super) fn cluster_of(response: &GetServersResponse) -> Option<u64> {
+    (response.cluster_id != 0 || !response.servers.is_empty()).then_some(response.cluster_id)
 }

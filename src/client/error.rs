@@ -14,7 +14,7 @@ pub enum ClientError {
     Refused(Box<Refusal>),
     /// The server can't be reached, or the connection broke, and further attempts failed, too. An append with this
     /// error did not happen.
-    #[error("can't reach {address}: {reason}")]
+    #[error("can't reach {}", with_address(.address, .reason))]
     Unavailable {
         /// The server's address.
         address: String,
@@ -65,6 +65,13 @@ pub enum ClientError {
         /// The text given as the address.
         address: String,
     },
+}
+
+/// A failure to connect begins with the address itself.
+fn with_address(address: &str, reason: &str) -> String {
+    let first = address.split(',').next().unwrap_or_default().trim();
+    let rest = reason.strip_prefix(first).filter(|rest| rest.starts_with([':', ' ']));
+    if rest.is_some() { reason.to_owned() } else { format!("{address}: {reason}") }
 }
 
 fn records_were(n_records: usize) -> String {

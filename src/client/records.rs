@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{Stream, stream};
+use tokio::time::Instant;
 use tonic::Streaming;
 
 use super::attempt::AttemptFailure;
@@ -139,7 +140,13 @@ impl Records {
         };
         let (connection, messages) = self.stream.insert(stream);
         let after = if self.options.follow { Duration::MAX } else { self.client.call_timeout() };
-        self.client.answer(connection, after, messages.message()).await
+        let start = Instant::now();
+        let message = self.client.answer(connection, after, messages.message()).await;
+        // Proxies cut streams that are idle. One that has lasted was a success, though it had no records.
+        if self.options.follow && start.elapsed() > self.client.shared.config.retry.max_pause {
+            self.backoff.reset();
+        }
+        message
     }
 
     /// Opens a new stream at the current position, and checks that the server still has the same log.

@@ -14,9 +14,9 @@ use hyper::Uri;
 use tokio::time::{Instant, timeout};
 
 use super::attempt::AttemptFailure;
-use super::dialer::{Candidate, Connection, Dialer};
-use super::{ClientConfig, ClientError, authority};
-use crate::wire::v1::GetServersRequest;
+use super::dialer::{Candidate, Connection, Dialer, LogCalls, cluster_of};
+use super::{ClientConfig, ClientError, authority, mixed_clusters};
+use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
 /// How often a client that makes calls asks who belongs to the cluster.
 const LEARN_INTERVAL: Duration = Duration::from_secs(60);
@@ -84,8 +84,13 @@ impl Servers {
             _ => {}
         }
         let candidates = self.candidates(current.left.as_ref());
-        match self.dialer.connect(candidates, current.n_connections + 1).await {
-            Ok(connection) => {
+        match self.dialer.connect(&candidates, current.n_connections + 1).await {
+            Ok(connected) => {
+                if current.n_connections == 0 {
+                    mixed_clusters::warn(&self.dialer, &self.listed, &connected).await;
+                }
+                let (connection, response) = connected;
+                self.note(&connection, response.unwrap_or_default());
                 current.n_connections += 1;
                 Ok(current.connection.insert(connection).clone())
             }
@@ -135,7 +140,7 @@ impl Servers {
         let is_known = learned.asked.is_some_and(|(number, at)| {
             number == connection.number && at.elapsed() < LEARN_INTERVAL
         });
-        if is_known || !self.dialer.may_learn() {
+        if is_known {
             return;
         }
         learned.asked = Some((connection.number, Instant::now()));
@@ -144,24 +149,40 @@ impl Servers {
     }
 
     /// Asks who else belongs to the cluster. Without an answer, what was known before stays.
-    pub(super) async fn learn(&self, connection: &Connection) {
-        if !self.dialer.may_learn() {
-            return;
+    async fn learn(&self, connection: &Connection) {
+        let (mut calls, within) = (connection.calls.clone(), self.dialer.config().connect_timeout);
+        if let Ok(Ok(response)) = timeout(within, calls.get_servers(GetServersRequest {})).await {
+            self.note(connection, response.into_inner());
         }
-        let (mut calls, config) = (connection.calls.clone(), self.dialer.config());
-        let answer = timeout(config.connect_timeout, calls.get_servers(GetServersRequest {})).await;
-        let Ok(Ok(answer)) = answer else { return };
-        let answer = answer.into_inner();
-        let named = answer.servers.iter().take(MAX_LEARNED);
-        let mut servers: Vec<Uri> =
-            named.filter_map(|server| uri(&server.rpc_addr, config).ok()).collect();
-        servers.retain(|server| !self.listed.contains(server));
+    }
+
+    /// Remembers what a server has said about its cluster.
+    fn note(&self, connection: &Connection, response: GetServersResponse) {
+        // A server that is starting doesn't know yet. It is asked again after the first call that succeeds.
+        let Some(cluster) = cluster_of(&response) else { return };
         let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
         learned.asked = Some((connection.number, Instant::now()));
-        // A server that stands alone has no others, and one that is starting doesn't know them yet.
-        if answer.cluster_id != 0 {
-            (learned.cluster, learned.servers) = (answer.cluster_id, servers);
+        if cluster == 0 {
+            return;
         }
+        learned.cluster = cluster;
+        if self.dialer.may_learn() {
+            let named = response.servers.iter().take(MAX_LEARNED);
+            let named = named.filter_map(|server| uri(&server.rpc_addr, self.dialer.config()).ok());
+            learned.servers = named.filter(|server| !self.listed.contains(server)).collect();
+        }
+    }
+}
+
+/// Connects to one server that responds, for calls without deadlines, retries or failover.
+pub(crate) async fn connect_directly(
+    address: &str,
+    config: ClientConfig,
+) -> Result<LogCalls, ClientError> {
+    let server = Candidate { uri: uri(address, &config)?, is_listed: true, cluster: 0 };
+    match Dialer::new(config).connect_to(&server, false, 0).await {
+        Ok((connection, _)) => Ok(connection.calls),
+        Err(reason) => Err(ClientError::Unavailable { address: address.to_owned(), reason }),
     }
 }
 

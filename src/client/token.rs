@@ -108,7 +108,7 @@ fn value(token: &str) -> Result<AsciiMetadataValue, BadToken> {
 
 /// Adds the token and the caller's trace to the headers of each call, if there are any.
 #[derive(Clone, Debug)]
-pub(super) struct CallHeaders(pub(super) Option<Token>);
+pub(crate) struct CallHeaders(pub(super) Option<Token>);
 
 impl Interceptor for CallHeaders {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {

@@ -13,7 +13,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::{self, JoinHandle};
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::{Channel, Endpoint, Uri};
+use tower::Service;
 
 use crate::log::fs::{FileSystem, OsFileSystem};
 
@@ -77,12 +78,16 @@ fn with_waiting<T>(first: T, queue: &mut UnboundedReceiver<T>) -> Vec<T> {
 }
 
 /// Connects to another server once the channel is used, and again after the connection broke.
-pub(super) fn connect_lazily(endpoint: &Endpoint) -> Channel {
+pub(super) fn connect_lazily<C>(endpoint: &Endpoint, connector: C) -> Channel
+where
+    C: Service<Uri, Error = String, Future: Send> + Send + 'static,
+    C::Response: hyper::rt::Read + hyper::rt::Write + Send + Unpin,
+{
     #[cfg(feature = "simulation")]
     if simulation::current().is_some() {
         return simulation::connect_lazily(endpoint);
     }
-    endpoint.connect_lazy()
+    endpoint.connect_with_connector_lazy(connector)
 }
 
 /// The socket addresses that `HOST:PORT` resolves to now; none if it doesn't.

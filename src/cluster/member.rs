@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use tonic::Status;
-use tonic::transport::Channel;
 
 use super::channels::Lane;
 use super::consensus::{ChangeError, Changed, Consensus, Links, Standing, Undecided};
@@ -17,6 +16,7 @@ use super::peer::Peer;
 use super::proposals::{Proposals, no_leader};
 use crate::log::{LogError, Offset};
 use crate::service::{ClusterChange, ServiceError};
+use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, change_request::Change};
 

@@ -302,6 +302,9 @@ impl Shared {
         }
         let cause =
             if status.source().is_some() { cause.to_string() } else { status.message().to_owned() };
+        // A failure to connect begins with the address.
+        let reason = cause.strip_prefix(address).and_then(|rest| rest.split_once(": "));
+        let cause = reason.map_or(cause.as_str(), |(_, reason)| reason);
         let resolved = timeout(MEET_TIMEOUT, resolve(address)).await.unwrap_or_default();
         match resolved.is_empty() || resolved == [address] {
             true => format!("{address}: {cause}"),

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesOrdered;
 use futures_util::{Stream, StreamExt, stream};
+use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
@@ -14,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status, Streaming};
+use tower::ServiceExt;
 use tracing::Instrument;
 
 use super::channels::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES};
@@ -30,6 +32,7 @@ use crate::log::Offset;
 use crate::security::tls::Alpn;
 use crate::service::{Batch, NewRecord, Record};
 use crate::telemetry::{Protocol, TraceContext, request_span};
+use crate::wire::coalesce::Coalescer;
 use crate::wire::peers::peers_server::{Peers, PeersServer};
 use crate::wire::peers::{self, Done, Route, entry};
 use crate::wire::preface_deadline::PrefaceDeadline;
@@ -105,6 +108,10 @@ where
 {
     // Until those have come, hyper looks for no sign of life.
     let stream = ReadDeadline::new(stream, PrefaceDeadline::new(HANDSHAKE_TIMEOUT));
+    let coalescer = Coalescer::default();
+    let stream = coalescer.server(stream);
+    let methods =
+        methods.map_request(move |call: hyper::Request<Incoming>| coalescer.request(call));
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .initial_stream_window_size(WINDOW_BYTES)

@@ -36,6 +36,7 @@ use super::write_deadline::WriteDeadline;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn};
 use crate::service::CommitLog;
+use crate::wire::coalesce::{Coalescer, TAG_LIST_BYTES};
 use crate::wire::preface_deadline::PrefaceDeadline;
 use crate::wire::read_deadline::ReadDeadline;
 use crate::wire::shared_write::SharedWrite;
@@ -193,7 +194,10 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
     let open_calls = slots.requests.clone();
     let call_counter = open_calls.clone();
     let long_calls = LongCalls::new(config.max_concurrent_streams);
-    let service = service_fn(move |mut request: Request<Incoming>| {
+    let coalescer = Coalescer::default();
+    let bodies = coalescer.clone();
+    let service = service_fn(move |request: Request<Incoming>| {
+        let mut request = bodies.request(request);
         if let Some(certificate) = certificate.clone() {
             request.extensions_mut().insert(certificate);
         }
@@ -204,12 +208,12 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
     });
     let stream = SharedWrite::new(WriteDeadline::new(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);
-    let stream = TokioIo::new(ReadDeadline::new(stream, deadline));
+    let stream = TokioIo::new(coalescer.server(ReadDeadline::new(stream, deadline)));
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .max_concurrent_streams(config.max_concurrent_streams.saturating_add(N_SHORT_CALLS))
-        // h2 rejects a list that reaches its limit.
-        .max_header_list_size(config.max_header_list_bytes.saturating_add(1))
+        // h2 rejects a list that reaches its limit, and counts the field that the coalescer adds.
+        .max_header_list_size(config.max_header_list_bytes.saturating_add(1 + TAG_LIST_BYTES))
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_send_buf_size(MAX_SEND_BUFFER_BYTES)

@@ -1,8 +1,10 @@
-//! The parts of gRPC that server, client and cluster share: messages, statuses, writes that are sent together, and
-//! deadlines for who connects.
+//! The parts of gRPC that server, client and cluster share: messages, statuses, writes that are sent together,
+//! short frames that are merged, and deadlines for who connects.
 //!
 //! Invariant: nothing here makes a connection.
 
+pub(crate) mod channel;
+pub(crate) mod coalesce;
 pub(crate) mod codec;
 pub(crate) mod preface_deadline;
 pub(crate) mod read_deadline;

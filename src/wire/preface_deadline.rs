@@ -8,7 +8,7 @@ use tokio::time::{Sleep, sleep};
 use super::read_deadline::DeadlineRule;
 
 /// The length of the client's connection preface (RFC 9113, section 3.4).
-const PREFACE_BYTES: usize = 24;
+pub(super) const PREFACE_BYTES: usize = 24;
 
 /// Gives the preface a limited time.
 #[derive(Debug)]

@@ -3,17 +3,18 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings.
-const LAYERS: [(&str, &[&str]); 11] = [
+const LAYERS: [(&str, &[&str]); 12] = [
     ("log", &[]),
     ("encoding", &[]),
+    ("net", &[]),
     ("text", &["log"]),
     ("wire", &["text", "log"]),
-    ("security", &["encoding"]),
+    ("security", &["encoding", "net"]),
     ("telemetry", &[]),
     ("service", &["log", "text", "wire", "security", "telemetry"]),
-    ("cluster", &["service", "log", "wire", "security", "telemetry"]),
+    ("cluster", &["service", "log", "wire", "security", "telemetry", "net"]),
     ("server", &["service", "log", "text", "wire", "security", "telemetry"]),
-    ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding"]),
+    ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding", "net"]),
     (
         "cli",
         &[
@@ -27,6 +28,7 @@ const LAYERS: [(&str, &[&str]); 11] = [
             "security",
             "telemetry",
             "encoding",
+            "net",
         ],
     ),
 ];

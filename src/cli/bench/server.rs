@@ -89,7 +89,7 @@ impl ServerBench<'_> {
         let one = self.workload(1, self.n_records.div_ceil(10));
         let many = self.workload(self.n_clients, self.n_records);
         let callers = runtime.block_on(async {
-            let servers = reach::reachable(self.service.addresses(), context).await?;
+            let servers = reach::reachable(self.service, context).await?;
             Callers::connect(self.service, servers, &many).await
         })?;
         let one = runtime.block_on(measure(&callers, &one, stop))?;

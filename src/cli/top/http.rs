@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::error::Error;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,10 +11,9 @@ use http_body_util::{BodyExt, Empty, Limited};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::rt::{Read, Write};
-use hyper::{Request, StatusCode, Uri};
+use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
-use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -27,7 +27,8 @@ use crate::cli::client_failure::{LOG_IN, UNAUTHENTICATED};
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
 use crate::client::{ClientConfig, ClientError, Token, authority, innermost};
-use crate::security::tls::{Alpn, TlsConnector};
+use crate::net;
+use crate::security::tls::{self, Alpn, TlsConnector};
 
 /// The time limit for one sample.
 const LOOK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -89,31 +90,44 @@ impl HttpSource {
         Ok(HttpSource { runtime: runtime()?, servers, kept: None, may_ask_about: true })
     }
 
-    /// Takes a sample of the server that was watched before, or else of the next one that can be reached.
+    /// Takes a sample of the server that was watched before, or else of the first one that responds.
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
-        let mut sample = self.sample_first();
-        for _ in 1..self.servers.len() {
-            if sample.is_ok() {
-                break;
-            }
-            (self.kept, self.may_ask_about) = (None, true);
-            self.servers.rotate_left(1);
-            sample = self.sample_first();
-        }
-        sample
-    }
-
-    fn sample_first(&mut self) -> Result<Sample, Failure> {
         let HttpSource { runtime, servers, kept, may_ask_about } = self;
-        let server = &servers[0];
-        // `timeout` has to be called within a runtime.
-        let look = async { timeout(LOOK_TIMEOUT, look(server, kept, may_ask_about)).await };
-        // A connection that has timed out isn't kept: its late response would be taken for that of the next request.
-        let sample = runtime.block_on(look).unwrap_or_else(|_| {
-            Err(server.unreached(&format!("no answer within {LOOK_TIMEOUT:?}")))
-        })?;
-        Ok(Sample { address: Some(server.authority.to_string()), ..sample })
+        if kept.is_some() || servers.len() == 1 {
+            let sample = runtime.block_on(look_in_time(&servers[0], kept, may_ask_about));
+            if sample.is_ok() || servers.len() == 1 {
+                return sample;
+            }
+            *kept = None;
+            servers.rotate_left(1);
+        }
+        let attempts = servers.iter().enumerate().map(async |(place, server)| {
+            let (mut kept, mut may_ask_about) = (None, true);
+            let sample = look_in_time(server, &mut kept, &mut may_ask_about).await?;
+            Ok::<_, Failure>((place, sample, kept, may_ask_about))
+        });
+        let first = runtime.block_on(net::first_success(attempts.collect()));
+        let (place, sample);
+        (place, sample, *kept, *may_ask_about) = first.map_err(|mut all| all.remove(0))?;
+        servers.rotate_left(place);
+        Ok(sample)
     }
+}
+
+async fn look_in_time(
+    server: &Server,
+    kept: &mut Option<KeptConnection>,
+    may_ask_about: &mut bool,
+) -> Result<Sample, Failure> {
+    // A connection that has timed out isn't kept: its late response would be taken for that of the next request.
+    let sample = timeout(LOOK_TIMEOUT, look(server, kept, may_ask_about)).await;
+    let late = |_| unreached(&format!("{}: {}", server.authority, net::no_response(LOOK_TIMEOUT)));
+    Ok(Sample { address: Some(server.authority.to_string()), ..sample.map_err(late)?? })
+}
+
+fn unreached(where_and_why: &str) -> Failure {
+    Failure::new(Exit::Failed, "unavailable", format!("can't reach {where_and_why}"))
+        .hint("check that the server runs and listens there for HTTP; for gRPC use --server")
 }
 
 async fn look(
@@ -164,28 +178,25 @@ impl Server {
             *kept = Some(old);
             return Ok(answer);
         }
-        let mut new = self.connect().await?;
-        let answer = match self.send(&mut new.requests, path).await {
-            Ok(answer) => answer,
-            Err(error) => return Err(self.unreached(&new.why(error).await)),
-        };
+        let (host, port) = (self.authority.host(), self.authority.port_u16().unwrap_or_default());
+        let first = net::connect(host, port, |address| self.get_at(address, path)).await;
+        let (new, answer) = first.map_err(|failed| unreached(&failed.describe(host, port)))?;
         *kept = Some(new);
         Ok(answer)
     }
 
-    async fn connect(&self) -> Result<KeptConnection, Failure> {
-        let unreached = |error: &dyn Error| self.unreached(&innermost(error));
-        if let Some(tls) = &self.tls {
-            let uri: Result<Uri, _> = format!("https://{}", self.authority).parse();
-            let uri = uri.map_err(|error| unreached(&error))?;
-            let stream = tls.connect(&uri).await.map_err(|error| unreached(&error))?;
-            return KeptConnection::begin(stream).await.map_err(|error| unreached(&error));
+    async fn get_at(
+        &self,
+        address: SocketAddr,
+        path: &str,
+    ) -> Result<(KeptConnection, Answer), String> {
+        let stream = tls::open(address, self.authority.host(), self.tls.as_ref()).await;
+        let stream = TokioIo::new(stream.map_err(|error| error.to_string())?);
+        let mut new = KeptConnection::begin(stream).await.map_err(|error| innermost(&error))?;
+        match self.send(&mut new.requests, path).await {
+            Ok(answer) => Ok((new, answer)),
+            Err(error) => Err(new.why(error).await),
         }
-        let (host, port) = (self.authority.host(), self.authority.port_u16().unwrap_or(80));
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        let stream = TcpStream::connect((host, port)).await.map_err(|error| unreached(&error))?;
-        stream.set_nodelay(true).map_err(|error| unreached(&error))?;
-        KeptConnection::begin(TokioIo::new(stream)).await.map_err(|error| unreached(&error))
     }
 
     async fn send(
@@ -204,12 +215,6 @@ impl Server {
         let status = answer.status();
         let body = Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect().await?;
         Ok(Answer { status, body: body.to_bytes() })
-    }
-
-    fn unreached(&self, reason: &str) -> Failure {
-        let message = format!("can't reach {}: {reason}", self.authority);
-        Failure::new(Exit::Failed, "unavailable", message)
-            .hint("check that the server runs and listens there for HTTP; for gRPC use --server")
     }
 
     /// The failure for an error response, in the server's own words if it has any.

@@ -14,7 +14,6 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use tokio::time::timeout;
-use tonic::transport::Channel;
 use tonic::{Response, Status};
 
 use super::super::channels::{Channels, Lane};
@@ -29,6 +28,7 @@ use super::pending_reads::PendingReads;
 use super::types::Types;
 use super::unanswered::SentRange;
 use crate::log::member::Boundary;
+use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, Route, Start};
 

@@ -52,7 +52,8 @@ impl ClientTls {
         reload_every(period, move || self.reload_if_changed()).await;
     }
 
-    /// Creates a connector. Each connection, handshake included, has to be made `within` this time.
+    /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
+    /// deadline of its own.
     #[must_use]
     pub fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
         TlsConnector::new(Arc::clone(self), within)

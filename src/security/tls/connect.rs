@@ -1,7 +1,8 @@
-//! Connecting to a server: TCP and the TLS handshake, within one deadline. Tonic accepts a [`TlsConnector`] for its
-//! channels.
+//! Connecting to a server: TCP and the TLS handshake, at the first of its addresses that completes both. Tonic accepts
+//! a [`TlsConnector`] for its channels.
 
 use std::future::Future;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -15,6 +16,7 @@ use tokio_rustls::client::TlsStream;
 use tower::Service;
 
 use super::{Alpn, ClientTls, ConnectError};
+use crate::net::{self, Transport, Unreached};
 
 /// A connection after its handshake.
 type ClientConnection = TokioIo<TlsStream<TcpStream>>;
@@ -46,19 +48,45 @@ impl TlsConnector {
     /// [`ConnectError`]. A server that refuses the client's certificate may do that after the handshake: then the first
     /// read from the connection fails.
     pub async fn connect(&self, uri: &Uri) -> Result<ClientConnection, ConnectError> {
-        let connected = timeout(self.within, self.connect_in_time(uri)).await;
-        connected.map_err(|_| ConnectError::TimedOut(self.within))?
+        let (host, port) = address(uri)?;
+        let attempt = |address| async move {
+            let connected = timeout(self.within, self.connect_at(address, host)).await;
+            connected.map_err(|_| ConnectError::TimedOut(self.within))?
+        };
+        match net::connect(host, port, attempt).await {
+            Ok(stream) => Ok(TokioIo::new(stream)),
+            Err(Unreached::Lookup(error)) => Err(ConnectError::Unreached(error)),
+            Err(Unreached::Addresses(failures)) => {
+                // A failed handshake tells more than an address at which nothing listens.
+                let errors = failures.into_iter().map(|(_, error)| error);
+                let error = errors.min_by_key(|error| matches!(error, ConnectError::Unreached(_)));
+                Err(error.unwrap_or_else(|| ConnectError::NoAddress(uri.to_string())))
+            }
+        }
     }
 
-    async fn connect_in_time(&self, uri: &Uri) -> Result<ClientConnection, ConnectError> {
-        let (host, port) = address(uri)?;
-        let server_name = self.tls.server_name(host)?;
-        let stream = TcpStream::connect((host, port)).await.map_err(ConnectError::Unreached)?;
-        stream.set_nodelay(true).map_err(ConnectError::Unreached)?;
+    async fn connect_at(
+        &self,
+        address: SocketAddr,
+        host: &str,
+    ) -> Result<TlsStream<TcpStream>, ConnectError> {
+        let server_name = self.tls.server_name(net::bare(host))?;
+        let stream = net::tcp(address).await.map_err(ConnectError::Unreached)?;
         let connector = tokio_rustls::TlsConnector::from(self.tls.config(self.alpn));
-        let stream = connector.connect(server_name, stream).await;
-        Ok(TokioIo::new(stream.map_err(ConnectError::Failed)?))
+        connector.connect(server_name, stream).await.map_err(ConnectError::Failed)
     }
+}
+
+/// Connects to one address of `host`, with TLS if there is a connector. The caller limits the time.
+pub(crate) async fn open(
+    address: SocketAddr,
+    host: &str,
+    tls: Option<&TlsConnector>,
+) -> Result<Box<dyn Transport>, ConnectError> {
+    Ok(match tls {
+        Some(tls) => Box::new(tls.connect_at(address, host).await?),
+        None => Box::new(net::tcp(address).await.map_err(ConnectError::Unreached)?),
+    })
 }
 
 /// Returns host and port of an address, without the brackets of IPv6.
@@ -66,8 +94,7 @@ fn address(uri: &Uri) -> Result<(&str, u16), ConnectError> {
     let no_address = || ConnectError::NoAddress(uri.to_string());
     let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(no_address)?;
     let port = uri.port_u16().ok_or_else(no_address)?;
-    let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-    Ok((bare.unwrap_or(host), port))
+    Ok((net::bare(host), port))
 }
 
 impl Service<Uri> for TlsConnector {

@@ -43,6 +43,7 @@ mod validity;
 pub use accept::{Alpn, TlsAcceptor};
 pub use client::{ClientTls, ClientTlsOptions};
 pub use connect::TlsConnector;
+pub(crate) use connect::open;
 pub use error::{AcceptError, ConnectError, SubjectError, TlsError};
 pub use load::{IdentityFiles, Reloaded};
 pub use server::{ServerTls, TlsFiles};

@@ -1,38 +1,31 @@
 //! The clients of a benchmark, spread over its servers. Each makes one call at a time. With gRPC, several share a
 //! connection.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use tonic::Status;
-use tonic::transport::{Channel, Endpoint};
 
 use super::Service;
 use super::http::Poster;
 use crate::cli::bench::workload::{Random, Workload};
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
-use crate::client::connector;
+use crate::client::{ClientConfig, LogCalls, connect_directly};
 use crate::wire::v1;
-use crate::wire::v1::log_client::LogClient;
 
 /// The number of clients on one gRPC connection. A server may allow as few as 100 calls at a time.
 const CLIENTS_A_CONNECTION: u64 = 16;
 
-/// The time limit for connecting.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Makes the clients, and holds what they share.
 pub(super) enum Callers {
-    Produce { connections: Vec<LogClient<Channel>>, value: Bytes },
-    Consume { connections: Vec<LogClient<Channel>>, lowest: u64, n_records: u64 },
+    Produce { connections: Vec<LogCalls>, value: Bytes },
+    Consume { connections: Vec<LogCalls>, lowest: u64, n_records: u64 },
     Post { servers: Vec<String>, value: Bytes },
 }
 
 /// One client.
 pub(super) enum Caller {
-    Produce { calls: LogClient<Channel>, value: Bytes },
-    Consume { calls: LogClient<Channel>, lowest: u64, n_records: u64, random: Random },
+    Produce { calls: LogCalls, value: Bytes },
+    Consume { calls: LogCalls, lowest: u64, n_records: u64, random: Random },
     Post(Box<Poster>),
 }
 
@@ -67,7 +60,7 @@ impl Callers {
 
     /// The client with this number.
     pub(super) async fn caller(&self, client: u64) -> anyhow::Result<Caller> {
-        let connection = |connections: &[LogClient<Channel>]| {
+        let connection = |connections: &[LogCalls]| {
             connections[(client / CLIENTS_A_CONNECTION) as usize].clone()
         };
         Ok(match self {
@@ -109,10 +102,7 @@ impl Caller {
     }
 }
 
-async fn connections(
-    servers: &[String],
-    n_clients: u64,
-) -> Result<Vec<LogClient<Channel>>, Failure> {
+async fn connections(servers: &[String], n_clients: u64) -> Result<Vec<LogCalls>, Failure> {
     let n_connections = n_clients.div_ceil(CLIENTS_A_CONNECTION) as usize;
     let mut connections = Vec::new();
     for server in servers.iter().cycle().take(n_connections) {
@@ -121,16 +111,8 @@ async fn connections(
     Ok(connections)
 }
 
-async fn connect(server: &str) -> Result<LogClient<Channel>, Failure> {
-    let unreachable = |error: tonic::transport::Error| {
-        let message = format!("can't reach {server}: {error}");
-        Failure::new(Exit::Failed, "unavailable", message)
-            .hint("check that the server runs and listens there for gRPC")
-    };
-    let endpoint = Endpoint::from_shared(format!("http://{server}")).map_err(unreachable)?;
-    let connecting = endpoint.connect_with_connector(connector::plain(CONNECT_TIMEOUT)).await;
-    let channel = connecting.map_err(unreachable)?;
-    Ok(LogClient::new(channel).max_decoding_message_size(usize::MAX))
+pub(super) async fn connect(server: &str) -> Result<LogCalls, Failure> {
+    connect_directly(server, ClientConfig::default()).await.map_err(|error| Failure::from(&error))
 }
 
 fn failed(status: &Status) -> Failure {

@@ -1,15 +1,18 @@
 //! A small client of HTTP/1.1: one connection, and one request after the other.
 
+use std::net::SocketAddr;
+
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
 
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
+use crate::client::{ClientConfig, authority};
+use crate::net;
 
 /// A client that posts the same record again and again.
 pub(super) struct Poster {
@@ -20,17 +23,16 @@ pub(super) struct Poster {
 
 impl Poster {
     pub(super) async fn connect(address: &str, value: Bytes) -> Result<Poster, Failure> {
-        let unreachable = |error: &dyn std::fmt::Display| {
-            let message = format!("can't reach {address}: {error}");
+        let config = ClientConfig::default();
+        let server = authority(address, &config)
+            .map_err(|error| Failure::from(&error).hint("such as localhost:8080"))?;
+        let (host, port) = (server.host(), server.port_u16().unwrap_or_default());
+        let attempt = |at| net::within(config.connect_timeout, open(at, address));
+        let requests = net::connect(host, port, attempt).await.map_err(|failed| {
+            let message = format!("can't reach {}", failed.describe(host, port));
             Failure::new(Exit::Failed, "unavailable", message)
                 .hint("check that the server runs and listens there for HTTP")
-        };
-        let stream = TcpStream::connect(address).await.map_err(|error| unreachable(&error))?;
-        stream.set_nodelay(true).map_err(|error| unreachable(&error))?;
-        let (requests, connection) =
-            handshake(TokioIo::new(stream)).await.map_err(|error| unreachable(&error))?;
-        // The requests report errors of the connection, too.
-        tokio::spawn(async move { drop(connection.await) });
+        })?;
         Ok(Poster { requests, address: address.to_owned(), value })
     }
 
@@ -57,4 +59,14 @@ impl Poster {
         let message = format!("the server answered {status}: {}", text.trim_end());
         Err(Failure::new(Exit::Failed, "refused", message).into())
     }
+}
+
+/// Connects, and waits for any response: a process that hangs still accepts connections.
+async fn open(address: SocketAddr, host: &str) -> anyhow::Result<SendRequest<Full<Bytes>>> {
+    let (mut requests, connection) = handshake(TokioIo::new(net::tcp(address).await?)).await?;
+    // The requests report errors of the connection, too.
+    tokio::spawn(async move { drop(connection.await) });
+    let probe = Request::get("/livez").header(HOST, host).body(Full::default())?;
+    requests.send_request(probe).await?.into_body().collect().await?;
+    Ok(requests)
 }
