@@ -46,6 +46,8 @@ pub(crate) struct Fake {
     pub(crate) late: Arc<Notify>,
     /// Notified when a single record is read.
     pub(crate) read: Arc<Notify>,
+    /// Notified when a stream that follows the log is opened.
+    pub(crate) followed: Arc<Notify>,
     /// Ends streams that follow the log, once notified.
     pub(crate) cut: Arc<Notify>,
     /// Whether they end because this server has failed, instead of the connection.
@@ -162,6 +164,7 @@ impl Log for Fake {
         if !request.follow {
             return Ok(Response::new(Box::pin(messages)));
         }
+        self.followed.notify_one();
         let (cut, has_failed) = (Arc::clone(&self.cut), Arc::clone(&self.has_failed));
         let broken = stream::once(async move {
             cut.notified().await;

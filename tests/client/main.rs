@@ -5,6 +5,9 @@
 //! - `read`: reading and following, over as many connections as it takes
 //! - `replaced_log`: a server that comes back with another log
 //! - `servers`: a cluster, of which any server will do
+//! - `connecting`: servers that hang, are gone, or belong to another cluster
+//! - `proxies`: error pages, and responses that are cut off
+//! - `slow_reader`: many short messages that aren't read
 //! - `kill`: the server killed under load, over and over
 //!
 //! `server` starts a real one, `members` those of a cluster, `fake_service` does to each call what a test chooses, and
@@ -15,6 +18,7 @@ mod appender;
 #[allow(dead_code, reason = "tests/security uses the rest")]
 #[path = "../security/callers.rs"]
 mod callers;
+mod connecting;
 mod cut_connection;
 mod fake_service;
 mod kill;
@@ -22,9 +26,11 @@ mod members;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../cluster/nodes.rs"]
 mod nodes;
+mod proxies;
 mod read;
 mod replaced_log;
 mod server;
 mod servers;
 #[path = "../serving/mod.rs"]
 mod serving;
+mod slow_reader;

@@ -7,6 +7,7 @@
 //! - `full_disk`: a disk that is nearly full, and records that are removed while they are read
 //! - `limits` and `idle_connections`: what one connection may have, and for how long
 //! - `misbehaving_clients` and `floods`: broken rules and floods of frames cost the others nothing
+//! - `short_messages`: any number of them meets flow control
 //! - `health`: health checks, reflection and compression
 //!
 //! `support` has the server and its client.
@@ -24,5 +25,6 @@ mod produce;
 mod raw;
 #[path = "../serving/mod.rs"]
 mod serving;
+mod short_messages;
 mod streams;
 mod support;
