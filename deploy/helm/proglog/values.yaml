@@ -1,16 +1,22 @@
-# How many servers hold the log.
+# The number of proglog nodes, one per pod.
 #
-# 1      a server alone, whose log is lost with its volume
-# 3      one may fail
-# 5      two may fail
+# 1      a standalone server: the log is lost with its volume
+# 3      a Raft cluster that tolerates the loss of one node
+# 5      tolerates the loss of two
 #
-# The first three begin the cluster. Others join it and get a vote by themselves, so a larger number is all that is needed
-# to add some. Before you take a smaller one, remove the last servers: docs/kubernetes.md, "Scale".
+# The first three bootstrap the cluster. Further nodes join and become voters by themselves. Before you lower the number,
+# remove the last nodes: docs/kubernetes.md, "Scale down".
 replicas: 3
+
+# One proglog node per Kubernetes node.
+#
+# preferred  where possible. Installs on any cluster, but two pods may share a Kubernetes node, as after a drain
+# required   always: a pod stays Pending until a Kubernetes node is free. Use this in production
+podAntiAffinity: preferred
 
 image:
   repository: proglog
-  # Empty: the version of the chart.
+  # Empty: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
   # Names of secrets.
@@ -24,31 +30,31 @@ image:
 settings: {}
 
 storage:
-  # The volume of each server. Kubernetes can't change this later: docs/kubernetes.md, "Larger volumes".
+  # The volume of each node. An upgrade alone can't change it: docs/kubernetes.md, "Resize volumes".
   size: 10Gi
-  # Empty: the cluster's default class.
+  # Empty: the default storage class.
   className: ""
 
-# Memory is mostly the kernel's copy of files, which it gives back when others need it.
+# Most of the memory is page cache, which the kernel reclaims under pressure.
 resources:
   requests: {cpu: 250m, memory: 256Mi}
   limits: {memory: 1Gi}
 
-# TLS for clients. The secret has tls.crt and tls.key, and ca.crt if clients have to show certificates.
+# TLS for clients. The secret has tls.crt, tls.key and ca.crt.
 tls:
   secret: ""
-  # Clients need a certificate from the authorities in ca.crt.
+  # Mutual TLS: clients need a certificate from a CA in ca.crt.
   clientCertificates: false
-  # Lets cert-manager make the secret, which needs no name then. An issuer such as {kind: ClusterIssuer, name: internal}.
+  # A cert-manager issuer that creates the secret instead, such as {kind: ClusterIssuer, name: internal}.
   issuer: {}
 
-# TLS between the servers. The secret has tls.crt, tls.key and ca.crt, an authority that signs for nothing else.
+# Mutual TLS between the nodes. The secret has tls.crt, tls.key and ca.crt, a CA that signs nothing else.
 peerTls:
   secret: ""
-  # Lets cert-manager make that authority and the secret.
+  # Lets cert-manager create that CA and the secret.
   certManager: false
 
-# A login by bearer tokens, and an access list.
+# Authentication by bearer tokens, and an ACL.
 auth:
   # A secret with the keys that verify tokens.
   tokenSecret: ""
@@ -56,30 +62,29 @@ auth:
   # A secret with policy.csv.
   policySecret: ""
 
-# The service for clients inside of Kubernetes.
+# The service for clients inside Kubernetes.
 service:
   type: ClusterIP
   annotations: {}
 
-# Clients outside of Kubernetes, over gRPC. Each server gets a service and a name of its own, since clients talk to the
-# one that leads.
+# gRPC clients outside Kubernetes. Each node gets its own service and DNS name, since clients connect to the leader.
 external:
   enabled: false
   # LoadBalancer or NodePort.
   type: LoadBalancer
-  # LoadBalancer: the servers are called proglog-0.DOMAIN and so on. external-dns makes these names if it runs.
-  # NodePort: a name that leads to the nodes.
+  # LoadBalancer: the nodes are called proglog-0.DOMAIN and so on. external-dns creates these names if it runs.
+  # NodePort: a name that resolves to the Kubernetes nodes.
   domain: ""
-  # LoadBalancer: the port of all.
+  # LoadBalancer: the port of every node.
   port: 8400
-  # NodePort: the port of the first server. Its last digit has to be 0, since the servers' numbers take that place.
+  # NodePort: the port of the first node. It must end in 0, since the pod's index replaces the last digit.
   firstNodePort: 30840
   annotations: {}
 
 networkPolicy:
-  # Lets only the servers themselves use their port for each other.
+  # Restricts the peer port to the cluster's own pods.
   enabled: true
-  # Who may connect as a client, as `from` of a network policy. Empty: everybody.
+  # Who may connect as a client, as the `from` of a network policy. Empty: everybody.
   clients: []
 
 metrics:
@@ -90,17 +95,17 @@ metrics:
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
 
 disruptionBudget:
-  # How many servers a drain of nodes may stop at a time. The chart refuses a number that would cost the majority.
+  # How many pods may be evicted at a time. The chart rejects a number that would break the quorum.
   maxUnavailable: 1
 
-# What `helm test` shows to servers that demand it.
+# The credentials of `helm test`.
 test:
   # A secret with `token`.
   tokenSecret: ""
   # A secret with tls.crt and tls.key.
   certificateSecret: ""
 
-# Time to finish requests and to let another server lead.
+# Covers a preStop pause of 5 s, the leadership transfer, and requests in flight (`settings.grace`, 10 s by default).
 terminationGracePeriodSeconds: 60
 
 nodeSelector: {}

@@ -7,5 +7,5 @@ storage:
 external:
   enabled: false
   annotations:
-    # An address inside of the virtual network. Without this line it is one of the internet.
+    # An address inside the virtual network. Without this line it is public.
     service.beta.kubernetes.io/azure-load-balancer-internal: "true"

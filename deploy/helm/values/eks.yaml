@@ -1,6 +1,6 @@
 # Amazon Elastic Kubernetes Service, with the EBS CSI driver and the AWS load balancer controller.
 storage:
-  # EKS makes no default class for gp3: docs/kubernetes.md has one.
+  # EKS has no storage class for gp3: docs/kubernetes.md has one.
   className: gp3
   size: 50Gi
 
@@ -9,5 +9,5 @@ external:
   annotations:
     service.beta.kubernetes.io/aws-load-balancer-type: external
     service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip
-    # An address inside of the VPC. `internet-facing` is one of the internet.
+    # An address inside the VPC. `internet-facing` makes it public.
     service.beta.kubernetes.io/aws-load-balancer-scheme: internal

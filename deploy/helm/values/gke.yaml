@@ -1,11 +1,11 @@
-# Google Kubernetes Engine. Its nodes are spread over the zones of a region, and so are the servers.
+# Google Kubernetes Engine. A regional cluster spreads the pods over its zones.
 storage:
-  # SSDs. `standard-rwo` costs less, and takes longer for each append.
+  # SSDs. `standard-rwo` costs less, but makes appends slower.
   className: premium-rwo
   size: 50Gi
 
 external:
   enabled: false
   annotations:
-    # An address inside of the VPC. Without this line it is one of the internet.
+    # An address inside the VPC. Without this line it is public.
     networking.gke.io/load-balancer-type: Internal

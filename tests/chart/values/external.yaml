@@ -1,4 +1,4 @@
-# Clients outside, certificates by cert-manager, and monitoring.
+# External clients, certificates by cert-manager, and monitoring.
 tls: {issuer: {kind: ClusterIssuer, name: internal}}
 peerTls: {certManager: true}
 auth: {tokenSecret: log-tokens}

@@ -1,5 +1,6 @@
-# Five servers, two of which may fail, on nodes of their own.
+# Five nodes, two of which may fail, each on a Kubernetes node of its own.
 replicas: 5
+podAntiAffinity: required
 disruptionBudget: {maxUnavailable: 2}
 storage: {size: 100Gi, className: fast}
 nodeSelector: {disk: ssd}

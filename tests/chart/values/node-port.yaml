@@ -1,2 +1,2 @@
-# Clients outside, without a load balancer.
+# External clients, without a load balancer.
 external: {enabled: true, type: NodePort, domain: node.example.com}

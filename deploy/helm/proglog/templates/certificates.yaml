@@ -12,7 +12,7 @@ spec:
   usages: [digital signature, key encipherment, server auth]
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   dnsNames:
-    - {{ $name }}
+    - {{ quote $name }}
     - {{ $name }}.{{ .Release.Namespace }}
     - {{ include "proglog.service" . }}
     - "*.{{ $domain }}"
@@ -22,13 +22,13 @@ spec:
     {{- if eq .Values.external.type "LoadBalancer" }}
     - "*.{{ .Values.external.domain }}"
     {{- else }}
-    - {{ .Values.external.domain }}
+    - {{ quote .Values.external.domain }}
     {{- end }}
     {{- end }}
 {{- end }}
 {{- if and .Values.peerTls.certManager (not .Values.peerTls.secret) }}
 ---
-# Whoever has a certificate of this authority is taken for a server, so it signs for nothing else.
+# Any certificate from this CA is trusted as a node, so it signs nothing else.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

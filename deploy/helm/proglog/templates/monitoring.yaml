@@ -4,7 +4,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   labels:
     {{- include "proglog.labels" $ | nindent 4 }}
     {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}
@@ -15,9 +15,9 @@ spec:
       app.kubernetes.io/component: peers
   endpoints:
     - port: health
-      interval: {{ .interval }}
+      interval: {{ quote .interval }}
       relabelings:
-        # Alerts tell clusters apart by their jobs.
+        # Alerts tell clusters apart by job.
         - {action: replace, targetLabel: job, replacement: proglog/{{ $.Release.Namespace }}/{{ $name }}}
 {{- end }}
 {{- end }}
@@ -27,7 +27,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   labels:
     {{- include "proglog.labels" $ | nindent 4 }}
     {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}

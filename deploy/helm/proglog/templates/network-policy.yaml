@@ -2,7 +2,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "proglog.name" . }}
+  name: {{ include "proglog.name" . | quote }}
   labels: {{- include "proglog.labels" . | nindent 4 }}
 spec:
   podSelector:
@@ -18,9 +18,9 @@ spec:
         {{- toYaml . | nindent 8 }}
         # `helm test`.
         - podSelector:
-            matchLabels: {app.kubernetes.io/instance: {{ $.Release.Name }}}
+            matchLabels: {app.kubernetes.io/instance: {{ quote $.Release.Name }}}
       {{- end }}
-    # Probes and Prometheus, and clients from outside of the cluster.
+    # Probes, Prometheus and external clients.
     - ports:
         - {port: health}
         {{- if .Values.external.enabled }}

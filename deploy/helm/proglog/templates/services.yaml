@@ -1,9 +1,9 @@
 {{- $name := include "proglog.name" . }}
-# For clients: leads to any server that is ready.
+# For clients: routes to any ready node.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   labels: {{- include "proglog.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -20,7 +20,7 @@ spec:
     - {name: grpc, port: 8400, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     {{- end }}
 ---
-# Gives each server a name, also before it is ready.
+# Gives each node a DNS name, even before it is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -56,7 +56,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $.Values.external.type }}
-  # A node port leads to the pod from every node. A load balancer needs no further hop.
+  # A node port must work on every Kubernetes node. A load balancer needs no second hop.
   externalTrafficPolicy: {{ ternary "Cluster" "Local" (eq $.Values.external.type "NodePort") }}
   selector:
     {{- include "proglog.selector" $ | nindent 4 }}

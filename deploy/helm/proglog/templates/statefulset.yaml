@@ -1,4 +1,5 @@
-{{- include "proglog.check" . }}
+{{- include "proglog.checkValues" . }}
+{{- include "proglog.checkUpgrade" . }}
 {{- $name := include "proglog.name" . }}
 {{- $domain := include "proglog.domain" . }}
 {{- $isCluster := gt (int .Values.replicas) 1 }}
@@ -7,12 +8,12 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ quote $name }}
   labels: {{- include "proglog.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
-  # Servers are ready only once a majority runs, so none may wait for another one.
+  # No node is ready without a quorum, so pods must not wait for each other to start.
   podManagementPolicy: Parallel
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
@@ -24,16 +25,14 @@ spec:
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         kubectl.kubernetes.io/default-container: proglog
-        # Servers read their settings when they start.
-        checksum/settings: {{ toJson .Values.settings | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
-      # Its variables would look like settings of proglog.
+      # Their PROGLOG_* variables would be taken for settings.
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ quote . }}
       {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
@@ -44,18 +43,26 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
         {{- range . }}
-        - name: {{ . }}
+        - name: {{ quote . }}
         {{- end }}
       {{- end }}
-      # As many servers on each node as on any other: one, if there are enough nodes. On a single node all of them start.
+      # Not a hard spread constraint: once a Kubernetes node is added, that keeps pods from returning to local volumes.
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.podAntiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "proglog.selector" . | nindent 18 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "proglog.selector" . | nindent 20 }}
+          {{- end }}
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          # Nodes that take no pods, such as those of the control plane, don't count.
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels: {{- include "proglog.selector" . | nindent 14 }}
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
@@ -66,12 +73,12 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each start would go through all files of the log.
+        # Otherwise every start would change the owner of every file.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proglog
-          image: {{ include "proglog.image" . }}
+          image: {{ include "proglog.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - serve
@@ -80,7 +87,7 @@ spec:
             - --health-addr=0.0.0.0:8402
             {{- if $isCluster }}
             - --node-name=$(POD_NAME)
-            {{- include "proglog.firstServers" . | nindent 12 }}
+            {{- include "proglog.initialNodes" . | nindent 12 }}
             - --vote
             - --peer-addr=0.0.0.0:8401
             - --advertise-peer=$(POD_NAME).{{ $domain }}:8401
@@ -121,6 +128,12 @@ spec:
             # Missing: {{ . }}.
             - --insecure
             {{- end }}
+            {{- /* Flags, not a ConfigMap: an upgrade would change that even if the API then rejects the StatefulSet. */}}
+            {{- range $flag, $setting := .Values.settings }}
+            {{- range kindIs "slice" $setting | ternary $setting (list $setting) }}
+            - {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
+            {{- end }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -130,10 +143,9 @@ spec:
             - name: POD_NUMBER
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             {{- end }}
-            # A directory of its own, since that of a volume may have a `lost+found`.
+            # A subdirectory, since the volume's root may have a `lost+found`.
             - {name: PROGLOG_DIR, value: /data/log}
             - {name: PROGLOG_LOG_FORMAT, value: json}
-            - {name: PROGLOG_CONFIG, value: /etc/proglog/settings/proglog.toml}
           ports:
             - {name: http, containerPort: 8080}
             - {name: grpc, containerPort: 8400}
@@ -144,24 +156,25 @@ spec:
             {{- if .Values.external.enabled }}
             - {name: grpc-external, containerPort: 8403}
             {{- end }}
-          # Recovery after a crash, and getting the log from the others, may take an hour.
+          # Allows an hour for crash recovery and for catching up.
           startupProbe:
             httpGet: {path: /startupz, port: health}
             periodSeconds: 2
             failureThreshold: 1800
-          # Depends on no other server.
+          # Depends on no other node.
           livenessProbe:
             httpGet: {path: /livez, port: health}
             timeoutSeconds: 5
             failureThreshold: 6
-          # Paces updates: a server is ready again once it has what was committed.
+          # Paces rolling updates and evictions: a node is ready once it votes and has caught up. /readyz already rides
+          # out elections, so one failure is enough to take a node out of the service.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 1
           lifecycle:
-            # Meanwhile, services forget the pod. Then the server lets another one lead, and finishes its requests.
+            # Lets services drop the pod before it transfers leadership and finishes the requests in flight.
             preStop: {sleep: {seconds: 5}}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
@@ -170,7 +183,6 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: settings, mountPath: /etc/proglog/settings, readOnly: true}
             {{- if $tls }}
             - {name: tls, mountPath: /etc/proglog/tls, readOnly: true}
             {{- end }}
@@ -183,34 +195,34 @@ spec:
             {{- if .Values.auth.policySecret }}
             - {name: policy, mountPath: /etc/proglog/policy, readOnly: true}
             {{- end }}
-      # Secrets are readable for the group of the pod alone.
+      {{- if or $tls (and $isCluster $peerTls) .Values.auth.tokenSecret }}
+      # Only the pod's group may read the secrets.
       volumes:
-        - name: settings
-          configMap: {name: {{ $name }}}
         {{- if $tls }}
         - name: tls
-          secret: {secretName: {{ $tls }}, defaultMode: 0440}
+          secret: {secretName: {{ quote $tls }}, defaultMode: 0440}
         {{- end }}
         {{- if and $isCluster $peerTls }}
         - name: peer-tls
-          secret: {secretName: {{ $peerTls }}, defaultMode: 0440}
+          secret: {secretName: {{ quote $peerTls }}, defaultMode: 0440}
         {{- end }}
         {{- with .Values.auth.tokenSecret }}
         - name: tokens
-          secret: {secretName: {{ . }}, defaultMode: 0440}
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
         {{- end }}
         {{- with .Values.auth.policySecret }}
         - name: policy
-          secret: {secretName: {{ . }}, defaultMode: 0440}
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
         {{- end }}
+      {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ quote . }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.size }}
+            storage: {{ quote .Values.storage.size }}

@@ -3,36 +3,44 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: proglog
+  name: "proglog"
   labels:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/name: "proglog"
+    app.kubernetes.io/instance: "proglog"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: proglog-0.1.0
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: proglog
-      app.kubernetes.io/instance: proglog
+      app.kubernetes.io/name: "proglog"
+      app.kubernetes.io/instance: "proglog"
   policyTypes: [Ingress]
   ingress:
     # Clients.
     - ports:
         - {port: http}
         - {port: grpc}
-    # Probes and Prometheus, and clients from outside of the cluster.
+    # Probes, Prometheus and external clients.
     - ports:
         - {port: health}
+    - ports:
+        - {port: peers}
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "proglog"
+              app.kubernetes.io/instance: "proglog"
+
 ---
 # Source: proglog/templates/disruption-budget.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: proglog
+  name: "proglog"
   labels:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/name: "proglog"
+    app.kubernetes.io/instance: "proglog"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: proglog-0.1.0
@@ -40,57 +48,40 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      app.kubernetes.io/name: proglog
-      app.kubernetes.io/instance: proglog
----
-# Source: proglog/templates/settings.yaml
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: proglog
-  labels:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: proglog-0.1.0
-data:
-  proglog.toml: |
-    [serve]
-  # The record that `helm test` appends.
-  helm-test: |
-    appended by helm test
+      app.kubernetes.io/name: "proglog"
+      app.kubernetes.io/instance: "proglog"
+
 ---
 # Source: proglog/templates/services.yaml
-# For clients: leads to any server that is ready.
+# For clients: routes to any ready node.
 apiVersion: v1
 kind: Service
 metadata:
-  name: proglog
+  name: "proglog"
   labels:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/name: "proglog"
+    app.kubernetes.io/instance: "proglog"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: proglog-0.1.0
 spec:
   type: ClusterIP
   selector:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/name: "proglog"
+    app.kubernetes.io/instance: "proglog"
   ports:
     - {name: http, port: 8080, targetPort: http, appProtocol: http}
     - {name: grpc, port: 8400, targetPort: grpc, appProtocol: kubernetes.io/h2c}
 ---
 # Source: proglog/templates/services.yaml
-# Gives each server a name, also before it is ready.
+# Gives each node a DNS name, even before it is ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: proglog-peers
   labels:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/name: "proglog"
+    app.kubernetes.io/instance: "proglog"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: proglog-0.1.0
@@ -99,116 +90,124 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/name: "proglog"
+    app.kubernetes.io/instance: "proglog"
   ports:
     - {name: health, port: 8402, targetPort: health}
+    - {name: peers, port: 8401, targetPort: peers}
+
 ---
 # Source: proglog/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: proglog
+  name: "proglog"
   labels:
-    app.kubernetes.io/name: proglog
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/name: "proglog"
+    app.kubernetes.io/instance: "proglog"
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: proglog-0.1.0
 spec:
-  replicas: 1
+  replicas: 3
   serviceName: proglog-peers
-  # Servers are ready only once a majority runs, so none may wait for another one.
+  # No node is ready without a quorum, so pods must not wait for each other to start.
   podManagementPolicy: Parallel
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels:
-      app.kubernetes.io/name: proglog
-      app.kubernetes.io/instance: proglog
+      app.kubernetes.io/name: "proglog"
+      app.kubernetes.io/instance: "proglog"
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: proglog
-        app.kubernetes.io/instance: proglog
+        app.kubernetes.io/name: "proglog"
+        app.kubernetes.io/instance: "proglog"
       annotations:
         kubectl.kubernetes.io/default-container: proglog
-        # Servers read their settings when they start.
-        checksum/settings: 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a
     spec:
       automountServiceAccountToken: false
-      # Its variables would look like settings of proglog.
+      # Their PROGLOG_* variables would be taken for settings.
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
-      # As many servers on each node as on any other: one, if there are enough nodes. On a single node all of them start.
+      # Not a hard spread constraint: once a Kubernetes node is added, that keeps pods from returning to local volumes.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: "proglog"
+                    app.kubernetes.io/instance: "proglog"
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          # Nodes that take no pods, such as those of the control plane, don't count.
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: proglog
-              app.kubernetes.io/instance: proglog
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
-              app.kubernetes.io/name: proglog
-              app.kubernetes.io/instance: proglog
+              app.kubernetes.io/name: "proglog"
+              app.kubernetes.io/instance: "proglog"
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each start would go through all files of the log.
+        # Otherwise every start would change the owner of every file.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proglog
-          image: proglog:0.1.0
+          image: "proglog:0.1.0"
           imagePullPolicy: IfNotPresent
           args:
             - serve
             - --http-addr=0.0.0.0:8080
             - --grpc-addr=0.0.0.0:8400
             - --health-addr=0.0.0.0:8402
+            - --node-name=$(POD_NAME)
+            - --initial-nodes=proglog-0=proglog-0.proglog-peers.$(POD_NAMESPACE).svc:8401,proglog-1=proglog-1.proglog-peers.$(POD_NAMESPACE).svc:8401,proglog-2=proglog-2.proglog-peers.$(POD_NAMESPACE).svc:8401
+            - --join=proglog-0.proglog-peers.$(POD_NAMESPACE).svc:8401,proglog-1.proglog-peers.$(POD_NAMESPACE).svc:8401,proglog-2.proglog-peers.$(POD_NAMESPACE).svc:8401
+            - --vote
+            - --peer-addr=0.0.0.0:8401
+            - --advertise-peer=$(POD_NAME).proglog-peers.$(POD_NAMESPACE).svc:8401
             - --advertise-http=$(POD_NAME).proglog-peers.$(POD_NAMESPACE).svc:8080
             - --advertise-grpc=$(POD_NAME).proglog-peers.$(POD_NAMESPACE).svc:8400
-            # Missing: TLS for clients, a login.
+            # Missing: TLS for clients, authentication, TLS between the nodes.
             - --insecure
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            # A directory of its own, since that of a volume may have a `lost+found`.
+            # A subdirectory, since the volume's root may have a `lost+found`.
             - {name: PROGLOG_DIR, value: /data/log}
             - {name: PROGLOG_LOG_FORMAT, value: json}
-            - {name: PROGLOG_CONFIG, value: /etc/proglog/settings/proglog.toml}
           ports:
             - {name: http, containerPort: 8080}
             - {name: grpc, containerPort: 8400}
+            - {name: peers, containerPort: 8401}
             - {name: health, containerPort: 8402}
-          # Recovery after a crash, and getting the log from the others, may take an hour.
+          # Allows an hour for crash recovery and for catching up.
           startupProbe:
             httpGet: {path: /startupz, port: health}
             periodSeconds: 2
             failureThreshold: 1800
-          # Depends on no other server.
+          # Depends on no other node.
           livenessProbe:
             httpGet: {path: /livez, port: health}
             timeoutSeconds: 5
             failureThreshold: 6
-          # Paces updates: a server is ready again once it has what was committed.
+          # Paces rolling updates and evictions: a node is ready once it votes and has caught up. /readyz already rides
+          # out elections, so one failure is enough to take a node out of the service.
           readinessProbe:
             httpGet: {path: /readyz, port: health}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 1
           lifecycle:
-            # Meanwhile, services forget the pod. Then the server lets another one lead, and finishes its requests.
+            # Lets services drop the pod before it transfers leadership and finishes the requests in flight.
             preStop: {sleep: {seconds: 5}}
           resources:
             limits:
@@ -222,11 +221,6 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: settings, mountPath: /etc/proglog/settings, readOnly: true}
-      # Secrets are readable for the group of the pod alone.
-      volumes:
-        - name: settings
-          configMap: {name: proglog}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -234,20 +228,21 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            storage: 10Gi
+            storage: "10Gi"
 ---
-# Source: proglog/templates/tests/append-and-read.yaml
-# `helm test`: appends a record, reads the newest one, and shows the servers.
+# Source: proglog/templates/tests/append.yaml
+# `helm test`: appends a record through the service, which takes DNS, credentials, a leader and a quorum.
 apiVersion: v1
 kind: Pod
 metadata:
   name: proglog-test
   labels:
     app.kubernetes.io/name: proglog-test
-    app.kubernetes.io/instance: proglog
+    app.kubernetes.io/instance: "proglog"
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
+    record: appended by helm test
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
@@ -258,42 +253,12 @@ spec:
     runAsGroup: 65532
     fsGroup: 65532
     seccompProfile: {type: RuntimeDefault}
-  initContainers:
-    - name: append
-      args: [append, /record/helm-test]
-      image: proglog:0.1.0
-      imagePullPolicy: IfNotPresent
-      env:
-        - {name: PROGLOG_SERVER, value: "proglog:8400"}
-      resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      volumeMounts:
-        - {name: record, mountPath: /record, readOnly: true}
-    - name: read
-      args: [read, --offset=-1]
-      image: proglog:0.1.0
-      imagePullPolicy: IfNotPresent
-      env:
-        - {name: PROGLOG_SERVER, value: "proglog:8400"}
-      resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      volumeMounts:
-        - {name: record, mountPath: /record, readOnly: true}
+  # Only one: `helm test --logs` doesn't show why an init container or a second container failed.
   containers:
-    - name: status
-      args: [info]
-      image: proglog:0.1.0
+    - name: append
+      image: "proglog:0.1.0"
       imagePullPolicy: IfNotPresent
+      args: [append, /input/record]
       env:
         - {name: PROGLOG_SERVER, value: "proglog:8400"}
       resources:
@@ -304,15 +269,18 @@ spec:
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
       volumeMounts:
-        - {name: record, mountPath: /record, readOnly: true}
+        - {name: input, mountPath: /input, readOnly: true}
+  # Secrets are optional so that the command names a missing file, instead of the pod waiting for it.
   volumes:
-    - name: record
-      configMap:
-        name: proglog
-        items: [{key: helm-test, path: helm-test}]
+    - name: input
+      downwardAPI:
+        items: [{path: record, fieldRef: {fieldPath: "metadata.annotations['record']"}}]
+
 ---
 # Clients reach the log in this namespace at proglog:8400 (gRPC) and proglog:8080 (HTTP).
 #
-# One server holds this log: if its volume is lost, so is the log.
+# Show the nodes and any problems:
 #
-# Whoever reaches the pods can use the log, since this is missing: TLS for clients, a login.
+#   kubectl -n logs exec proglog-0 -- /proglog cluster status
+#
+# Whoever reaches the pods can use the log, which runs without TLS for clients, authentication, TLS between the nodes.

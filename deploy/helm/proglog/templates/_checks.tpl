@@ -1,0 +1,69 @@
+{{/* Rejects values that pass the schema but contradict each other. */}}
+{{- define "proglog.checkValues" -}}
+{{- $replicas := int .Values.replicas -}}
+{{- if eq $replicas 2 -}}
+{{- fail "replicas: two nodes lose their quorum as soon as one stops: use 3, or 1 for a log that isn't replicated" -}}
+{{- end -}}
+{{- $diskHigh := index .Values.settings "disk-high" | default 95 | toString | trimSuffix "%" | int -}}
+{{- $diskLow := index .Values.settings "disk-low" | default 90 | toString | trimSuffix "%" | int -}}
+{{- if and (le $diskHigh $diskLow) (lt $diskHigh 100) -}}
+{{- fail (printf "settings.disk-high: %d is not above disk-low, %d: appends stop at the first, and resume below the second" $diskHigh $diskLow) -}}
+{{- end -}}
+{{- $unavailable := int .Values.disruptionBudget.maxUnavailable -}}
+{{- $tolerated := div (sub $replicas 1) 2 | int -}}
+{{- if and (gt $replicas 1) (gt $unavailable $tolerated) -}}
+{{- fail (printf "disruptionBudget.maxUnavailable: %d of %d nodes are no quorum: use %d or less" (sub $replicas $unavailable) $replicas $tolerated) -}}
+{{- end -}}
+{{- if and .Values.tls.clientCertificates (not (include "proglog.tlsSecret" .)) -}}
+{{- fail "tls.clientCertificates needs tls.secret or tls.issuer" -}}
+{{- end -}}
+{{- if and .Values.tls.issuer (not .Values.tls.issuer.name) -}}
+{{- fail "tls.issuer has no name" -}}
+{{- end -}}
+{{- if and .Values.auth.policySecret (not (include "proglog.authenticates" .)) -}}
+{{- fail "auth.policySecret alone lets nobody in, because no client can authenticate: set auth.tokenSecret or tls.clientCertificates" -}}
+{{- end -}}
+{{- if .Values.external.enabled -}}
+{{- if not .Values.external.domain -}}
+{{- fail "external.domain is missing: the nodes advertise names in it to external clients" -}}
+{{- end -}}
+{{- if and (eq .Values.external.type "NodePort") (gt $replicas 10) -}}
+{{- fail "external.type: NodePort supports at most ten replicas" -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Rejects an upgrade that would stop or expose the installed log. `lookup` finds nothing under `helm template`. */}}
+{{- define "proglog.checkUpgrade" -}}
+{{- $name := include "proglog.name" . -}}
+{{- $replicas := int .Values.replicas -}}
+{{- $isCluster := gt $replicas 1 -}}
+{{- $hint := "If you didn't mean to change this, pass all your values again with -f, since --set alone forgets earlier ones" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $installed := toJson .spec.template.spec.containers -}}
+{{- $losesTls := and (contains "--tls-cert" $installed) (not (include "proglog.tlsSecret" $)) -}}
+{{- $losesAuthentication := and (regexMatch "--token-key|--tls-client-ca" $installed) (not (include "proglog.authenticates" $)) -}}
+{{- if or $losesTls $losesAuthentication -}}
+{{- fail (printf "tls, auth: these values turn off TLS or authentication: for that, uninstall the release, which keeps the volumes, and install it again. %s" $hint) -}}
+{{- end -}}
+{{- if ne $isCluster (contains "--node-name" $installed) -}}
+{{- fail (printf "replicas: a standalone server can't become a cluster, nor the reverse: install another release and copy the log (docs/kubernetes.md, \"Migrate from one replica to three\"). %s" $hint) -}}
+{{- end -}}
+{{- if and $isCluster (ne (include "proglog.peerTlsSecret" $ | empty | not) (contains "--peer-tls-cert" $installed)) -}}
+{{- fail (printf "peerTls: nodes with and without it can't talk to each other: uninstall the release, which keeps the volumes, and install it again. %s" $hint) -}}
+{{- end -}}
+{{- /* A removed node is never ready, so a ready one still counts towards the quorum. */ -}}
+{{- $voters := list -}}
+{{- range $index := untilStep $replicas (int .spec.replicas) 1 -}}
+{{- $pod := printf "%s-%d" $name $index -}}
+{{- range lookup "v1" "Pod" $.Release.Namespace $pod | dig "status" "conditions" list -}}
+{{- if and (eq .type "Ready") (eq .status "True") -}}
+{{- $voters = prepend $voters (printf "`proglog cluster remove %s`" $pod) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- with $voters -}}
+{{- fail (printf "replicas: %d would stop nodes that still count towards the Raft quorum: first run %s, and wait until those pods are no longer ready (docs/kubernetes.md, \"Scale down\"). %s" $replicas (join ", then " .) $hint) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
