@@ -1,0 +1,285 @@
+"""What operators do with the chart, mostly by the commands of docs/kubernetes.md. Runs on the node of `one-node`.
+
+Arguments: a new working directory, then nothing, `all`, or names of scenarios.
+Each scenario starts and ends with three ready nodes.
+"""
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Iterator
+from pathlib import Path
+
+import placement
+from clients import TEST_RECORD, Clients
+from manual import ROOT, blocks, expect_failure, port_forward, run, wait_until
+from pods import Pods
+
+# Bounds while one node at a time stops. A leadership transfer takes under a second, an election a few.
+LONGEST_PAUSE_SECONDS = 15
+# From the end of `cluster remove` until the pod is unready. The probe runs every second.
+UNREADY_SECONDS = 3
+
+UPGRADE = "helm upgrade proglog deploy/helm/proglog -f log.yaml"
+RECOVERY = "Disaster recovery: quorum lost"
+
+
+class Scenarios:
+    def __init__(self) -> None:
+        self.pods, self.clients = Pods("proglog"), Clients()
+        self._values: dict[str, str] = {}
+        # The manual's `export` line, once the log needs credentials.
+        self._credentials = ""
+
+    def set_values(self, text: str) -> None:
+        """Adds or replaces lines of log.yaml."""
+        self._values |= {line.partition(":")[0]: line for line in text.splitlines()}
+        Path("log.yaml").write_text("\n".join(self._values.values()))
+
+    def expect_voters(self, count: int, asked: str = "proglog-0") -> None:
+        command = f"proglog --output json cluster status --server {self.pods.by_name[asked].address}:8400"
+        status = json.loads(run(self._credentials + command))
+        voters = sorted(node["name"] for node in status["servers"] if node["role"] != "learner")
+        assert voters == [f"proglog-{index}" for index in range(count)] and len(status["servers"]) == count, status
+
+    def verify(self) -> str:
+        n_read = self.clients.verify([pod.address or "" for pod in self.pods.by_name.values()])
+        return (
+            f"{len(self.clients.acknowledged)} records acknowledged, {n_read} read from each of "
+            f"{len(self.pods.by_name)} nodes, {len(self.clients.unknown)} unknown, {self.clients.n_rejected} rejected"
+        )
+
+    @contextlib.contextmanager
+    def available_throughout(self) -> Iterator[None]:
+        """Appends during the block, in which only one pod at a time may be unready."""
+        with self.clients.load():
+            self.pods.fewest_ready = 3
+            yield
+        assert self.pods.fewest_ready == 2, f"at one point {self.pods.fewest_ready} pods were ready"
+        pause = self.clients.longest_pause
+        assert pause < LONGEST_PAUSE_SECONDS, f"nothing was acknowledged for {pause:.1f} s"
+        print(f"    longest pause {pause:.1f} s")
+
+    def install(self) -> None:
+        _, values, install_and_test = blocks("Install")
+        self.set_values(values)
+        assert "appended 1 record" in run(install_and_test)
+        shown = run(blocks("Connect")[1])
+        assert TEST_RECORD in shown and "leader" in shown, shown
+        with self.clients.load():
+            self.pods.wait_ready(3)
+
+    def rolling_upgrade(self) -> None:
+        old = self.pods.uids()
+        self.set_values("settings: {retain-age: 30d, segment-bytes: 64KiB}")
+        with self.available_throughout():
+            run(blocks("Rolling upgrade")[0])
+            self.pods.wait_ready(3, old)
+
+    def lost_volume(self) -> None:
+        volume = "kubectl get pvc data-proglog-1 -o jsonpath='{.spec.volumeName}'"
+        lost, old = run(volume), {self.pods.by_name["proglog-1"].uid}
+        with self.available_throughout():
+            run(blocks("Replace a lost volume")[0])
+            self.pods.wait_ready(3, old)
+            assert run(volume) != lost
+            # Ready must mean that the disruption budget can rely on its vote.
+            self.expect_voters(3, asked="proglog-1")
+
+    def tls(self) -> None:
+        """Turns on TLS, tokens and an ACL, by a new installation on the old volumes."""
+        *secrets, values, credentials = blocks("TLS and authentication")
+        run("".join(secrets))
+        Path("policy.csv").write_text("".join(f"p, me, *, {action}\n" for action in ("produce", "consume", "admin")))
+        run("kubectl create secret generic log-policy --from-file=policy.csv")
+        self.set_values(values.replace("log-tokens", "log-tokens, policySecret: log-policy"))
+        expect_failure(UPGRADE, "peerTls: nodes with and without it")
+        old = self.pods.uids()
+        run(blocks("Uninstall")[0])
+        assert "appended 1 record" in run(blocks("Install")[2])
+        self._credentials = credentials
+        self.clients.authenticate("tls/ca.pem", Path("token").read_text().strip())
+        assert TEST_RECORD in run(credentials + blocks("Connect")[1])
+        expect_failure("helm upgrade proglog deploy/helm/proglog --set replicas=5", "pass all your values again")
+        with self.clients.load():
+            self.pods.wait_ready(3, old)
+
+    def failed_test(self) -> None:
+        """`helm test --logs` shows why it failed."""
+        run(f"{UPGRADE} --set test.tokenSecret=missing")
+        expect_failure("helm test proglog --logs", "/token/token")
+        run(UPGRADE)
+
+    def drain(self) -> None:
+        """Drains all pods at once: the disruption budget lets one go at a time."""
+        old = self.pods.uids()
+        command = ["kubectl", "drain", "node", "--pod-selector", "app.kubernetes.io/name=proglog", "--timeout", "5m"]
+        with self.available_throughout():
+            drain = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+            # The only Kubernetes node is cordoned, so the first pod can't come back and the others must stay.
+            wait_until("a pod is evicted", lambda: any(pod.is_unschedulable for pod in self.pods.by_name.values()))
+            run("kubectl uncordon node")
+            _, errors = drain.communicate()
+            assert drain.returncode == 0 and "disruption budget" in errors, errors
+            self.pods.wait_ready(3, old)
+
+    def restart_all(self) -> None:
+        """All pods get new addresses at once."""
+        old = self.pods.uids()
+        with self.clients.load():
+            run("kubectl delete pod proglog-0 proglog-1 proglog-2")
+            self.pods.wait_ready(3, old)
+
+    def scale_up(self) -> None:
+        self.set_values("replicas: 5")
+        run(blocks("Rolling upgrade")[0])
+        self.pods.wait_ready(5)
+
+    def scale(self) -> None:
+        """From three nodes to five and back."""
+        with self.clients.load():
+            self.scale_up()
+        self.expect_voters(5)
+        print(f"    {self.verify()}")
+        self.set_values("replicas: 3")
+        remove, shrink = blocks("Scale down")
+        forward, *removals, wait = remove.splitlines()
+        with self.clients.load(), port_forward(forward):
+            for removal in removals:
+                expect_failure(UPGRADE, f"first run `{removal}`")
+                run(self._credentials + removal)
+                self.expect_unready_soon(removal.split()[-1])
+            run(wait)
+            run(shrink)
+            self.pods.wait_ready(3)
+        self.expect_voters(3)
+
+    def expect_unready_soon(self, name: str) -> None:
+        begun = time.monotonic()
+        wait_until(f"{name} is unready", lambda: not self.pods.by_name[name].is_ready)
+        seconds = time.monotonic() - begun
+        print(f"    {name} was unready {seconds:.1f} s after its removal")
+        assert seconds < UNREADY_SECONDS
+
+    def rejected_upgrades(self) -> None:
+        expect_failure(f"{UPGRADE} --set replicas=1", "a standalone server can't become a cluster, nor the reverse")
+        # The API rejects the size. The setting would keep a restarted pod from starting.
+        expect_failure(f"{UPGRADE} --set storage.size=50Gi,settings.segment-bytes=nonsense", "Forbidden")
+        old = {self.pods.by_name["proglog-2"].uid}
+        with self.available_throughout():
+            run("kubectl delete pod proglog-2")
+            self.pods.wait_ready(3, old)
+        run("helm rollback proglog")
+
+    def kubectl_scale(self) -> None:
+        """Helm takes `replicas` back as the manual says."""
+        run("kubectl scale statefulset proglog --replicas 2")
+        self.pods.wait_ready(2)
+        expect_failure(UPGRADE, ".spec.replicas")
+        with self.clients.load():
+            run(f"{UPGRADE} --force-conflicts")
+            self.pods.wait_ready(3)
+
+    def resize(self) -> None:
+        old = self.pods.uids()
+        self.set_values("storage: {size: 50Gi}")
+        with self.clients.load():
+            run(blocks("Resize volumes")[0])
+            run("kubectl rollout status statefulset/proglog")
+        assert self.pods.uids() == old, "pods were restarted"
+
+    def recover(self, claim: str, more_args: str) -> None:
+        """Stops all nodes, and makes a new cluster from one claim."""
+        stop, pod, run_pod, _ = blocks(RECOVERY)
+        run(stop)
+        pod = pod.replace("data-proglog-1", claim)
+        Path("recover.yaml").write_text(pod)
+        assert "last entry" in run(run_pod)
+        Path("recover.yaml").write_text(pod.replace("recover]", f"recover, --accept-loss, --yes{more_args}]"))
+        run(run_pod)
+
+    def recovery(self) -> None:
+        """Loses two of three volumes."""
+        old = self.pods.uids()
+        self.recover("data-proglog-1", "")
+        run(blocks(RECOVERY)[-1])
+        with self.clients.load():
+            self.pods.wait_ready(3, old)
+        self.expect_voters(3)
+
+    def recovery_from_fourth(self) -> None:
+        """Loses all of five volumes but the fourth."""
+        self.scale_up()
+        old = self.pods.uids()
+        self.recover("data-proglog-3", ", --node-name, proglog-0")
+        run("kubectl delete pvc data-proglog-{0,1,2,4}")
+        run(blocks("Recover from the fourth or a later node")[0])
+        self.set_values("replicas: 3")
+        run(f"{UPGRADE} --wait")
+        with self.clients.load():
+            self.pods.wait_ready(3, old)
+        self.expect_voters(3)
+
+    def release_names(self) -> None:
+        """Names that YAML would take for a number or a boolean."""
+        for name in ("123", "true"):
+            run(f"""
+                helm install {name} deploy/helm/proglog --set replicas=1 --wait
+                helm test {name}
+                helm uninstall {name}
+            """)
+
+    def placement(self) -> None:
+        placement.check()
+
+    def migration(self) -> None:
+        """Copies a standalone server's log to a cluster, in a namespace of its own."""
+        run("kubectl create namespace other; kubectl config set-context --current --namespace other")
+        run("helm install proglog deploy/helm/proglog --set replicas=1 --wait; helm test proglog; helm test proglog")
+        install, copy = blocks("Migrate from one replica to three")
+        run(install)
+        assert "appended 2 records at offsets 0 to 1" in run(copy)
+        run("".join(blocks("Uninstall")))
+        assert "data-proglog-0" not in run("kubectl get pvc")
+        run("helm uninstall new; kubectl config set-context --current --namespace default")
+
+
+QUICK = ["rolling_upgrade", "lost_volume"]
+ALL = [
+    *QUICK, "tls", "failed_test", "drain", "restart_all", "scale", "rejected_upgrades", "kubectl_scale", "resize",
+    "recovery", "recovery_from_fourth", "release_names", "placement", "migration",
+]
+
+
+def abort(failure: threading.ExceptHookArgs) -> None:
+    """A failure in a writer or a watch fails the run."""
+    traceback.print_exception(failure.exc_value)
+    os._exit(1)
+
+
+def main(directory: str, *names: str) -> None:
+    chosen = ALL if names == ("all",) else names or QUICK
+    assert set(chosen) <= set(ALL), f"the scenarios are {', '.join(ALL)}"
+    threading.excepthook = abort
+    os.mkdir(directory)
+    os.chdir(directory)
+    os.symlink(ROOT / "deploy", "deploy")
+    scenarios = Scenarios()
+    for name in ["install", *chosen]:
+        print(f"{name}:", flush=True)
+        begun = time.monotonic()
+        try:
+            getattr(scenarios, name)()
+            print(f"    {scenarios.verify()} ({time.monotonic() - begun:.0f} s)", flush=True)
+        except Exception:
+            print(run("kubectl get pods,pvc -o wide; kubectl logs -l app.kubernetes.io/name=proglog --prefix || true"))
+            raise
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
