@@ -1,4 +1,4 @@
-"""Clients and peers connect by name, with and without TLS, although the name server is slow and some addresses are dead.
+"""Clients and peers connect by name, with and without TLS, despite a slow name server and some dead addresses.
 
 usage: unshare --net --mount python3 names.py PROGLOG, in an empty directory. It replaces the namespace's resolver.
 """
