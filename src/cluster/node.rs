@@ -161,7 +161,7 @@ impl Shared {
         let opened = spawn_blocking(move || MemberLog::open_on(files(), &dir, config)).await;
         match opened.map_err(|_| LogError::Panicked)? {
             Err(LogError::NotAMember { .. } | LogError::NoSuchLog { .. }) => Ok(None),
-            opened => opened.map(Some),
+            opened => opened?.into_intact().map(Some),
         }
     }
 

@@ -8,6 +8,7 @@
 //!   written. So a missing entry is damage, never a torn tail.
 //! - What is undone or wiped is announced in the journal first. After a crash, opening finishes it.
 //! - Nothing is acknowledged, and no vote saved, before everything written until then is on the device.
+//! - What is acknowledged is noted in `raft/durable` first. A log that holds less than that doesn't open.
 //! - Only records of committed entries are visible to users, and only whole batches.
 
 mod append;
@@ -22,6 +23,7 @@ mod open;
 mod read;
 mod summary;
 mod undo;
+mod watermark;
 
 #[cfg(test)]
 mod tests;
@@ -32,9 +34,10 @@ pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
 use entry_index::EntryIndex;
 pub use summary::{Seat, Summary};
 
+use crate::log::checking::losses::OLD_VOTE;
 use crate::log::log::{CommittedLog, Log};
 pub use crate::log::raft::{Boundary, Control, Identity, Vote};
-use crate::log::raft::{CommittedEnd, CommittedFile, Journal, RaftDir};
+use crate::log::raft::{CommittedFile, DurableFile, Journal, RaftDir};
 pub use crate::log::types::EntryId;
 use crate::log::types::{LogError, Recovery};
 
@@ -50,6 +53,8 @@ pub struct MemberLog {
     index: Mutex<EntryIndex>,
     /// Locked while entries are written or undone.
     files: Mutex<RaftFiles>,
+    /// Locked after `files`, and before `index`.
+    durable_file: Mutex<DurableFile>,
     committed_file: CommittedFile,
     identity: Identity,
 }
@@ -94,6 +99,20 @@ impl MemberLog {
     #[must_use]
     pub fn lasting_refusal(&self) -> Option<LogError> {
         self.files().failure().or_else(|| self.log.lasting_refusal())
+    }
+
+    /// This log, if a Raft node may vote with it: opening has found no damage, and its vote fits its entries.
+    pub(crate) fn into_intact(self) -> Result<MemberLog, LogError> {
+        let has_old_vote =
+            self.vote().zip(self.last()).is_some_and(|(vote, last)| vote.is_older_than(last));
+        let finding = match self.lasting_refusal() {
+            None if has_old_vote => OLD_VOTE.to_owned(),
+            None => return Ok(self),
+            Some(LogError::Damaged { first, .. }) => first.to_string(),
+            Some(missing @ LogError::EntryMissing { .. }) => missing.to_string(),
+            Some(failure) => return Err(failure),
+        };
+        Err(LogError::NodeDamaged { dir: self.log.dir().path.clone(), finding })
     }
 
     /// What opening the log found and repaired.
@@ -142,6 +161,8 @@ impl MemberLog {
             false => files.latch(failure),
         })?;
         files.vote = Some(vote);
+        self.note_vote(vote.term);
+        self.raise_watermark();
         Ok(())
     }
 
@@ -152,7 +173,9 @@ impl MemberLog {
     /// The failed call, or an earlier one. The log takes no entries until it's opened again, or resumed.
     pub fn sync(&self) -> Result<Option<EntryId>, LogError> {
         self.log.sync()?;
-        self.last_durable()
+        let durable = self.last_durable()?;
+        self.raise_watermark();
+        Ok(durable)
     }
 
     /// Shows users the records of all entries up to `index`, which the cluster has committed. Waits for no write or sync.
@@ -185,16 +208,6 @@ impl MemberLog {
         self.index().committed
     }
 
-    /// Saves which records are committed, for readers in other processes. To be called about once a second.
-    ///
-    /// # Errors
-    /// A failed write.
-    pub fn save_committed(&self) -> Result<(), LogError> {
-        let next_index = self.committed().map_or(0, |committed| committed.index + 1);
-        let next_offset = self.records.next_offset();
-        self.committed_file.store(CommittedEnd { next_offset, next_index })
-    }
-
     /// Takes entries and votes again after a full disk, as [`Log::resume`] does.
     ///
     /// # Errors
@@ -214,7 +227,9 @@ impl MemberLog {
     /// The first failed call.
     pub fn close(&self) -> Result<(), LogError> {
         let _files = self.files();
-        self.save_committed().and(self.log.close())
+        let closed = self.log.close();
+        self.raise_watermark();
+        self.save_committed().and(closed)
     }
 }
 

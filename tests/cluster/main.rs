@@ -1,6 +1,7 @@
 //! Several servers of a cluster, over real sockets.
 //!
 //! - `founding`: how servers find or found a cluster
+//! - `directories`: nodes that have lost files, and idle ones
 //! - `failures`: what happens to appends when a server is gone
 //! - `members`: who may get or lose a vote
 //! - `metrics`: what each server shows of the others
@@ -14,6 +15,7 @@
 //! `nodes` starts and stops nodes within the test's process, `servers` as processes.
 
 mod appends;
+mod directories;
 mod failures;
 mod founding;
 mod members;

@@ -3,14 +3,15 @@
 
 use super::entry_order::{EntryOrder, Jump};
 use super::finding::{Finding, FindingKind};
+use super::losses;
 use super::segment_check::SegmentCheck;
 use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote};
 use crate::log::system::dir::LogDir;
-use crate::log::types::{LogError, Offset, Position};
+use crate::log::types::{LogError, Offset};
 
-/// What is wrong with a member's files and with the order of its entries. Nothing in a log of its own.
+/// What is wrong with a member's files and with the order of its entries.
 ///
-/// While a writer is at work the order isn't checked, since it may be undoing entries.
+/// While a writer is at work neither the order nor losses are checked, since it may be undoing entries.
 pub(super) fn findings(
     dir: &LogDir,
     checks: &[SegmentCheck],
@@ -18,18 +19,12 @@ pub(super) fn findings(
 ) -> Result<Vec<Finding>, LogError> {
     let raft = RaftDir::of(dir);
     if !raft.is_member()? {
-        return Ok(Vec::new());
+        return Ok(if live_writer { Vec::new() } else { Vec::from_iter(losses::find(dir)?) });
     }
     let mut findings = Vec::new();
     let mut note = |error: LogError| match error {
         LogError::MemberDamaged { .. } => {
-            findings.push(Finding {
-                kind: FindingKind::MemberFile,
-                segment: Offset(0),
-                offset: Offset(0),
-                position: Position(0),
-                message: error.to_string(),
-            });
+            findings.push(Finding::of_node(FindingKind::MemberFile, Offset(0), error.to_string()));
             Ok(())
         }
         error => Err(error),
@@ -44,7 +39,19 @@ pub(super) fn findings(
         Ok(_) => {}
         Err(error) => note(error)?,
     }
+    if !live_writer && findings.iter().all(|finding| finding.kind != FindingKind::MemberFile) {
+        findings.extend(losses::find(dir)?.or(old_vote(&raft, checks)?));
+    }
     Ok(findings)
+}
+
+/// A vote that is older than the newest entry.
+fn old_vote(raft: &RaftDir, checks: &[SegmentCheck]) -> Result<Option<Finding>, LogError> {
+    let Some(vote) = Vote::load(raft)? else { return Ok(None) };
+    let last_batch = checks.iter().rev().find_map(|check| check.raft_entries.last);
+    let mut newest =
+        last_batch.map(|(id, _)| id).into_iter().chain(ControlLog::load(raft)?.newest());
+    Ok(newest.any(|entry| vote.is_older_than(entry)).then(|| losses::of_file(losses::OLD_VOTE)))
 }
 
 /// Whether a member was emptying its log when it was ended. The next start removes the rest, so nothing in it is damage.

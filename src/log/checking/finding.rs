@@ -17,6 +17,13 @@ pub struct Finding {
     pub message: String,
 }
 
+impl Finding {
+    /// A finding about the directory of a node as a whole.
+    pub(super) fn of_node(kind: FindingKind, offset: Offset, message: String) -> Finding {
+        Finding { kind, segment: offset, offset, position: Position(0), message }
+    }
+}
+
 /// The kinds of [`Finding`]s.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -33,9 +40,9 @@ pub enum FindingKind {
     TimeWentBack,
     /// The field `unsynced` of a record counts more records than there can be.
     ImpossibleBatch,
-    /// A file that the server of a cluster keeps in the folder `raft` is missing or damaged.
+    /// A file that the server of a cluster keeps in the folder `raft` is missing, damaged or an old copy.
     MemberFile,
-    /// Entries of a cluster's log are missing between two records.
+    /// Entries of a cluster's log are missing: between two records, or at one of its ends.
     MissingEntry,
     /// There are bytes after the last record. They were never acknowledged as durable.
     TornTail,

@@ -6,6 +6,7 @@ pub(in crate::log) mod dump;
 mod entries;
 mod entry_order;
 pub(in crate::log) mod finding;
+pub(in crate::log) mod losses;
 mod quarantine;
 pub(in crate::log) mod repair;
 pub(in crate::log) mod repair_plan;

@@ -95,7 +95,7 @@ pub fn verify_on(
         checks = check_all(&dir, live_writer, progress)?;
     }
     let mut findings = findings_between_segments(&dir, &checks);
-    findings.extend(entries::findings(&dir, &checks, live_writer)?);
+    let of_node = entries::findings(&dir, &checks, live_writer)?;
     let counts: Vec<Counts> = checks.iter().map(|check| check.counts).collect();
     let sum = |count: fn(&Counts) -> u64| counts.iter().map(count).sum();
     let mut untold = 0;
@@ -108,9 +108,9 @@ pub fn verify_on(
     let judged = recover::judge(&dir, examined);
     findings.extend(judged_findings(&dir, &judged));
     if !live_writer && entries::are_being_removed(&dir)? {
-        findings
-            .retain(|finding| finding.kind == FindingKind::MemberFile || !finding.kind.is_damage());
+        findings.retain(|finding| !finding.kind.is_damage());
     }
+    findings.extend(of_node);
     let lowest_offset = judged.kept.first().map_or(Offset(0), |first| first.base());
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::open::lock_member;
 use super::{Entry, MemberLog, Payload};
-use crate::log::raft::{Control, FreshStart, Identity, RaftDir, Vote};
+use crate::log::raft::{Control, DurableFile, FreshStart, Identity, RaftDir, Vote};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::types::{EntryId, LogConfig, LogError};
 
@@ -63,6 +63,9 @@ impl MemberLog {
         }
         self.identity = Identity { node, cluster, n_starts: 1 };
         self.identity.save(&raft)?;
+        let mark = self.durable_file().mark();
+        *self.durable_file() = DurableFile::create(&raft, self.identity, mark)?;
+        self.raise_watermark();
         self.last().map_or(Ok(()), |last| self.commit(last.index))?;
         self.save_committed()?;
         FreshStart::remove(&raft)

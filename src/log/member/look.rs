@@ -7,11 +7,9 @@ use super::MemberLog;
 use super::open::lock_member;
 use super::read::entry_id;
 use super::summary::{Seat, Summary};
-use crate::log::opening::examine::{self, OtherWriter};
-use crate::log::opening::recover;
-use crate::log::raft::{ControlLog, FreshStart, Identity, Pending, RaftDir, Vote};
+use crate::log::checking::losses::{self, view};
+use crate::log::raft::{ControlLog, FreshStart, Identity, Pending, RaftDir};
 use crate::log::reading::view::View;
-use crate::log::segments::segment::Lookup;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::OsFileSystem;
 use crate::log::types::{LogError, Offset};
@@ -20,14 +18,15 @@ impl MemberLog {
     /// Whose log is in `dir`; `None` if it belongs to no cluster. The member may be running.
     ///
     /// # Errors
-    /// `MemberDamaged`, or a failed call.
+    /// `MemberDamaged`; `NodeDamaged`, if a node has lost its folder `raft`; or a failed call.
     pub fn seat(dir: &Path) -> Result<Option<Seat>, LogError> {
-        let raft = match LogDir::open(Arc::new(OsFileSystem), dir) {
+        let dir = match LogDir::open(Arc::new(OsFileSystem), dir) {
             Err(LogError::NoSuchLog { .. }) => return Ok(None),
-            dir => RaftDir::of(&dir?),
+            dir => dir?,
         };
+        let raft = RaftDir::of(&dir);
         if !raft.is_member()? {
-            return Ok(None);
+            return losses::check(&dir).map(|()| None);
         }
         seat(&raft, &ControlLog::load(&raft)?).map(Some)
     }
@@ -35,7 +34,7 @@ impl MemberLog {
     /// What the log in `dir` holds. Changes nothing.
     ///
     /// # Errors
-    /// `NotAMember`; `InUse`, if the member is running; `MemberDamaged`, `Corrupt`, or a failed call.
+    /// `NotAMember`; `InUse`, if the member is running; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or a failed call.
     pub fn summary(dir: &Path) -> Result<Summary, LogError> {
         let (dir, _lock) = lock_member(Arc::new(OsFileSystem), dir)?;
         summary(&dir)
@@ -55,7 +54,7 @@ fn seat(raft: &RaftDir, controls: &ControlLog) -> Result<Seat, LogError> {
 /// Looks at a directory that is locked.
 pub(super) fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     let raft = RaftDir::of(dir);
-    Vote::load(&raft)?;
+    losses::check(dir)?;
     let controls = ControlLog::load(&raft)?;
     let seat = seat(&raft, &controls)?;
     let boundary = controls.boundary();
@@ -75,17 +74,6 @@ pub(super) fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     let last = last.max_by_key(|id| id.index);
     let lowest_offset = controls.floor_at(u64::MAX).max(view.lowest()).min(next_offset);
     Ok(Summary { seat, last, lowest_offset, next_offset })
-}
-
-/// All whole batches that are on the disk.
-fn view(dir: &LogDir) -> Result<View, LogError> {
-    let examine = |files| examine::examine(dir, files, OtherWriter::None, &mut |_, _| {});
-    let examined = dir.list()?.segments.into_iter().map(examine).collect::<Result<_, _>>()?;
-    let mut plan = recover::judge(dir, examined);
-    if !plan.recovery.damage.is_empty() {
-        return Err(LogError::Corrupt(plan.recovery.damage.swap_remove(0)));
-    }
-    Ok(plan.into_view(dir, || Lookup::Read))
 }
 
 /// The offset after the last record that isn't being undone: those of the entries after `after` are.

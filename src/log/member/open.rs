@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex};
 
 use super::entry_index::EntryIndex;
 use super::{MemberLog, RaftFiles};
+use crate::log::checking::losses;
 use crate::log::log::Log;
 use crate::log::raft::{
-    Boundary, CommittedFile, ControlLog, FreshStart, Identity, Journal, Pending, RaftDir, Vote,
+    Boundary, CommittedFile, ControlLog, DurableFile, FreshStart, Identity, Journal, Pending,
+    RaftDir, Vote, Watermark,
 };
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
@@ -57,6 +59,7 @@ impl MemberLog {
         if raft.is_member()? {
             return Err(LogError::ClusterMember { dir: dir.path });
         }
+        losses::check(&dir)?;
         remove_empty_segments(&dir)?;
         raft.create()?;
         CommittedFile::remove(&raft)?;
@@ -74,7 +77,8 @@ impl MemberLog {
     /// If there is damage, entries can be read, but [`MemberLog::refusal`] says why no others are taken.
     ///
     /// # Errors
-    /// `NotAMember`; `MemberDamaged`, if it can't be said what this server has promised; those of [`Log::open`].
+    /// `NotAMember`; `MemberDamaged`, if it can't be said what this server has promised; `NodeDamaged`, if it has lost
+    /// something that it had acknowledged: then nothing was changed. Those of [`Log::open`].
     pub fn open(dir: &Path, config: LogConfig) -> Result<MemberLog, LogError> {
         MemberLog::open_on(Arc::new(OsFileSystem), dir, config)
     }
@@ -102,7 +106,10 @@ impl MemberLog {
         // The last attempt to replace a file may have failed in between: it has the new name here, but maybe not on the
         // device.
         raft.sync()?;
+        // Before recovery, which would take what is left of an acknowledged batch for a torn tail.
+        losses::check(&dir)?;
         let mut identity = Identity::load(&raft)?;
+        let mark = Watermark::load(&raft, identity)?;
         let vote = Vote::load(&raft)?;
         let journal = Journal::open(&raft)?;
         if journal.state().pending() == Some(Pending::Wipe) {
@@ -121,6 +128,8 @@ impl MemberLog {
         let committed_file = CommittedFile::open_or_create(&raft)?;
         identity.n_starts += 1;
         identity.save(&raft)?;
+        let vote_term = vote.map_or(0, |vote| vote.term);
+        let durable_file = DurableFile::create(&raft, identity, Watermark { vote_term, ..mark })?;
         let index = EntryIndex::new(journal.state().clone(), boundary.last);
         let files = RaftFiles { dir: raft, journal, vote, failure: None, interruption: None };
         let mut member = MemberLog {
@@ -128,10 +137,12 @@ impl MemberLog {
             log,
             index: Mutex::new(index),
             files: Mutex::new(files),
+            durable_file: Mutex::new(durable_file),
             committed_file,
             identity,
         };
         member.finish_recovery()?;
+        member.raise_watermark();
         member.finish_fresh_start()?;
         Ok(member)
     }
@@ -206,6 +217,7 @@ pub(super) fn lock_member(
 ) -> Result<(LogDir, WriterLock), LogError> {
     let dir = LogDir::open(fs, dir)?;
     if !RaftDir::of(&dir).is_member()? {
+        losses::check(&dir)?;
         return Err(LogError::NotAMember { dir: dir.path });
     }
     let lock = WriterLock::take(&dir)?;

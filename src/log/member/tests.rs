@@ -232,7 +232,8 @@ fn a_new_member_knows_nothing_of_what_an_earlier_one_had_committed() {
     member.close().expect("a clean close");
     drop(member);
     let path = dir.path().join("log");
-    for name in ["raft/id", "0.store", "0.index", "6.store", "6.index", "12.store", "12.index"] {
+    let segments = ["0.store", "0.index", "6.store", "6.index", "12.store", "12.index"];
+    for name in ["raft/id", "raft/durable"].into_iter().chain(segments) {
         std::fs::remove_file(path.join(name)).expect("a file");
     }
     let member = MemberLog::create(&path, small(), (8, 71), &Boundary::default());

@@ -27,8 +27,10 @@ impl MemberLog {
             Some(index) => self.id_at(index)?,
             None => None,
         };
-        files.journal.begin_undo(index)?;
         {
+            let mut durable_file = self.durable_file();
+            durable_file.lower(offset)?;
+            files.journal.begin_undo(index)?;
             let mut entries = self.index();
             entries.begin_removal(files.journal.state().clone());
             entries.cut(first_undone, last, offset);
@@ -56,13 +58,16 @@ impl MemberLog {
             self.log.sync()?;
             files.journal.replace(boundary.clone(), Keep::EntriesAfter)?;
             self.index().begin_removal(files.journal.state().clone());
+            self.raise_watermark();
             self.commit(id.index)?;
             self.log.truncate_before(boundary.next_offset)?;
             return Ok(());
         }
         files.check(&self.log)?;
-        files.journal.replace(boundary.clone(), Keep::Nothing)?;
         {
+            let mut durable_file = self.durable_file();
+            durable_file.lower(boundary.next_offset)?;
+            files.journal.replace(boundary.clone(), Keep::Nothing)?;
             let mut entries = self.index();
             entries.begin_removal(files.journal.state().clone());
             entries.restart();
@@ -82,6 +87,7 @@ impl MemberLog {
         let finished = removed.and_then(|()| files.journal.finish());
         finished.map_err(|failure| files.interrupt(failure, &self.log))?;
         files.interruption = None;
+        self.raise_watermark();
         Ok(())
     }
 

@@ -1,8 +1,10 @@
-//! The file `committed`: a hint for readers in other processes, which may show only committed records.
+//! The file `committed`: a hint for readers in other processes, which may show only committed records. After a power
+//! cut it may be ahead of the log. A second item follows it: a copy of the watermark, for when `durable` is lost.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::dir::RaftDir;
+use super::durable::Watermark;
 use super::item::{self, FileKind};
 use super::message::Flaw;
 use crate::log::system::fs::{self, Access, StorageFile};
@@ -20,6 +22,8 @@ pub(in crate::log) struct CommittedEnd {
 pub(in crate::log) struct CommittedFile {
     dir: RaftDir,
     file: Arc<dyn StorageFile>,
+    /// What was written last; empty if that is unknown.
+    stored: Mutex<Vec<u8>>,
 }
 
 impl CommittedFile {
@@ -35,16 +39,26 @@ impl CommittedFile {
             Some(file) => file,
             None => dir.create_file(KIND)?,
         };
-        Ok(CommittedFile { dir: dir.clone(), file })
+        Ok(CommittedFile { dir: dir.clone(), file, stored: Mutex::default() })
     }
 
-    /// Writes what is committed, for readers. Doesn't sync: a reader that finds an older offset only shows less.
-    pub(in crate::log) fn store(&self, committed: CommittedEnd) -> Result<(), LogError> {
+    /// Writes what is committed, unless the file has it already. Doesn't sync: a reader that finds an older offset only shows less.
+    pub(in crate::log) fn store(
+        &self,
+        committed: CommittedEnd,
+        copy: Watermark,
+    ) -> Result<(), LogError> {
         let item = item::encode(FileKind::Committed, |message| {
             message.fixed_64(3, committed.next_offset.0);
             message.fixed_64(4, committed.next_index);
         })?;
-        let written = fs::write_full(&*self.file, &item, 0);
+        let bytes = [item, copy.encode()?].concat();
+        let mut stored = self.stored.lock().unwrap_or_else(PoisonError::into_inner);
+        if *stored == bytes {
+            return Ok(());
+        }
+        let written = fs::write_full(&*self.file, &bytes, 0);
+        *stored = if written.is_ok() { bytes } else { Vec::new() };
         written.map_err(|error| LogError::io("write", &self.dir.path(FileKind::Committed), error))
     }
 

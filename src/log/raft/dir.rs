@@ -24,13 +24,18 @@ impl RaftDir {
         RaftDir { log: log.clone(), dir }
     }
 
-    /// Whether the log belongs to a server of a cluster. A folder without the file `id` isn't proglog's.
+    /// Whether the log belongs to a node of a cluster. `durable` exists only while `id` does, so it shows a node that has lost
+    /// its `id`. A folder with neither isn't proglog's.
     pub(in crate::log) fn is_member(&self) -> Result<bool, LogError> {
-        let id = self.path(FileKind::Id);
-        match self.dir.fs.is_dir(&id) {
+        Ok(self.has(FileKind::Id)? || self.has(FileKind::Durable)?)
+    }
+
+    fn has(&self, kind: FileKind) -> Result<bool, LogError> {
+        let path = self.path(kind);
+        match self.dir.fs.is_dir(&path) {
             Ok(is_dir) => Ok(!is_dir),
             Err(error) if is_absent(&error) => Ok(false),
-            Err(error) => Err(LogError::io("look at", &id, error)),
+            Err(error) => Err(LogError::io("look at", &path, error)),
         }
     }
 
@@ -90,10 +95,12 @@ impl RaftDir {
         self.dir.remove_if_there(&self.path(kind))
     }
 
-    /// Removes all files. The one that makes the log a member's goes first: without it the others mean nothing.
+    /// Removes all files. Those that make the log a member's go first: without them the others mean nothing.
     pub(in crate::log) fn clear(&self) -> Result<(), LogError> {
-        self.remove(FileKind::Id)?;
-        self.sync()?;
+        for kind in [FileKind::Durable, FileKind::Id] {
+            self.remove(kind)?;
+            self.sync()?;
+        }
         for kind in [FileKind::Vote, FileKind::Control, FileKind::Committed, FileKind::FreshStart] {
             self.remove(kind)?;
         }

@@ -23,6 +23,7 @@ pub(super) enum FileKind {
     Control = 3,
     Committed = 4,
     FreshStart = 5,
+    Durable = 6,
 }
 
 impl FileKind {
@@ -33,6 +34,7 @@ impl FileKind {
             FileKind::Control => "control",
             FileKind::Committed => "committed",
             FileKind::FreshStart => "fresh-start",
+            FileKind::Durable => "durable",
         }
     }
 }

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use super::item::{self, FileKind};
 use super::message::MessageWriter;
-use super::{CommittedEnd, CommittedFile, Identity, RaftDir, Vote};
+use super::{CommittedEnd, CommittedFile, Identity, RaftDir, Vote, Watermark};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::OsFileSystem;
 use crate::log::types::EntryId;
@@ -141,7 +141,7 @@ fn readers_learn_what_is_committed_or_nothing() {
     let mut lengths = Vec::new();
     let up_to = |number| CommittedEnd { next_offset: Offset(number), next_index: number / 2 };
     for committed in [0, 5, u64::MAX, 6].map(up_to) {
-        file.store(committed).expect("stored");
+        file.store(committed, Watermark::default()).expect("stored");
         assert_eq!(load(), Some(committed));
         lengths.push(fs::metadata(&path).expect("a file").len());
     }
@@ -150,10 +150,12 @@ fn readers_learn_what_is_committed_or_nothing() {
     drop(file);
     let again = CommittedFile::open_or_create(&dir).expect("opened");
     assert_eq!(load(), Some(up_to(6)), "opening changes nothing");
-    for bytes in flipped(&fs::read(&path).expect("read")) {
+    let both = fs::read(&path).expect("read");
+    let (_, second) = item::split(&both).expect("an item");
+    for bytes in flipped(&both[..both.len() - second.len()]) {
         fs::write(&path, &bytes).expect("written");
         assert_eq!(load(), None, "{bytes:?}");
     }
-    again.store(up_to(7)).expect("stored");
+    again.store(up_to(7), Watermark::default()).expect("stored");
     assert_eq!(load(), Some(up_to(7)), "the next one mends it");
 }

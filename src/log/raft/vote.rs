@@ -5,7 +5,7 @@ use super::dir::RaftDir;
 use super::item::{self, FileKind};
 use super::message::{Flaw, MessageReader};
 use super::types::Vote;
-use crate::log::types::LogError;
+use crate::log::types::{EntryId, LogError};
 
 impl Vote {
     /// Reads the newest vote; `None` if the server has never voted.
@@ -25,6 +25,11 @@ impl Vote {
             }
         })?;
         dir.replace(FileKind::Vote, &item).map(drop)
+    }
+
+    /// Whether this vote is an old copy: Raft saves the vote of a term before it takes entries of that term.
+    pub(in crate::log) fn is_older_than(self, entry: EntryId) -> bool {
+        self.term < entry.term
     }
 
     fn read(message: &mut MessageReader<'_>) -> Result<Vote, Flaw> {

@@ -159,15 +159,21 @@ pub enum LogError {
     },
     /// A file that a server of a cluster keeps about itself is missing or damaged. What it promised to the others is in
     /// no other place, so the server can't go on as the same one.
-    #[error(
-        "{} can't be used, since {reason}: this server has to be replaced by a new one",
-        path.display()
-    )]
+    #[error("{} can't be used, since {reason}", path.display())]
     MemberDamaged {
         /// The path of the file.
         path: PathBuf,
         /// What is wrong, as a clause.
         reason: &'static str,
+    },
+    /// The directory of a cluster's node has lost something that the node had acknowledged, so the node must not vote.
+    #[error("the node in {} is damaged: {finding}", dir.display())]
+    #[non_exhaustive]
+    NodeDamaged {
+        /// The log's directory.
+        dir: PathBuf,
+        /// What is lost or damaged, as a clause.
+        finding: String,
     },
     /// The log belongs to a cluster, which decides what is appended and removed.
     #[error(
@@ -207,9 +213,7 @@ pub enum LogError {
         first: u64,
     },
     /// An entry of a cluster's log is missing between others, so this server can't say what it has acknowledged.
-    #[error(
-        "entry {index} is missing at offset {offset}: this server has to be replaced by a new one"
-    )]
+    #[error("entry {index} of the cluster's log is missing at offset {offset}")]
     EntryMissing {
         /// The entry's index.
         index: u64,

@@ -29,6 +29,7 @@ impl From<LogError> for ServiceError {
             LogError::Failed { .. }
             | LogError::NoOffsetsLeft { .. }
             | LogError::MemberDamaged { .. }
+            | LogError::NodeDamaged { .. }
             | LogError::EntryMissing { .. }
             | LogError::ClusterMember { .. }
             | LogError::NewerFormat { .. }

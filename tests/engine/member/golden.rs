@@ -48,9 +48,14 @@ fn write_member(dir: &Path) {
 fn a_members_log_is_written_and_read_as_ever() {
     let dir = LogDir::new();
     write_member(&dir.path());
-    let golden = golden("member", write_member);
-    assert_same_files(&files(&dir.path()), &files(&golden));
-    let dir = LogDir::copy_of(&golden);
+    let with_watermark = golden("member-with-watermark", write_member);
+    assert_same_files(&files(&dir.path()), &files(&with_watermark));
+    assert_is_read(&with_watermark);
+    assert_is_read(&golden("member", write_member));
+}
+
+fn assert_is_read(golden: &Path) {
+    let dir = LogDir::copy_of(golden);
     let reader = LogReader::open(&dir.path()).expect("a reader");
     assert_eq!((reader.lowest_offset(), reader.next_offset()), (Offset(0), Offset(9)));
     assert_eq!(verify(&dir.path()).verdict(), Verdict::Sound);

@@ -7,6 +7,7 @@
 //! - `fresh_starts`: a member becomes the only one of a new cluster
 //! - `golden`: every byte, compared with golden files
 //! - `histories`: random histories with crashes between any two writes
+//! - `losses`: files that are gone, emptied, shortened or old copies
 //! - `undos`: undos that fail, or that run while others read
 //!
 //! Helpers: the file system `memory_disk`, the other members in `cluster`, what the member has to keep in `promises`, and short
@@ -21,6 +22,7 @@ mod frames;
 mod fresh_starts;
 mod golden;
 mod histories;
+mod losses;
 mod memory_disk;
 mod promises;
 mod random;

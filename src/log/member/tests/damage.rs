@@ -33,8 +33,9 @@ fn verify_finds_what_is_wrong_with_a_members_entries() {
     };
     assert_eq!(findings(), [""; 0]);
     crate::log::plan_repair(&path).expect_err("a member is replaced, not repaired");
-    // A journal that has forgotten entry 10.
+    // A journal that has forgotten entry 10, and no watermark that says so.
     let raft = path.join("raft");
+    fs::remove_file(raft.join("durable")).expect("a watermark");
     let journal = fs::read(raft.join("control")).expect("a journal");
     drop(Journal::create(&raft_dir(&path), Boundary::default()).expect("a journal"));
     assert_eq!(findings(), ["missing_entry"; 2], "entries 0 and 10");
@@ -91,6 +92,7 @@ fn users_see_what_is_committed_in_a_log_that_lacks_an_entry() {
     member.close().expect("a clean close");
     drop(member);
     let path = dir.path().join("log");
+    fs::remove_file(path.join("raft/durable")).expect("a watermark");
     drop(Journal::create(&raft_dir(&path), Boundary::default()).expect("a journal"));
     let member = MemberLog::open(&path, small()).expect("the member");
     assert_eq!(member.refusal().expect("a missing entry").code(), "entry_missing");
@@ -98,19 +100,18 @@ fn users_see_what_is_committed_in_a_log_that_lacks_an_entry() {
 }
 
 #[test]
-fn a_log_that_has_lost_its_newest_records_can_be_opened() {
+fn a_control_entry_shows_that_the_records_before_it_are_lost() {
     let (dir, member) = with_ten();
     member.append(&[blank(10, 1)]).expect("an entry");
     member.commit(9).expect("a commit");
     member.close().expect("a clean close");
     drop(member);
     let path = dir.path().join("log");
-    for name in ["12.store", "12.index"] {
+    for name in ["12.store", "12.index", "raft/durable", "raft/committed"] {
         fs::remove_file(path.join(name)).expect("a file");
     }
-    let member = MemberLog::open(&path, small()).expect("the member");
-    assert_eq!(member.refusal().expect("missing entries").code(), "entry_missing");
-    assert_eq!(member.entries(1..100, u64::MAX).expect("those before them").len(), 6);
+    let refused = MemberLog::open(&path, small()).expect_err("missing entries");
+    assert!(refused.to_string().contains("records 12 to 17 are missing"), "{refused}");
 }
 
 #[test]

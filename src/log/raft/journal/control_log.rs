@@ -40,6 +40,11 @@ impl ControlLog {
         &self.entries
     }
 
+    /// The newest entry without records, or else the boundary's entry.
+    pub(in crate::log) fn newest(&self) -> Option<EntryId> {
+        self.entries.last_key_value().map(|(_, entry)| entry.id).or(self.boundary.last)
+    }
+
     /// The entries without records whose indexes are in `range`, in order.
     pub(in crate::log) fn range(&self, range: Range<u64>) -> impl Iterator<Item = &ControlEntry> {
         self.entries.range(range).map(|(_, entry)| entry)
@@ -124,8 +129,7 @@ impl ControlLog {
     }
 
     fn check_order(&self, entries: &[ControlEntry]) -> Result<(), &'static str> {
-        let newest = self.entries.last_key_value().map(|(_, entry)| entry.id);
-        let mut last = newest.or(self.boundary.last);
+        let mut last = self.newest();
         for entry in entries {
             if last.is_some_and(|last| entry.id.index <= last.index || entry.id.term < last.term) {
                 return Err("indexes ascend, and terms never fall");

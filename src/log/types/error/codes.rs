@@ -31,7 +31,7 @@ impl LogError {
             }
             LogError::Closed => "closed",
             LogError::Damaged { .. } => "damaged",
-            LogError::MemberDamaged { .. } => "member_damaged",
+            LogError::MemberDamaged { .. } | LogError::NodeDamaged { .. } => "member_damaged",
             LogError::ClusterMember { .. } => "cluster_member",
             LogError::NewerFormat { .. } => "newer_format",
             LogError::NotAMember { .. } => "not_a_member",
@@ -94,6 +94,7 @@ impl LogError {
             | LogError::Panicked
             | LogError::Closed
             | LogError::MemberDamaged { .. }
+            | LogError::NodeDamaged { .. }
             | LogError::ClusterMember { .. }
             | LogError::NewerFormat { .. }
             | LogError::NotAMember { .. }

@@ -1,0 +1,155 @@
+//! Finds out whether the directory of a stopped node has lost entries or votes, although each of its files is valid.
+//! Opening and `verify` share these rules. They change nothing, and read only the ends of segments.
+
+use super::finding::{Finding, FindingKind};
+use crate::log::format::record::RecordRef;
+use crate::log::opening::examine::{self, OtherWriter};
+use crate::log::opening::recover;
+use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
+use crate::log::reading::view::View;
+use crate::log::segments::frame_cursor::RecordPosition;
+use crate::log::segments::frame_error::FrameError;
+use crate::log::segments::segment::{Lookup, read_frame_at};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
+use crate::log::types::{EntryId, LogError, Offset, Position};
+
+/// More than the frame of any record that a cluster accepts.
+const MAX_FRAME_BYTES: u64 = 16 << 20;
+
+pub(in crate::log) const OLD_VOTE: &str = "raft/vote is older than the node's last vote";
+
+/// Fails with `NodeDamaged` if [`find`] finds a loss.
+pub(in crate::log) fn check(dir: &LogDir) -> Result<(), LogError> {
+    let damaged =
+        |loss: Finding| LogError::NodeDamaged { dir: dir.path.clone(), finding: loss.message };
+    find(dir)?.map(damaged).map_or(Ok(()), Err)
+}
+
+/// The first loss. Damaged records are not reported here.
+pub(super) fn find(dir: &LogDir) -> Result<Option<Finding>, LogError> {
+    let raft = RaftDir::of(dir);
+    if !raft.is_member()? {
+        let message = "raft/id is missing, but a node of a cluster wrote the newest records";
+        return Ok(ends_with_cluster_record(dir)?.then(|| of_file(message)));
+    }
+    let (identity, vote) = (Identity::load(&raft)?, Vote::load(&raft)?);
+    let (controls, mark) = (ControlLog::load(&raft)?, Watermark::load(&raft, identity)?);
+    Ok(if identity.n_starts < mark.n_starts {
+        Some(of_file("raft/id is older than the node's last start"))
+    } else if vote.map_or(0, |vote| vote.term) < mark.vote_term {
+        Some(of_file(OLD_VOTE))
+    } else if !mark.is_reached_by(controls.newest()) {
+        Some(of_file("raft/control has lost entries that the node had acknowledged"))
+    } else {
+        Records::of(dir, &controls)?.and_then(|records| records.loss(identity, &controls, mark))
+    })
+}
+
+pub(super) fn of_file(message: &str) -> Finding {
+    Finding::of_node(FindingKind::MemberFile, Offset(0), message.to_owned())
+}
+
+/// What the segments hold.
+struct Records {
+    lowest: Offset,
+    next: Offset,
+    last_batch: Option<EntryId>,
+    has_no_segment: bool,
+}
+
+impl Records {
+    /// `None` if damage hides where they end.
+    fn of(dir: &LogDir, controls: &ControlLog) -> Result<Option<Records>, LogError> {
+        let start = controls.boundary().next_offset;
+        let empty = Records { lowest: start, next: start, last_batch: None, has_no_segment: false };
+        if controls.pending() == Some(Pending::Wipe) {
+            return Ok(Some(empty));
+        }
+        let view = match view(dir) {
+            Err(LogError::Corrupt(_)) => return Ok(None),
+            view => view?,
+        };
+        if view.segments().last().is_none() {
+            return Ok(Some(Records { has_no_segment: true, ..empty }));
+        }
+        let last_batch = last_batch(&view)?;
+        Ok(Some(Records { lowest: view.lowest(), next: view.next(), last_batch, ..empty }))
+    }
+
+    fn loss(&self, identity: Identity, controls: &ControlLog, mark: Watermark) -> Option<Finding> {
+        let Records { lowest, next, .. } = *self;
+        let start = controls.boundary().next_offset;
+        let before_control =
+            controls.entries().last_key_value().map(|(_, entry)| entry.next_offset);
+        let end = before_control.unwrap_or(start).max(mark.next_offset);
+        let is_overwritten = |batch: EntryId| {
+            let before = controls.entries().range(..=batch.index).next_back();
+            before.is_some_and(|(_, entry)| entry.id.term > batch.term)
+        };
+        let missing = |from: Offset, to: Offset| {
+            let last = to.0 - 1;
+            (from, format!("records {from} to {last} are missing, which the node had acknowledged"))
+        };
+        let (offset, message) = if next < end {
+            missing(next, end)
+        } else if lowest > start {
+            missing(start, lowest)
+        } else if self.has_no_segment && identity.n_starts > 0 {
+            (start, "all segments are missing".to_owned())
+        } else if self.last_batch.is_some_and(is_overwritten) {
+            (next, "the newest store is an old copy, with records that were undone".to_owned())
+        } else {
+            return None;
+        };
+        Some(Finding::of_node(FindingKind::MissingEntry, offset, message))
+    }
+}
+
+/// All whole batches that are on the disk. `Corrupt` if opening would find damage.
+pub(in crate::log) fn view(dir: &LogDir) -> Result<View, LogError> {
+    let examine = |files| examine::examine(dir, files, OtherWriter::None, &mut |_, _| {});
+    let examined = dir.list()?.segments.into_iter().map(examine).collect::<Result<_, _>>()?;
+    let mut plan = recover::judge(dir, examined);
+    if !plan.recovery.damage.is_empty() {
+        return Err(LogError::Corrupt(plan.recovery.damage.swap_remove(0)));
+    }
+    Ok(plan.into_view(dir, || Lookup::Read))
+}
+
+/// The entry of the last record, if that can be read.
+fn last_batch(view: &View) -> Result<Option<EntryId>, LogError> {
+    if view.next() <= view.lowest() {
+        return Ok(None);
+    }
+    let id =
+        |record: &RecordRef<'_>| EntryId { index: record.batch().raft_index, term: record.term };
+    match view.look_at(Offset(view.next().0 - 1), id) {
+        Err(LogError::Corrupt(_) | LogError::Lost { .. }) => Ok(None),
+        id => id.map(Some),
+    }
+}
+
+/// Whether the last record has a Raft index. For a standalone log that takes one frame to find out.
+fn ends_with_cluster_record(dir: &LogDir) -> Result<bool, LogError> {
+    // The newest segment may be empty.
+    for files in dir.list()?.segments.iter().rev().filter(|files| files.has_store).take(2) {
+        let path = dir.store_path(files.base);
+        let failed = |error| LogError::io("read", &path, error);
+        let store = dir.open_file(&path, Access::Read)?;
+        let end = store.len().map_err(failed)?.min(MAX_FRAME_BYTES);
+        let first = RecordPosition { offset: files.base, position: Position(0) };
+        match read_frame_at(&store, first, end, |record| record.batch().raft_index) {
+            Err(FrameError::Corrupt(_)) => {}
+            Err(FrameError::Io(error)) => return Err(failed(error)),
+            Ok(0) => break,
+            Ok(_) => {
+                return match view(dir) {
+                    Err(LogError::Corrupt(_)) => Ok(true),
+                    view => Ok(last_batch(&view?)?.is_some_and(|id| id.index > 0)),
+                };
+            }
+        }
+    }
+    Ok(false)
+}

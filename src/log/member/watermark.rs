@@ -1,0 +1,52 @@
+//! Keeps the files `durable` and `committed` up to date.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use super::MemberLog;
+use crate::log::raft::{CommittedEnd, DurableFile, Watermark};
+use crate::log::types::LogError;
+
+impl MemberLog {
+    /// Who removes entries holds this from lowering the watermark until the index has forgotten them, so that nobody raises it
+    /// in between.
+    pub(super) fn durable_file(&self) -> MutexGuard<'_, DurableFile> {
+        self.durable_file.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Raises the watermark to the entries that are durable. To be called before they are acknowledged.
+    pub(super) fn raise_watermark(&self) {
+        let mut file = self.durable_file();
+        let mut mark = file.mark();
+        let (control, next_offset) = {
+            let entries = self.index();
+            (entries.controls.newest(), entries.next_offset)
+        };
+        // Read after the index: until an undo is finished, this offset still counts the records that are being removed.
+        let durable = self.log.durable_offset();
+        mark.next_offset = mark.next_offset.max(next_offset.min(durable));
+        if let Some(control) = control.filter(|control| mark.is_reached_by(Some(*control))) {
+            (mark.control_index, mark.control_term) = (control.index, control.term);
+        }
+        file.raise(mark);
+    }
+
+    /// Notes the term of a vote that is durable.
+    pub(super) fn note_vote(&self, vote_term: u64) {
+        let mut file = self.durable_file();
+        let mark = Watermark { vote_term, ..file.mark() };
+        file.raise(mark);
+    }
+
+    /// Saves which records are committed, for readers in other processes. To be called about once a second. Writes nothing if
+    /// nothing has changed.
+    ///
+    /// # Errors
+    /// A failed write.
+    pub fn save_committed(&self) -> Result<(), LogError> {
+        let next_index = self.committed().map_or(0, |committed| committed.index + 1);
+        let next_offset = self.records.next_offset();
+        // Committed records are never undone, so this copy never has to be lowered.
+        let copy = self.durable_file().mark().up_to(next_offset);
+        self.committed_file.store(CommittedEnd { next_offset, next_index }, copy)
+    }
+}

@@ -1,0 +1,139 @@
+//! The file `durable`: a watermark of what the node may have acknowledged. If its other files hold less, they have lost
+//! something, and the node must not vote.
+//!
+//! Invariant: the watermark is never ahead of the device, so a power cut can't make it accuse an intact log. It is raised
+//! after a sync, without a sync of its own, and lowered durably before entries are removed.
+
+use std::sync::Arc;
+
+use super::dir::RaftDir;
+use super::item::{self, FileKind};
+use super::message::Flaw;
+use super::types::Identity;
+use crate::log::system::fs::{self, Access, StorageFile};
+use crate::log::types::{EntryId, LogError, Offset};
+
+const KIND: FileKind = FileKind::Durable;
+
+/// What was durable at some moment of one start of a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::log) struct Watermark {
+    pub(in crate::log) node: u64,
+    /// It holds for this start only: in a later one, a version that doesn't know the file may have removed entries.
+    pub(in crate::log) n_starts: u64,
+    pub(in crate::log) vote_term: u64,
+    /// Index and term of the newest entry in `control`, or of its boundary.
+    pub(in crate::log) control_index: u64,
+    pub(in crate::log) control_term: u64,
+    /// The offset after the last durable record.
+    pub(in crate::log) next_offset: Offset,
+}
+
+impl Watermark {
+    /// Reads the watermark of this node's last start, or of a later one if `id` is an old copy. Without `durable`, it's the
+    /// weaker copy in `committed`. The default claims nothing.
+    pub(in crate::log) fn load(dir: &RaftDir, identity: Identity) -> Result<Watermark, LogError> {
+        for (kind, n_items_before) in [(KIND, 0), (FileKind::Committed, 1)] {
+            let Some(file) = dir.open(kind, Access::Read)? else { continue };
+            let bytes = dir.read_item(kind, &*file)?;
+            let skip = |rest, _| item::split(rest).map(|(_, rest)| rest);
+            let rest = (0..n_items_before).try_fold(&bytes[..], skip);
+            let Some((message, _)) = rest.and_then(item::split) else { continue };
+            match Watermark::decode(message) {
+                Ok(mark) if mark.node == identity.node && mark.n_starts >= identity.n_starts => {
+                    return Ok(mark);
+                }
+                Ok(_) | Err(Flaw::Damage(_)) => {}
+                Err(flaw) => return Err(dir.error(kind, flaw)),
+            }
+        }
+        Ok(Watermark::default())
+    }
+
+    /// The same without entries, except for the records before `end`.
+    pub(in crate::log) fn up_to(self, end: Offset) -> Watermark {
+        let next_offset = self.next_offset.min(end);
+        Watermark { control_index: 0, control_term: 0, next_offset, ..self }
+    }
+
+    /// Whether a journal whose newest entry is this one has all that it had.
+    pub(in crate::log) fn is_reached_by(&self, control: Option<EntryId>) -> bool {
+        let (index, term) = control.map_or((0, 0), |id| (id.index, id.term));
+        index >= self.control_index && term >= self.control_term
+    }
+
+    /// Always the same length, within one sector, so that it can be overwritten in place.
+    pub(super) fn encode(&self) -> Result<Vec<u8>, LogError> {
+        item::encode(KIND, |message| {
+            message.fixed_64(3, self.node);
+            message.fixed_64(4, self.n_starts);
+            message.fixed_64(5, self.vote_term);
+            message.fixed_64(6, self.control_index);
+            message.fixed_64(7, self.control_term);
+            message.fixed_64(8, self.next_offset.0);
+        })
+    }
+
+    fn decode(message: &[u8]) -> Result<Watermark, Flaw> {
+        item::decode(KIND, message, |message| {
+            Ok(Watermark {
+                node: message.fixed_64(3)?,
+                n_starts: message.fixed_64(4)?,
+                vote_term: message.fixed_64(5)?,
+                control_index: message.fixed_64(6)?,
+                control_term: message.fixed_64(7)?,
+                next_offset: Offset(message.fixed_64(8)?),
+            })
+        })
+    }
+}
+
+/// The open file.
+#[derive(Debug)]
+pub(in crate::log) struct DurableFile {
+    dir: RaftDir,
+    file: Arc<dyn StorageFile>,
+    mark: Watermark,
+    /// Whether the last write has failed, so that the file may not hold `mark`.
+    has_failed: bool,
+}
+
+impl DurableFile {
+    /// Writes the file as a whole for the start that `id` has just counted, with the claims of `mark`.
+    pub(in crate::log) fn create(
+        dir: &RaftDir,
+        Identity { node, n_starts, .. }: Identity,
+        mark: Watermark,
+    ) -> Result<DurableFile, LogError> {
+        let mark = Watermark { node, n_starts, ..mark };
+        let file = dir.replace(KIND, &mark.encode()?)?;
+        Ok(DurableFile { dir: dir.clone(), file, mark, has_failed: false })
+    }
+
+    pub(in crate::log) fn mark(&self) -> Watermark {
+        self.mark
+    }
+
+    /// Notes what has become durable. A failed write stops no acknowledgement: an older watermark is still true.
+    pub(in crate::log) fn raise(&mut self, mark: Watermark) {
+        let had_failed = self.has_failed;
+        if (mark != self.mark || had_failed)
+            && let Err(error) = self.write(mark)
+            && !had_failed
+        {
+            tracing::warn!(%error, "a loss of the newest entries may go unnoticed");
+        }
+    }
+
+    /// Durably withdraws the claims about entries, except for the records before `end`.
+    pub(in crate::log) fn lower(&mut self, end: Offset) -> Result<(), LogError> {
+        self.write(self.mark.up_to(end))?;
+        self.file.sync_data().map_err(|error| LogError::io("sync", &self.dir.path(KIND), error))
+    }
+
+    fn write(&mut self, mark: Watermark) -> Result<(), LogError> {
+        let written = fs::write_full(&*self.file, &mark.encode()?, 0);
+        (self.mark, self.has_failed) = (mark, written.is_err());
+        written.map_err(|error| LogError::io("write", &self.dir.path(KIND), error))
+    }
+}
