@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use super::exit::Exit;
 use super::failure::Failure;
 use super::output::{counted, grouped};
-use crate::log::{self, LogReader};
+use crate::log::member::MemberLog;
+use crate::log::{self, LogError, LogReader};
 
 /// The number of subdirectories that are searched for logs.
 const MAX_DIRECTORIES: usize = 1000;
@@ -48,6 +49,12 @@ fn n_other_files(dir: &Path) -> u64 {
 
 /// The failure for a directory without a log. It names what the directory holds instead.
 pub(crate) fn failure(dir: &Path) -> Failure {
+    // A node that has lost all of its segments.
+    if let Err(error @ (LogError::NodeDamaged { .. } | LogError::MemberDamaged { .. })) =
+        MemberLog::summary(dir)
+    {
+        return Failure::from(&error);
+    }
     let name = dir.display();
     let (message, hint) = match (logs_below(dir).as_slice(), n_other_files(dir)) {
         ([], 0) => (

@@ -1,6 +1,7 @@
 //! How a failure of the log ends the program: the exit code, a hint that names flags and commands, and the values in
 //! the message, for programs.
 
+use std::borrow::Cow;
 use std::path::Path;
 
 use serde_json::{Map, Value};
@@ -74,11 +75,14 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::DiskFull { .. } => "free some space and try again",
         LogError::Failed { .. } => "try again once the cause is gone",
         LogError::ClusterMember { .. } => {
-            "append through that server, with --server; the cluster removes old records by itself, and a damaged server \
-             is replaced by a new one"
+            "append through that server, with --server; the cluster removes old records by itself, and `proglog verify` \
+             says what to do about damage"
         }
+        LogError::NodeDamaged { dir, .. } => return Some(replace_node(dir)),
+        // The file lies in the folder `raft`.
+        LogError::MemberDamaged { path, .. } => return path.ancestors().nth(2).map(replace_node),
         LogError::HasRecords { .. } => {
-            "start the server of a cluster with an empty directory; `proglog append` brings the records over"
+            "keep that directory, and give the node another one that is empty; `proglog append` brings the records over"
         }
         LogError::Replaced { .. } => {
             "see what it holds with `proglog info`, then read again: `--offset start` begins with its first \
@@ -91,6 +95,22 @@ fn hint(error: &LogError) -> Option<String> {
         _ => return None,
     };
     Some(hint.to_owned())
+}
+
+/// What to do about the damaged directory of a node. Nothing here can tell whether it is the last copy, so it is kept.
+pub(crate) fn replace_node(dir: &Path) -> String {
+    format!(
+        "don't delete the directory. If the other nodes have a quorum, replace this one: move the directory aside, start \
+         the node with an empty one and --initial-nodes or --join, then run `proglog cluster replace NAME`. If their data \
+         is lost for good, `proglog -d {} cluster recover` says how to save what is left",
+        shell_word(dir)
+    )
+}
+
+/// A path as a word of a command that can be pasted.
+pub(crate) fn shell_word(path: &Path) -> String {
+    let text = path.display().to_string();
+    shlex::try_quote(&text).map(Cow::into_owned).unwrap_or_default()
 }
 
 fn is_without_lock_service(error: &std::io::Error) -> bool {
@@ -131,6 +151,7 @@ fn fields(error: &LogError) -> Map<String, Value> {
         }
         LogError::InUse { dir }
         | LogError::ClusterMember { dir }
+        | LogError::NodeDamaged { dir, .. }
         | LogError::NoSuchLog { dir }
         | LogError::NoSuchSegment { dir, .. }
         | LogError::Replaced { dir, .. } => {

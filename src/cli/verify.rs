@@ -9,10 +9,11 @@ use serde::Serialize;
 use super::context::Context;
 use super::exit::Exit;
 use super::log_dir;
+use super::log_failure::replace_node;
 use super::output::{binary_bytes, counted, grouped, print_json};
 use super::progress;
 use crate::log::member::MemberLog;
-use crate::log::{self, Finding, Report, Verdict};
+use crate::log::{self, Finding, FindingKind, Report, Verdict};
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store. Safe
@@ -35,11 +36,8 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let bar = progress::of_bytes(context, "verifying", store_bytes(&context.dir));
-    let report = log::verify(&context.dir, &|bytes| bar.inc(bytes));
-    bar.finish_and_clear();
-    let report = report?;
-    if report.segments == 0 && !report.live_writer {
+    let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
+    if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
         return Err(log_dir::failure(&context.dir).into());
     }
     if context.is_json() {
@@ -53,6 +51,17 @@ pub(crate) fn run(
         Verdict::NeedsRecovery => Exit::NeedsRecovery,
         Verdict::Damaged => Exit::Damaged,
     })
+}
+
+/// Shows a progress bar while `verify` reads the whole log.
+pub(crate) fn with_progress<T>(
+    context: &Context,
+    verify: impl FnOnce(&(dyn Fn(u64) + Sync)) -> T,
+) -> T {
+    let bar = progress::of_bytes(context, "verifying", store_bytes(&context.dir));
+    let verified = verify(&|bytes| bar.inc(bytes));
+    bar.finish_and_clear();
+    verified
 }
 
 /// The size of all stores, for the progress bar. Errors are ignored, because nothing else depends on it.
@@ -121,7 +130,8 @@ fn sentence(report: &Report) -> String {
 
 /// Says what can be done. `repair` refuses the log of a cluster's server.
 fn advise(report: &Report, context: &Context) {
-    let is_of_cluster = MemberLog::exists_in(&context.dir).unwrap_or(false);
+    let is_of_cluster = MemberLog::exists_in(&context.dir).unwrap_or(false)
+        || report.findings.iter().any(|finding| finding.kind == FindingKind::MemberFile);
     context.note(match report.verdict() {
         Verdict::Sound if report.findings.is_empty() => return,
         Verdict::Sound => "move files that aren't the log's out of its directory",
@@ -129,10 +139,7 @@ fn advise(report: &Report, context: &Context) {
         Verdict::NeedsRecovery => {
             "the next append puts this right, and so does `proglog repair --yes`"
         }
-        Verdict::Damaged if is_of_cluster => {
-            "intact records stay readable; to replace the server, start it with its old line and an empty directory, \
-             then run `proglog cluster replace NAME`"
-        }
+        Verdict::Damaged if is_of_cluster => return context.note(&replace_node(&context.dir)),
         Verdict::Damaged => "intact records stay readable; `proglog repair` shows what can be done",
     });
 }

@@ -12,7 +12,7 @@ use super::consensus::{list_of_one, read_list};
 use super::directory::{failed, random_id};
 use super::peer::Peer;
 use crate::log::member::{Boundary, EntryId, MemberLog, Seat};
-use crate::log::{LogConfig, LogError, Offset};
+use crate::log::{self, LogConfig, LogError, Offset};
 
 /// The cluster that a directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl Membership {
     /// Looks at a directory, also while its server runs. `None` if it belongs to no cluster.
     ///
     /// # Errors
-    /// `MemberDamaged`, or a failed call.
+    /// `MemberDamaged`, `NodeDamaged`, or a failed call.
     pub fn of(dir: &Path) -> Result<Option<Membership>, LogError> {
         MemberLog::seat(dir)?.map(|seat| Membership::read(dir, &seat)).transpose()
     }
@@ -61,7 +61,7 @@ impl StoppedServer {
     /// Looks at the directory of a server, and changes nothing.
     ///
     /// # Errors
-    /// `NotAMember`; `InUse`, if the server runs; `MemberDamaged`, `Corrupt`, or a failed call.
+    /// `NotAMember`; `InUse`, if the server runs; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or a failed call.
     pub fn inspect(dir: &Path) -> Result<StoppedServer, LogError> {
         let summary = MemberLog::summary(dir)?;
         Ok(StoppedServer {
@@ -99,9 +99,32 @@ impl StoppedServer {
     /// A crash leaves the server as it was, or the new one. Then this can be called again.
     ///
     /// # Errors
-    /// Those of [`StoppedServer::inspect`], and `Damaged`. Then nothing was changed.
+    /// Those of [`StoppedServer::inspect`]; `NodeDamaged`, if a check of all records finds damage. Then nothing was changed.
     pub fn recover(dir: &Path, name: Option<&str>) -> Result<StoppedServer, LogError> {
-        let mut server = StoppedServer::inspect(dir)?.membership.server.unwrap_or_default();
+        StoppedServer::verified(dir, &|_| {})?.into_new_cluster(dir, name)
+    }
+
+    /// Like [`StoppedServer::inspect`], but reads every record: no other node could supply a damaged one to a new cluster.
+    pub(crate) fn verified(
+        dir: &Path,
+        progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<StoppedServer, LogError> {
+        let server = StoppedServer::inspect(dir)?;
+        let findings = log::verify(dir, progress)?.findings;
+        let Some(damage) = findings.iter().find(|finding| finding.kind.is_damage()) else {
+            return Ok(server);
+        };
+        let finding = format!("offset {}: {}", damage.offset, damage.message);
+        Err(LogError::NodeDamaged { dir: dir.to_owned(), finding })
+    }
+
+    /// The second half of [`StoppedServer::recover`], for a directory that was verified.
+    pub(crate) fn into_new_cluster(
+        self,
+        dir: &Path,
+        name: Option<&str>,
+    ) -> Result<StoppedServer, LogError> {
+        let mut server = self.membership.server.unwrap_or_default();
         server.name = name.map_or(server.name, str::to_owned);
         let (node, cluster) = numbers(dir)?;
         let members = list_of_one(node, server);

@@ -1,6 +1,8 @@
 //! Commands for the directory of a cluster's server that is stopped.
 
 use std::fs;
+use std::path::Path;
+use std::process::Command;
 
 use rustix::process::Signal;
 
@@ -72,10 +74,117 @@ fn a_damaged_file_of_a_server_is_named_and_nothing_is_changed() {
         for words in ["cluster recover", RECOVER, "cluster forget"] {
             assert_refused(&place.run(words), 3, &[&format!("raft/{name} can't be used")]);
         }
-        assert_refused(&place.run(RECOVER), 3, &["take another server"]);
+        assert_refused(&place.run(RECOVER), 3, &["If another node's directory is intact"]);
         assert_refused(&place.run(SERVE), 3, &[&format!("raft/{name} can't be used")]);
         assert_eq!(fs::read(&path).expect("a file"), damaged);
         fs::write(&path, &sound).expect("written");
     }
     place.run(RECOVER).success();
+}
+
+/// A cluster of one with the records `10` to `39` at these offsets, ten in each segment, killed after the last append.
+fn killed_with_three_segments() -> Place {
+    let place = Place::new();
+    place.run("cluster init --node-name a --first-offset 10").success();
+    let serving = place.serve_with("--peer-addr 127.0.0.1:0 --segment-bytes 4KiB");
+    for first in [10, 20, 30] {
+        append(&place, &serving, "", &lines(first..first + 10));
+    }
+    serving.stop(Signal::KILL);
+    place
+}
+
+fn lines(numbers: impl Iterator<Item = u64>) -> String {
+    numbers.fold(String::new(), |text, number| text + format!("{number:0250}\n").as_str())
+}
+
+fn remove(place: &Place, names: &[&str]) {
+    for path in names.iter().map(|name| place.log().join(name)) {
+        fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).expect("a file or a folder");
+    }
+}
+
+/// Runs the steps that `cluster recover` prints for a damaged directory, and returns what the new cluster holds.
+fn follow_advice(place: &Place) -> String {
+    let said = place.run(RECOVER);
+    assert_refused(&said, 3, &["nothing was changed", "keep it"]);
+    let (saved, new) = (Place::new(), Place::new());
+    let program = Path::new(env!("CARGO_BIN_EXE_proglog")).parent().expect("a directory");
+    let search = format!("{}:{}", program.display(), std::env::var("PATH").expect("a path"));
+    let mut serving: Option<Serving> = None;
+    for step in said.stderr.lines().filter_map(|line| line.strip_prefix("  ")) {
+        if let Some(flags) = step.strip_prefix("proglog -d NEW serve ") {
+            serving = Some(new.serve_with(&format!("{flags} --peer-addr 127.0.0.1:0")));
+            continue;
+        }
+        let address = serving.as_ref().map(|serving| serving.grpc.to_string());
+        let step = step.replace("HOST:PORT", &address.unwrap_or_default());
+        let step = step.replace("SAVED", "\"$SAVED\"").replace("NEW", "\"$NEW\"");
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", &step])
+            .env("PATH", &search)
+            .env("SAVED", saved.log())
+            .env("NEW", new.log());
+        RunOutput::of(shell.output().expect("a shell")).success();
+    }
+    assert_eq!(serving.expect("a step starts it").stop(Signal::TERM).0, Some(0));
+    new.run("verify").success();
+    new.run("read --offset 10").success()
+}
+
+#[test]
+fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
+    let cases: [(&[&str], &str, Vec<u64>); 5] = [
+        (&["30.store", "30.index"], "records 30 to 39 are missing", (10..30).collect()),
+        (&["20.store"], "20.store", (10..20).chain(30..40).collect()),
+        (&["raft/id"], "raft/id", (10..40).collect()),
+        (&["raft/control", "raft/committed"], "raft/control", (10..40).collect()),
+        (&["raft"], "raft/id is missing", (10..40).collect()),
+    ];
+    for (names, finding, left) in cases {
+        let place = killed_with_three_segments();
+        remove(&place, names);
+        let advice = ["don't delete the directory", "cluster replace", "cluster recover"];
+        let verified = place.run("verify");
+        assert_refused(&verified, 3, &advice);
+        assert!(verified.stdout.contains(finding), "{}", verified.stdout);
+        // Without flags, it must not become a standalone server.
+        let started = place.run(SERVE.trim_end_matches(" --peer-addr 127.0.0.1:0"));
+        assert_refused(&started, 3, &[&[finding], &advice[..]].concat());
+        assert!(!started.stderr.contains("proglog repair"), "{}", started.stderr);
+        assert_refused(&place.run("cluster forget"), 3, &[finding]);
+        assert_eq!(follow_advice(&place), lines(left.into_iter()), "{names:?}");
+    }
+}
+
+#[test]
+fn recover_finds_a_damaged_record_that_a_start_does_not_read() {
+    let place = killed_with_three_segments();
+    let path = place.log().join("20.store");
+    let mut store = fs::read(&path).expect("a store");
+    store[400] ^= 1;
+    fs::write(&path, &store).expect("written");
+    let id = fs::read(place.log().join("raft/id")).expect("a file");
+    assert_refused(&place.run("cluster recover"), 3, &["offset 21", "20.store"]);
+    assert_eq!(follow_advice(&place), lines((10..21).chain(22..40)));
+    assert_eq!(fs::read(place.log().join("raft/id")).expect("a file"), id);
+    assert_eq!(fs::read(&path).expect("a store"), store);
+}
+
+#[test]
+fn a_node_without_any_segment_is_damaged_and_not_empty() {
+    let place = member();
+    remove(&place, &["0.store", "0.index"]);
+    for words in ["verify", "info", "read", SERVE] {
+        assert_refused(&place.run(words), 3, &["don't delete the directory"]);
+    }
+}
+
+#[test]
+fn recover_prints_offsets_that_can_be_pasted() {
+    let place = Place::new();
+    place.run("cluster init --node-name a --first-offset 1234567").success();
+    let shown = place.run("cluster recover").success();
+    assert!(shown.ends_with("lowest offset: 1234567\nnext offset:   1234567\n"), "{shown}");
 }

@@ -142,7 +142,7 @@ fn verify_says_what_a_server_of_a_cluster_needs() {
     std::fs::write(&path, &store).expect("written");
     let said = place.run("verify");
     assert_eq!(said.exit, Some(3), "{}", said.stdout);
-    assert!(said.stderr.contains("to replace the server"), "{}", said.stderr);
+    assert!(said.stderr.contains("proglog cluster replace"), "{}", said.stderr);
     assert!(!said.stderr.contains("proglog repair"), "{}", said.stderr);
 }
 

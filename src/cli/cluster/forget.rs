@@ -34,6 +34,6 @@ fn has_begun(found: &StoppedServer, cluster: &str) -> Failure {
         counted(n_records, "record")
     );
     Failure::new(Exit::Precondition, "has_begun", message).hint(
-        "`proglog cluster remove` takes a server out of its cluster; then its directory can be deleted",
+        "`proglog cluster remove NAME` takes a node out of a cluster that has others; keep the directory until that has succeeded",
     )
 }

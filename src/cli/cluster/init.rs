@@ -9,6 +9,7 @@ use super::{bring_over, start_line};
 use crate::cli::context::Context;
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
+use crate::cli::log_failure::shell_word;
 use crate::cli::output::print_json;
 use crate::cluster::{StoppedServer, parse_name};
 use crate::log::{LogError, Offset};
@@ -62,7 +63,7 @@ fn explain(error: &LogError, name: &str) -> Failure {
     let hint = match error {
         LogError::HasRecords { dir } => bring_over(dir, name),
         LogError::ClusterMember { dir } => {
-            format!("`proglog -d {} serve` starts that server", dir.display())
+            format!("`proglog -d {} serve` starts that server", shell_word(dir))
         }
         _ => return Failure::from(error),
     };

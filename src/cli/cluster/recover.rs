@@ -11,16 +11,20 @@ use crate::cli::context::Context;
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
 use crate::cli::flag_requirements;
-use crate::cli::output::{grouped, print_json};
+use crate::cli::log_failure::shell_word;
+use crate::cli::output::print_json;
+use crate::cli::verify::with_progress;
 use crate::cluster::{Peer, StoppedServer, parse_name};
-use crate::log::LogError;
+use crate::log::{LogError, LogReader};
 
 const DETAILS: &str = "\
 Without --accept-loss --yes it only shows what the server has. Look at all servers that are left, and take the one whose
 last entry has the highest term; if several have that, the one with the highest index of them. What it lacks is lost.
 
-The new cluster has a number of its own, so servers of the old one can't take part with what they have. Empty their
-directories, and let them join.
+The new cluster has a number of its own, so servers of the old one can't take part with what they have. Move their
+directories aside, and let them join with empty ones.
+
+Every record is verified first. A damaged directory is rejected, with the steps that save its intact records.
 
 Examples:
   proglog -d /var/lib/proglog cluster recover
@@ -50,7 +54,9 @@ pub(super) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     flag_requirements::check(&[("--yes", args.yes, "--accept-loss", args.accept_loss)])?;
-    let found = StoppedServer::inspect(&context.dir).map_err(|error| explain(&error))?;
+    let dir = &context.dir;
+    let found = with_progress(context, |progress| StoppedServer::verified(dir, progress));
+    let found = found.map_err(|error| explain(&error, dir))?;
     let name = found.membership.server.as_ref().map(|server| &server.name);
     if args.yes && name.or(args.node_name.as_ref()).is_none() {
         let message = "the server isn't among the members that it knows, so it has no name";
@@ -60,10 +66,10 @@ pub(super) fn run(
         print(&found, &context.dir, out)?;
     }
     let recovered = match args.yes {
-        true => Some(StoppedServer::recover(&context.dir, args.node_name.as_deref())),
+        true => Some(found.clone().into_new_cluster(dir, args.node_name.as_deref())),
         false => None,
     };
-    let recovered = recovered.transpose().map_err(|error| explain(&error))?;
+    let recovered = recovered.transpose().map_err(|error| explain(&error, dir))?;
     if context.is_json() {
         print_json(out, &to_json(&found, recovered.as_ref()))?;
         return Ok(Exit::Done);
@@ -78,10 +84,11 @@ pub(super) fn run(
                 "{start}; others join with empty directories, and `proglog cluster add` gives them votes"
             ));
         }
-        None => context.note(
+        None => context.note(&format!(
             "nothing was changed; compare all servers that are left, and take the one with the highest term, then the \
-             highest index: `proglog cluster recover --accept-loss --yes` makes a new cluster of it",
-        ),
+             highest index: `proglog -d {} cluster recover --accept-loss --yes` makes a new cluster of this one",
+            shell_word(dir)
+        )),
     }
     Ok(Exit::Done)
 }
@@ -89,9 +96,8 @@ pub(super) fn run(
 fn print(found: &StoppedServer, dir: &Path, out: &mut impl Write) -> io::Result<()> {
     let StoppedServer { membership, last, offsets } = found;
     let name = membership.server.as_ref().map_or("-", |server| &server.name);
-    let last = last.map_or("none".to_owned(), |last| {
-        format!("term {}, index {}", grouped(last.term), grouped(last.index))
-    });
+    let last =
+        last.map_or("none".to_owned(), |last| format!("term {}, index {}", last.term, last.index));
     let members: Vec<&str> = membership.members.iter().map(|peer| &peer.name[..]).collect();
     let rows = [
         ("directory", dir.display().to_string()),
@@ -99,8 +105,8 @@ fn print(found: &StoppedServer, dir: &Path, out: &mut impl Write) -> io::Result<
         ("cluster", format!("{:016x}", membership.cluster)),
         ("members", members.join(", ")),
         ("last entry", last),
-        ("lowest offset", grouped(offsets.start.0)),
-        ("next offset", grouped(offsets.end.0)),
+        ("lowest offset", offsets.start.to_string()),
+        ("next offset", offsets.end.to_string()),
     ];
     for (name, value) in rows {
         writeln!(out, "{:15}{value}", format!("{name}:"))?;
@@ -125,19 +131,34 @@ fn to_json(found: &StoppedServer, recovered: Option<&StoppedServer>) -> Value {
 }
 
 /// Says what to do about a directory that no cluster can be made of.
-fn explain(error: &LogError) -> Failure {
-    let hint = match error {
-        LogError::InUse { .. } => {
-            "its server runs: look at `proglog cluster status` first, since a majority may come back; otherwise stop it"
-        }
+fn explain(error: &LogError, dir: &Path) -> Failure {
+    match error {
+        LogError::InUse { .. } => Failure::from(error).hint(
+            "its server runs: look at `proglog cluster status` first, since a majority may come back; otherwise stop it",
+        ),
         LogError::MemberDamaged { .. }
+        | LogError::NodeDamaged { .. }
         | LogError::EntryMissing { .. }
         | LogError::Corrupt(_)
-        | LogError::Damaged { .. } => {
-            "take another server that is left; if there is none, begin a new cluster with `proglog cluster init`, and \
-             copy the sound records with `proglog read --skip-corrupt`"
-        }
-        _ => return not_done(error),
-    };
-    Failure::from(error).hint(hint)
+        | LogError::Damaged { .. } => Failure::from(error).hint(salvage(dir)),
+        _ => not_done(error),
+    }
+}
+
+/// How to get a cluster with the intact records of a damaged directory, which stays as it is. They are read from a copy
+/// without the folder `raft`, which may be damaged itself, and hides the records that weren't known to be committed.
+fn salvage(dir: &Path) -> String {
+    let first = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
+    format!(
+        "nothing was changed. If another node's directory is intact, recover that one, and keep this one. If this is the \
+         last copy, keep it, and copy its intact records to a new cluster; those after a gap get lower offsets. SAVED and \
+         NEW are new directories:
+  cp -R {}/. SAVED
+  rm -rf SAVED/raft
+  proglog -d NEW cluster init --node-name NAME --first-offset {first}
+  proglog -d NEW serve --max-record-bytes 8MiB
+  proglog -d SAVED read --skip-corrupt --format json | proglog append --format json --expect-offset {first} \
+         --server HOST:PORT",
+        shell_word(dir)
+    )
 }

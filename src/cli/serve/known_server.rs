@@ -20,7 +20,11 @@ impl KnownServer {
     pub(super) fn of(dir: &Path, name: Option<&String>) -> Result<Option<KnownServer>, Failure> {
         let peer = match Membership::of(dir) {
             Ok(Some(membership)) => membership.server,
-            Err(error @ (LogError::MemberDamaged { .. } | LogError::NewerFormat { .. })) => {
+            Err(
+                error @ (LogError::MemberDamaged { .. }
+                | LogError::NodeDamaged { .. }
+                | LogError::NewerFormat { .. }),
+            ) => {
                 return Err(Failure::from(&error));
             }
             // Whoever opens the log meets the same error.
@@ -60,7 +64,7 @@ pub(super) fn no_cluster(dir: &Path, name: Option<&String>) -> Failure {
     let message =
         "a server of a cluster needs --initial-nodes or --join, since its directory is empty";
     Failure::usage(message).hint(format!(
-        "list all servers, this one included, as in a=log-a:8401,b=log-b:8401; for a cluster of one, run `proglog -d \
-         {place} cluster init --node-name {name}` first"
+        "if the cluster exists, name one of its nodes with --join. For a new one, list all nodes, this one included, as in \
+         a=log-a:8401,b=log-b:8401; for a new cluster of one, run `proglog -d {place} cluster init --node-name {name}` first"
     ))
 }
