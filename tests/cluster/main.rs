@@ -6,6 +6,7 @@
 //! - `members`: who may get or lose a vote
 //! - `metrics`: what each server shows of the others
 //! - `readiness`: when clients should ask another one
+//! - `released`: directories that a released version has written
 //! - `offline`: clusters of one, begun or made out of a server that is left
 //! - `processes`: the program itself, killed and stopped under many clients
 //! - `stale_reads`, `streams`: linearizable offsets and streams without holes, through each interface
@@ -24,6 +25,7 @@ mod nodes;
 mod offline;
 mod processes;
 mod readiness;
+mod released;
 mod servers;
 mod slow_links;
 mod stale_reads;
