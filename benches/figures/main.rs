@@ -10,11 +10,8 @@
 //! `PROGLOG_BENCH_DIR` names a directory on the disk to measure. `PROGLOG_BENCH_BYTES` is how much each run writes that
 //! isn't bound by syncs; by default 256 MiB, and nearly 1 GiB for reading all records and for opening after a kill.
 
-mod bare;
 mod floor;
-mod frames;
 mod opening;
-#[path = "../report/mod.rs"]
 mod report;
 mod work;
 
@@ -30,9 +27,9 @@ fn main() -> ExitCode {
             if !work.name().contains(&options.filter) {
                 continue;
             }
-            let mut figure = Figure::new(work.name(), work.record_bytes, work.unit(), work.goal);
+            let mut figure = Figure::new(work.name(), work.record_bytes, work.unit());
             let (floor, ours) = (|| work.floor(&scratch), || work.ours(&scratch));
-            figure.measure(options.runs, floor, ours, || work.bare(&scratch));
+            figure.measure(options.runs, floor, ours);
             println!("{}", figure.row());
             figures.push(figure);
         }

@@ -7,14 +7,12 @@ use std::time::Instant;
 
 use proglog::log::{Append, Log, LogConfig, NewRecord, Offset, SyncPolicy};
 
-use crate::work::Scratch;
-
 /// Opens a log whose segments have `segment_bytes` each, and returns how often that can be done in a second.
 ///
 /// Opening reads only the ends of a segment, so everything but the last record is a hole in the file. The disk needs no
 /// room for 100 GiB.
-pub(crate) fn clean(scratch: &Scratch, n_segments: u64, segment_bytes: u64) -> f64 {
-    let dir = scratch.path("hollow");
+pub(crate) fn clean(scratch: &Path, n_segments: u64, segment_bytes: u64) -> f64 {
+    let dir = scratch.join("hollow");
     let _ = fs::remove_dir_all(&dir);
     fs::create_dir(&dir).expect("a directory");
     let n_records = segment_bytes / 1024;
@@ -32,10 +30,10 @@ pub(crate) fn clean(scratch: &Scratch, n_segments: u64, segment_bytes: u64) -> f
 }
 
 /// Creates a segment of which only the last record is there.
-fn hollow_segment(dir: &Path, base: u64, segment_bytes: u64, scratch: &Scratch) {
+fn hollow_segment(dir: &Path, base: u64, segment_bytes: u64, scratch: &Path) {
     let n_records = segment_bytes / 1024;
     let last = base + n_records - 1;
-    let one = scratch.path("one");
+    let one = scratch.join("one");
     let _ = fs::remove_dir_all(&one);
     let config = LogConfig { initial_offset: Offset(last), ..LogConfig::default() };
     let log = Log::open(&one, config).expect("a log");
@@ -53,8 +51,8 @@ fn hollow_segment(dir: &Path, base: u64, segment_bytes: u64, scratch: &Scratch) 
 
 /// Opens a log whose only segment has no index, so all of it has to be read: the worst that a kill can leave. Returns
 /// bytes a second.
-pub(crate) fn after_kill(prepared: &Path, scratch: &Scratch) -> f64 {
-    let dir = scratch.path("killed");
+pub(crate) fn after_kill(prepared: &Path, scratch: &Path) -> f64 {
+    let dir = scratch.join("killed");
     let _ = fs::remove_dir_all(&dir);
     fs::create_dir(&dir).expect("a directory");
     fs::hard_link(prepared.join("0.store"), dir.join("0.store")).expect("linked");

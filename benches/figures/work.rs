@@ -1,4 +1,4 @@
-//! The work that is measured: how the floor, the bare calls and the log do it, and the goal.
+//! The work that is measured: how the floor and the log do it.
 
 use std::cell::RefCell;
 use std::fs;
@@ -9,7 +9,7 @@ use std::time::Instant;
 use proglog::log::{Append, Log, LogConfig, NewRecord, Offset, SyncPolicy, verify};
 
 use crate::floor::{self, rate};
-use crate::{bare, opening};
+use crate::opening;
 
 /// The directory of the benchmark's files, removed at the end.
 pub(crate) struct Scratch {
@@ -39,9 +39,7 @@ impl Scratch {
     /// Removes the files of the last run, and waits until the disk has finished with them, so that they don't slow the
     /// next run down.
     fn clear(&self) {
-        for name in ["floor", "bare"] {
-            let _ = fs::remove_file(self.path(name));
-        }
+        let _ = fs::remove_file(self.path("floor"));
         let _ = fs::remove_dir_all(self.path("log"));
         rustix::fs::sync();
     }
@@ -88,8 +86,6 @@ fn open(dir: &Path, sync: SyncPolicy) -> Log {
 pub(crate) struct Work {
     pub(crate) kind: Kind,
     pub(crate) record_bytes: usize,
-    /// The ratio of the log's rate to the floor's that should be reached.
-    pub(crate) goal: Option<f64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -112,27 +108,27 @@ pub(crate) enum Kind {
 
 pub(crate) fn all() -> Vec<Work> {
     use Kind::*;
-    let work = |kind, record_bytes, goal| Work { kind, record_bytes, goal };
+    let work = |kind, record_bytes| Work { kind, record_bytes };
     vec![
-        work(AppendBatches, 100, Some(0.5)),
-        work(AppendBatches, 1024, Some(0.85)),
-        work(AppendBatches, 64 << 10, None),
-        work(AppendEach, 1024, Some(0.7)),
-        work(LoneDurable, 1024, Some(1.5)),
-        work(DurableBatches, 1024, Some(1.3)),
-        work(DurableThreads, 1024, Some(2.5)),
-        work(ReadAll, 100, None),
-        work(ReadAll, 1024, Some(1.0)),
-        work(ReadRandom, 1024, Some(1.1)),
-        work(Verify, 1024, Some(0.8)),
-        work(ReadAll, 64 << 10, None),
-        work(OpenOne, 1024, Some(1.0)),
-        work(OpenTen, 1024, None),
-        work(OpenHundred, 1024, Some(1.0)),
-        work(OpenHundredSmall, 1024, None),
-        work(OpenAfterKill, 1024, Some(1.0 / 1.3)),
-        work(DiskUsed, 100, Some(1.0 / 1.45)),
-        work(DiskUsed, 1024, Some(1.0 / 1.05)),
+        work(AppendBatches, 100),
+        work(AppendBatches, 1024),
+        work(AppendBatches, 64 << 10),
+        work(AppendEach, 1024),
+        work(LoneDurable, 1024),
+        work(DurableBatches, 1024),
+        work(DurableThreads, 1024),
+        work(ReadAll, 100),
+        work(ReadAll, 1024),
+        work(ReadRandom, 1024),
+        work(Verify, 1024),
+        work(ReadAll, 64 << 10),
+        work(OpenOne, 1024),
+        work(OpenTen, 1024),
+        work(OpenHundred, 1024),
+        work(OpenHundredSmall, 1024),
+        work(OpenAfterKill, 1024),
+        work(DiskUsed, 100),
+        work(DiskUsed, 1024),
     ]
 }
 
@@ -228,34 +224,6 @@ impl Work {
         }
     }
 
-    /// Returns the rate of the bare calls; `None` if there is no goal or nothing to compare.
-    pub(crate) fn bare(&self, scratch: &Scratch) -> Option<f64> {
-        self.goal?;
-        scratch.clear();
-        let (value, file, n_records) = (self.value(), scratch.path("bare"), self.n_records());
-        Some(match self.kind {
-            Kind::AppendBatches => bare::append(&file, &value, n_records, batch_of(&value)),
-            Kind::AppendEach => bare::append(&file, &value, n_records, 1),
-            Kind::LoneDurable => bare::append_synced(&file, &value, N_SYNCS, 1),
-            Kind::DurableBatches => bare::append_synced(&file, &value, 100 * N_SYNCS, 100),
-            Kind::DurableThreads => {
-                bare::append_in_threads(&file, &value, N_THREADS as u32, N_SYNCS as u32 / 4)
-            }
-            Kind::ReadRandom => {
-                let (_, file) = scratch.prepared(&value, n_records);
-                bare::read_randomly(&file, 8 + value.len() as u64, &self.numbers())
-            }
-            Kind::Verify => bare::verify(&scratch.segmented(&value, n_records)),
-            Kind::ReadAll | Kind::OpenAfterKill => {
-                let (_, file) = scratch.prepared(&value, n_records);
-                let frame_bytes = 8 + value.len();
-                let rate = bare::scan(&file, frame_bytes, n_records);
-                if self.kind == Kind::ReadAll { rate / frame_bytes as f64 } else { rate }
-            }
-            _ => return None,
-        })
-    }
-
     pub(crate) fn ours(&self, scratch: &Scratch) -> f64 {
         scratch.clear();
         let (value, n_records) = (self.value(), self.n_records());
@@ -281,12 +249,12 @@ impl Work {
                 read_randomly(&scratch.prepared(&value, n_records).0, &self.numbers())
             }
             Kind::Verify => verify_all(&scratch.segmented(&value, n_records)),
-            Kind::OpenOne => opening::clean(scratch, 1, 1 << 30),
-            Kind::OpenTen => opening::clean(scratch, 10, 1 << 30),
-            Kind::OpenHundred => opening::clean(scratch, 100, 1 << 30),
-            Kind::OpenHundredSmall => opening::clean(scratch, 100, 1 << 20),
+            Kind::OpenOne => opening::clean(&scratch.dir, 1, 1 << 30),
+            Kind::OpenTen => opening::clean(&scratch.dir, 10, 1 << 30),
+            Kind::OpenHundred => opening::clean(&scratch.dir, 100, 1 << 30),
+            Kind::OpenHundredSmall => opening::clean(&scratch.dir, 100, 1 << 20),
             Kind::OpenAfterKill => {
-                opening::after_kill(&scratch.prepared(&value, n_records).0, scratch)
+                opening::after_kill(&scratch.prepared(&value, n_records).0, &scratch.dir)
             }
             Kind::DiskUsed => payload_by_disk(&scratch.prepared(&value, n_records).0, self),
         }

@@ -1,5 +1,6 @@
 //! Servers of logs, each in a process of its own on this machine, and clients that append records of 1 KiB.
 
+mod batches;
 pub(crate) mod echo;
 mod etcd;
 mod grpc;
@@ -7,6 +8,7 @@ mod nats;
 mod process;
 mod proglog;
 mod redis;
+mod responses;
 
 use std::iter;
 use std::path::Path;
@@ -82,6 +84,8 @@ impl Load {
 enum Kind {
     ProglogHttp,
     ProglogGrpc,
+    ProduceBatch,
+    ConsumeBatch,
     Redis,
     Nats,
     Etcd,
@@ -90,18 +94,40 @@ enum Kind {
 impl Kind {
     fn name(self) -> &'static str {
         match self {
-            Kind::ProglogHttp | Kind::ProglogGrpc => "proglog",
+            Kind::ProglogHttp | Kind::ProglogGrpc | Kind::ProduceBatch | Kind::ConsumeBatch => {
+                "proglog"
+            }
             Kind::Redis => "Redis",
             Kind::Nats => "NATS",
             Kind::Etcd => "etcd",
         }
     }
 
+    /// The loads that it is measured under, with their names.
+    fn loads(self) -> &'static [(Load, &'static str)] {
+        const ALL: &[(Load, &str)] = &[
+            (Load::Clients(1), "one client"),
+            (Load::Clients(64), "64 clients"),
+            (Load::Stream, "1,000 in flight"),
+        ];
+        match self {
+            // HTTP/1.1 has no stream.
+            Kind::ProglogHttp => &ALL[..2],
+            Kind::ProduceBatch | Kind::ConsumeBatch => &[(Load::Stream, "1,000 a message")],
+            _ => ALL,
+        }
+    }
+
     /// Starts so many servers that hold the same records. `None` if the program isn't installed.
     async fn start(self, dir: &Path, n_servers: usize, is_durable: bool) -> Option<Servers> {
         match self {
-            Kind::ProglogHttp | Kind::ProglogGrpc => {
+            Kind::ProglogHttp | Kind::ProglogGrpc | Kind::ProduceBatch => {
                 proglog::start(dir, n_servers, is_durable).await
+            }
+            Kind::ConsumeBatch => {
+                let servers = proglog::start(dir, n_servers, is_durable).await?;
+                batches::fill(servers.ports[0].clients).await;
+                Some(servers)
             }
             Kind::Redis => redis::start(dir, is_durable).await,
             Kind::Nats => nats::start(dir).await,
@@ -118,6 +144,8 @@ impl Kind {
             Kind::ProglogGrpc => {
                 load.run(async |number| proglog::Grpc::connect(ports, number).await).await
             }
+            Kind::ProduceBatch => batches::produce(ports[0].clients).await,
+            Kind::ConsumeBatch => batches::consume(ports[0].clients).await,
             Kind::Redis => {
                 load.run(async |_| redis::Connection::connect(ports[0].clients).await).await
             }
@@ -143,7 +171,7 @@ struct Match {
 
 /// Measures all work that the options name, and prints a row for each.
 pub(crate) fn measure(options: &Options, scratch: &Path, tally: &mut Tally) {
-    use Kind::{Etcd, Nats, ProglogGrpc, ProglogHttp, Redis};
+    use Kind::{ConsumeBatch, Etcd, Nats, ProduceBatch, ProglogGrpc, ProglogHttp, Redis};
     let alone =
         |name, ours, is_durable, peers| Match { name, ours, peers, n_servers: 1, is_durable };
     let matches = [
@@ -151,22 +179,18 @@ pub(crate) fn measure(options: &Options, scratch: &Path, tally: &mut Tally) {
         alone("gRPC, durable", ProglogGrpc, true, &[Redis]),
         alone("HTTP, no sync", ProglogHttp, false, &[Redis, Nats]),
         alone("gRPC, no sync", ProglogGrpc, false, &[Redis, Nats]),
+        alone("ProduceBatch, durable", ProduceBatch, true, &[]),
+        alone("ProduceBatch, no sync", ProduceBatch, false, &[]),
+        alone("ConsumeBatch", ConsumeBatch, false, &[]),
         Match { n_servers: 3, ..alone("three servers, durable", ProglogGrpc, true, &[Etcd]) },
         Match { n_servers: 3, ..alone("three servers, HTTP", ProglogHttp, true, &[Etcd]) },
     ];
-    let loads = [
-        (Load::Clients(1), "one client"),
-        (Load::Clients(64), "64 clients"),
-        (Load::Stream, "1,000 in flight"),
-    ];
     let runtime = Runtime::new().expect("a runtime");
     for servers in &matches {
-        for (load, clients) in loads {
+        for (load, clients) in servers.ours.loads() {
             let name = format!("{}, {clients}", servers.name);
-            // HTTP/1.1 has no stream.
-            let is_possible = !matches!((servers.ours, load), (ProglogHttp, Load::Stream));
-            if is_possible && name.contains(&options.filter) {
-                servers.measure(name, load, options, &runtime, scratch).print(tally);
+            if name.contains(&options.filter) {
+                servers.measure(name, *load, options, &runtime, scratch).print(tally);
             }
         }
     }

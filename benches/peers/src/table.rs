@@ -120,7 +120,8 @@ impl Row {
         let peers = peers.filter(|(_, values)| !values.is_empty());
         let best = peers.max_by(|a, b| measure.ratio(median(&a.1), median(&b.1)).total_cmp(&1.0));
         let Some((peer, theirs)) = best else {
-            println!("{}", line([name, bytes, floor, "none installed", &show(&ours), "", ""]));
+            let peer = if self.peers.is_empty() { "-" } else { "none installed" };
+            println!("{}", line([name, bytes, floor, peer, &show(&ours), "", ""]));
             return;
         };
         // Runs that followed each other met the same machine.

@@ -1,17 +1,14 @@
 //! The floor of the servers: axum and tonic, which answer proglog's clients and store nothing. It is this program, started
 //! again, so that it has a process of its own as the others do.
 
-#[path = "../../../service/echo.rs"]
-mod answers;
-
 use std::path::Path;
 use std::process::Command;
 
-use bytes::Bytes;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 use super::process::Servers;
+use super::responses;
 
 /// The argument that makes this program an echo. The addresses for HTTP and gRPC follow it.
 pub(crate) const FLAG: &str = "--echo";
@@ -31,7 +28,7 @@ pub(super) async fn start(dir: &Path, n_servers: usize) -> Servers {
 pub(crate) fn serve(http: &str, grpc: &str) {
     Runtime::new().expect("a runtime").block_on(async {
         // The port of gRPC comes last, since `start` waits for that one.
-        tokio::spawn(answers::http(TcpListener::bind(http).await.expect("a port")));
-        answers::grpc(TcpListener::bind(grpc).await.expect("a port"), Bytes::new()).await;
+        tokio::spawn(responses::http(TcpListener::bind(http).await.expect("a port")));
+        responses::grpc(TcpListener::bind(grpc).await.expect("a port")).await;
     });
 }

@@ -1,4 +1,6 @@
-//! The floors: servers of the same frameworks that answer without doing anything.
+//! The echo's handlers, which respond as proglog does without doing anything.
+
+use std::pin::Pin;
 
 use axum::Router;
 use axum::routing::post;
@@ -6,13 +8,10 @@ use axum::serve::ListenerExt;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use proglog::wire::v1;
-use std::pin::Pin;
-use std::sync::Arc;
 use tokio::net::TcpListener;
 use tonic::{Request, Response, Status, Streaming};
 
-/// Records in each message of a batch, both ways.
-pub(crate) const RECORDS_A_MESSAGE: usize = 1000;
+use super::batches;
 
 /// Reads the body of each POST, and acknowledges it.
 pub(crate) async fn http(listener: TcpListener) {
@@ -23,10 +22,8 @@ pub(crate) async fn http(listener: TcpListener) {
 }
 
 /// Answers as the server of a log would, without a log.
-pub(crate) async fn grpc(listener: TcpListener, value: Bytes) {
-    let record = v1::Record { value, ..v1::Record::default() };
-    let message = Arc::new(vec![record; RECORDS_A_MESSAGE]);
-    let service = v1::log_server::LogServer::new(Echo { records: message })
+pub(crate) async fn grpc(listener: TcpListener) {
+    let service = v1::log_server::LogServer::new(Echo)
         .max_decoding_message_size(usize::MAX)
         .max_encoding_message_size(usize::MAX);
     let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
@@ -39,9 +36,7 @@ pub(crate) async fn grpc(listener: TcpListener, value: Bytes) {
         .expect("it serves");
 }
 
-struct Echo {
-    records: Arc<Vec<v1::Record>>,
-}
+struct Echo;
 
 type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -81,9 +76,9 @@ impl v1::log_server::Log for Echo {
         &self,
         _: Request<v1::ConsumeBatchRequest>,
     ) -> Result<Response<Self::ConsumeBatchStream>, Status> {
-        let records = Arc::clone(&self.records);
+        let records = batches::records();
         let messages = stream::repeat_with(move || {
-            Ok(v1::ConsumeBatchResponse { records: (*records).clone(), missing: Vec::new() })
+            Ok(v1::ConsumeBatchResponse { records: records.clone(), missing: Vec::new() })
         });
         Ok(Response::new(Box::pin(messages)))
     }

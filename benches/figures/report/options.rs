@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use super::{Figure, head, json, sum};
+use super::{Figure, head, json};
 
 /// The arguments of a benchmark.
 pub(crate) struct Options {
@@ -55,6 +55,5 @@ pub(crate) fn run(measure: impl FnOnce(&Options) -> Vec<Figure>) -> ExitCode {
         eprintln!("{message}");
         return ExitCode::FAILURE;
     }
-    println!("{}", sum(&figures));
     ExitCode::SUCCESS
 }
