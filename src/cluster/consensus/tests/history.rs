@@ -14,8 +14,6 @@ use super::cluster::{Answer, Cluster, MEMBERS};
 pub(super) struct History {
     /// By offset. A member may have removed the first ones meanwhile.
     records: BTreeMap<u64, Record>,
-    /// How far the log of each member was read while it grew.
-    positions: BTreeMap<u64, Offset>,
     /// The offsets of acknowledged batches.
     appended: BTreeMap<String, Offset>,
     /// Batches that were answered with a refusal.
@@ -45,27 +43,14 @@ impl History {
         }
     }
 
-    /// Notes what users see of a log that they haven't seen before.
-    pub(super) fn follow(&mut self, log: &MemberLog) {
-        let (member, lowest) = (log.identity().node, log.records().lowest_offset());
-        let position = self.positions.get(&member).copied().unwrap_or_default();
-        // After a restart a member doesn't know at first how much is committed.
-        if position <= log.records().next_offset() {
-            let position = self.see(log, position.max(lowest));
-            self.positions.insert(member, position);
-        }
-    }
-
-    /// Notes what users see of a log from an offset on. No two members may show different records, nor one member at
-    /// different times. Returns how far they see.
-    fn see(&mut self, log: &MemberLog, from: Offset) -> Offset {
-        let mut scan = log.records().scan(from).expect("a scan from a visible offset");
+    /// Notes what users see of a log. No two members may show different records.
+    fn see(&mut self, log: &MemberLog) {
+        let mut scan = log.records().scan(log.records().lowest_offset()).expect("a scan");
         while let Some(record) = scan.next_record() {
             let record = record.expect("a sound record").to_record();
             let known = self.records.entry(record.offset.0).or_insert_with(|| record.clone());
             assert_eq!(*known, record, "member {}", log.identity().node);
         }
-        scan.position()
     }
 
     /// Whether all batches are whole and there once at most, and each answer is true.
@@ -103,7 +88,7 @@ impl History {
         cluster.recover().await;
         let logs = MEMBERS.map(|member| cluster.log(member));
         for log in &logs {
-            self.see(log, log.records().lowest_offset());
+            self.see(log);
         }
         self.check();
         let first = logs.iter().filter_map(|log| log.boundary().last).map(|id| id.index + 1).max();

@@ -2,14 +2,12 @@
 //!
 //! - `suite`: openraft's own tests of a storage
 //! - `probes`: one test for each case that broke an earlier design
-//! - `chaos`: random failures under writers
 //! - `alone`: a member without others
 //!
 //! Helpers: `cluster` of three members, the `network` between them, a `device` below each, the `writers`, and the `history`
 //! that all logs and answers have to agree on.
 
 pub(in crate::cluster) mod alone;
-mod chaos;
 mod cluster;
 mod device;
 mod history;

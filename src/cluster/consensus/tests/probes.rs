@@ -54,7 +54,7 @@ async fn conclude(name: &str, history: History, cluster: Arc<Cluster>) {
 async fn cut_off_leaders(broadcast: bool) {
     let config = Config { broadcast_submitted_on_append: Some(broadcast), ..config() };
     let cluster = Arc::new(Cluster::new(config).await);
-    let writers = Writers::start(&cluster, 8, |_| true);
+    let writers = Writers::start(&cluster, 8);
     for _ in 0..3 {
         writers.wait_for(50).await;
         let leader = cluster.leader().await;
@@ -81,7 +81,7 @@ async fn the_leaders_log_decides_also_if_entries_are_sent_at_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_go_on_by_themselves_once_their_disks_have_room() {
     let cluster = Arc::new(Cluster::new(config()).await);
-    let writers = Writers::start(&cluster, 8, |_| true);
+    let writers = Writers::start(&cluster, 8);
     for hits_leader in [false, true] {
         writers.wait_for(50).await;
         let leader = cluster.leader().await;
@@ -277,12 +277,12 @@ async fn a_boundary_removes_the_records_of_a_dead_leader() {
     conclude("boundary over dead records", history, cluster).await;
 }
 
-pub(super) fn last_committed(cluster: &Cluster, member: u64) -> u64 {
+fn last_committed(cluster: &Cluster, member: u64) -> u64 {
     cluster.log(member).committed().expect("a committed entry").index
 }
 
 /// Lets the log of a member begin after a committed entry.
-pub(super) async fn purge(cluster: &Cluster, member: u64, last: u64) {
+async fn purge(cluster: &Cluster, member: u64, last: u64) {
     let (node, patience) = (cluster.node(member), Some(PATIENCE));
     node.trigger().snapshot().await.expect("a member that runs");
     let is_built =

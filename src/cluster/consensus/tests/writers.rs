@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::log::Offset;
-use crate::log::member::MemberLog;
 use tokio::task::JoinSet;
 
 use super::super::types::Outcome;
@@ -26,15 +25,11 @@ struct Shared {
 }
 
 impl Writers {
-    /// Starts writers. Those for whose number `expects` returns `true` name the offset that their batches have to get.
-    pub(super) fn start(
-        cluster: &Arc<Cluster>,
-        n_writers: usize,
-        expects: fn(usize) -> bool,
-    ) -> Writers {
+    /// Starts writers. Each batch names the offset that it has to get.
+    pub(super) fn start(cluster: &Arc<Cluster>, n_writers: usize) -> Writers {
         let (shared, mut tasks) = (Arc::<Shared>::default(), JoinSet::new());
         for writer in 0..n_writers {
-            tasks.spawn(write(Arc::clone(cluster), Arc::clone(&shared), writer, expects(writer)));
+            tasks.spawn(write(Arc::clone(cluster), Arc::clone(&shared), writer));
         }
         Writers { shared, tasks }
     }
@@ -46,11 +41,6 @@ impl Writers {
         until("appends are acknowledged", || (n_appended() >= enough).then_some(())).await;
     }
 
-    /// Reads what was committed in a log since the last call.
-    pub(super) fn follow(&self, log: &MemberLog) {
-        self.shared.history.lock().unwrap_or_else(PoisonError::into_inner).follow(log);
-    }
-
     /// Stops the writers, and returns the answers that they got.
     pub(super) async fn stop(self) -> History {
         self.shared.is_over.store(true, Ordering::Relaxed);
@@ -60,7 +50,7 @@ impl Writers {
     }
 }
 
-async fn write(cluster: Arc<Cluster>, shared: Arc<Shared>, writer: usize, expects: bool) {
+async fn write(cluster: Arc<Cluster>, shared: Arc<Shared>, writer: usize) {
     let mut next_offset = Offset(0);
     for number in 0.. {
         if shared.is_over.load(Ordering::Relaxed) {
@@ -71,11 +61,11 @@ async fn write(cluster: Arc<Cluster>, shared: Arc<Shared>, writer: usize, expect
             continue;
         };
         let (name, n_records) = (format!("{writer}.{number}"), 1 + (writer + number) % 5);
-        let proposal = batch(&name, n_records, expects.then_some(next_offset));
+        let proposal = batch(&name, n_records, Some(next_offset));
         let answer = cluster.propose(leader, proposal).await;
         match answer {
             Answer::Decided(Outcome::Appended(first)) => {
-                assert!(!expects || first == next_offset, "batch {name} expected another offset");
+                assert_eq!(first, next_offset, "batch {name} expected another offset");
                 next_offset = Offset(first.0 + n_records as u64);
                 shared.n_appended.fetch_add(1, Ordering::Relaxed);
             }
