@@ -1,9 +1,7 @@
 //! The metrics of a log: an observer counts what the log does by itself, a [`Meter`] the calls of async code.
 
 use std::sync::Arc;
-use std::time::Duration;
-
-use quanta::Clock;
+use std::time::{Duration, Instant};
 
 use super::{Chunk, ProgressNote, Record, ServiceError};
 use crate::log::{Commit, Log, Observer, ObserverHandle, Recovery, RecoveryProgress};
@@ -48,68 +46,44 @@ impl Observer for MetricsObserver {
 
 /// Counts and times appends and reads. The default meter does neither, and never reads a clock.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Meter(Option<TimedMetrics>);
-
-#[derive(Clone, Debug)]
-struct TimedMetrics {
-    metrics: Arc<Metrics>,
-    /// Reads the processor's own counter where that can be trusted. Each append reads the clock, and that is most of
-    /// what metrics cost it.
-    clock: Clock,
-}
-
-/// The time when a measured call started, in ticks of the meter's clock.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct StartTime {
-    ticks: u64,
-}
+pub(crate) struct Meter(Option<Arc<Metrics>>);
 
 /// An acknowledged batch, as it is counted.
 pub(crate) struct AppendFigures {
     pub(crate) n_records: u64,
     /// Bytes of values, keys and headers.
     pub(crate) content_bytes: u64,
-    pub(crate) started: Option<StartTime>,
-}
-
-impl TimedMetrics {
-    fn now(&self) -> StartTime {
-        StartTime { ticks: self.clock.raw() }
-    }
-
-    fn ns_between(&self, started: StartTime, now: StartTime) -> u64 {
-        self.clock.delta_as_nanos(started.ticks, now.ticks)
-    }
+    pub(crate) started: Option<Instant>,
 }
 
 impl Meter {
     pub(crate) fn new(metrics: Option<Arc<Metrics>>) -> Meter {
-        Meter(metrics.map(|metrics| TimedMetrics { metrics, clock: Clock::new() }))
+        Meter(metrics)
     }
 
     fn metrics(&self) -> Option<&Arc<Metrics>> {
-        self.0.as_ref().map(|timed| &timed.metrics)
+        self.0.as_ref()
     }
 
     /// Starts to time a call.
-    pub(crate) fn start(&self) -> Option<StartTime> {
-        self.0.as_ref().map(TimedMetrics::now)
+    pub(crate) fn start(&self) -> Option<Instant> {
+        self.0.as_ref().map(|_| Instant::now())
     }
 
     /// Counts batches that are acknowledged now.
     pub(crate) fn appended(&self, batches: impl Iterator<Item = AppendFigures>) {
-        let Some(timed) = &self.0 else { return };
-        let now = timed.now();
+        let Some(metrics) = self.metrics() else { return };
+        let now = Instant::now();
         let mut appends = Appends::default();
         for AppendFigures { n_records, content_bytes, started } in batches {
-            let took_ns = started.map_or(0, |started| timed.ns_between(started, now));
+            let took_ns = started.map_or(0, |started| (now - started).as_nanos() as u64);
             appends.note(n_records, content_bytes, took_ns);
         }
-        timed.metrics.log.appended(&appends);
+        metrics.log.appended(&appends);
     }
 
     /// Counts a read of one record, or the damage that it met.
-    pub(crate) fn read(&self, started: Option<StartTime>, read: &Result<Record, ServiceError>) {
+    pub(crate) fn read(&self, started: Option<Instant>, read: &Result<Record, ServiceError>) {
         match read {
             Ok(record) => self.count_read(started, 1, record.content_bytes()),
             Err(error) => self.count_damage(error),
@@ -117,7 +91,7 @@ impl Meter {
     }
 
     /// Counts a read of a chunk, and the damage that it met.
-    pub(crate) fn scanned(&self, started: Option<StartTime>, read: &Result<Chunk, ServiceError>) {
+    pub(crate) fn scanned(&self, started: Option<Instant>, read: &Result<Chunk, ServiceError>) {
         let Some(metrics) = self.metrics() else { return };
         match read {
             Ok(chunk) => {
@@ -131,10 +105,9 @@ impl Meter {
         }
     }
 
-    fn count_read(&self, started: Option<StartTime>, n_records: u64, n_bytes: u64) {
-        if let (Some(timed), Some(started)) = (&self.0, started) {
-            let took = Duration::from_nanos(timed.ns_between(started, timed.now()));
-            timed.metrics.log.read(n_records, n_bytes, took);
+    fn count_read(&self, started: Option<Instant>, n_records: u64, n_bytes: u64) {
+        if let (Some(metrics), Some(started)) = (self.metrics(), started) {
+            metrics.log.read(n_records, n_bytes, started.elapsed());
         }
     }
 

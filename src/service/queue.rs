@@ -10,7 +10,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, timeout};
 
 use super::append_span::AppendSpan;
-use super::meter::StartTime;
 use super::record::BatchSize;
 use super::{AppendAnswer, Batch, PendingAppend, ServiceError};
 
@@ -21,7 +20,7 @@ pub(crate) struct Job {
     pub(crate) size: BatchSize,
     pub(crate) answer: AppendAnswer,
     /// When the caller handed over the batch, if appends are measured.
-    pub(crate) started: Option<StartTime>,
+    pub(crate) started: Option<std::time::Instant>,
     /// When the caller has waited for long enough, if the queue has a limit for that.
     pub(crate) deadline: Option<Instant>,
     pub(crate) span: AppendSpan,
@@ -64,7 +63,7 @@ impl Queue {
     pub(crate) async fn push(
         &self,
         batch: Batch,
-        started: Option<StartTime>,
+        started: Option<std::time::Instant>,
     ) -> Result<PendingAppend, ServiceError> {
         let span = AppendSpan::begin();
         let deadline = self.limits.answer_wait.map(|wait| Instant::now() + wait);

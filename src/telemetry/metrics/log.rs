@@ -7,19 +7,19 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
-use super::durations::{Durations, Tally};
+use super::durations;
 
 /// The counters and histograms of one log.
 #[derive(Debug)]
 pub struct LogMetrics {
     append_records: Counter,
     append_bytes: Counter,
-    append_duration: Durations,
-    fsync_duration: Durations,
+    append_duration: Histogram,
+    fsync_duration: Histogram,
     batch_records: Histogram,
     read_records: Counter,
     read_bytes: Counter,
-    read_duration: Durations,
+    read_duration: Histogram,
     recovery_duration: Gauge<f64, std::sync::atomic::AtomicU64>,
     recovery_cut_bytes: Gauge,
     recovery_rebuilt_indexes: Gauge,
@@ -31,7 +31,7 @@ pub struct LogMetrics {
 pub struct Appends {
     n_records: u64,
     n_bytes: u64,
-    took: Tally,
+    took: Vec<Duration>,
 }
 
 impl Appends {
@@ -39,7 +39,7 @@ impl Appends {
     pub fn note(&mut self, n_records: u64, n_bytes: u64, took_ns: u64) {
         self.n_records += n_records;
         self.n_bytes += n_bytes;
-        self.took.note(took_ns);
+        self.took.push(Duration::from_nanos(took_ns));
     }
 }
 
@@ -60,7 +60,7 @@ impl LogMetrics {
             "Damage: places found when opening, and records found by reads",
         );
         let mut durations =
-            |name: &str, help: &str| registered(registry, name, help, Durations::default());
+            |name: &str, help: &str| registered(registry, name, help, durations::histogram());
         LogMetrics {
             append_duration: durations(
                 "proglog_append_duration_seconds",
@@ -110,7 +110,9 @@ impl LogMetrics {
     pub fn appended(&self, appends: &Appends) {
         self.append_records.inc_by(appends.n_records);
         self.append_bytes.inc_by(appends.n_bytes);
-        self.append_duration.add(&appends.took);
+        for took in &appends.took {
+            self.append_duration.observe(took.as_secs_f64());
+        }
     }
 
     /// Records the number of records that were committed together.
@@ -120,14 +122,14 @@ impl LogMetrics {
 
     /// Records the time of a sync.
     pub fn synced(&self, took: Duration) {
-        self.fsync_duration.observe(took);
+        self.fsync_duration.observe(took.as_secs_f64());
     }
 
     /// Counts one read, its records and its bytes.
     pub fn read(&self, n_records: u64, n_bytes: u64, took: Duration) {
         self.read_records.inc_by(n_records);
         self.read_bytes.inc_by(n_bytes);
-        self.read_duration.observe(took);
+        self.read_duration.observe(took.as_secs_f64());
     }
 
     /// Counts damaged places or records.

@@ -9,9 +9,10 @@ use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, LabelValueEn
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-use super::durations::Durations;
+use super::durations;
 
 /// The protocol of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -64,7 +65,7 @@ pub struct RequestMetrics {
     connections_delayed: Family<ProtocolLabels, Counter>,
     connections_refused: Family<ProtocolLabels, Counter>,
     requests: Family<RequestLabels, Counter>,
-    durations: Family<MethodLabels, Durations>,
+    durations: Family<MethodLabels, Histogram>,
 }
 
 /// An open connection. Dropping it counts it as closed.
@@ -84,7 +85,7 @@ impl RequestMetrics {
             connections_delayed: Family::default(),
             connections_refused: Family::default(),
             requests: Family::default(),
-            durations: Family::default(),
+            durations: Family::new_with_constructor(durations::histogram),
         };
         for protocol in [Protocol::Http, Protocol::Grpc] {
             // These series are shown from the start, with the value 0.
@@ -167,7 +168,7 @@ impl RequestMetrics {
         duration: Duration,
     ) {
         let labels = MethodLabels { protocol, method: method.into() };
-        self.durations.get_or_create_owned(&labels).observe(duration);
+        self.durations.get_or_create_owned(&labels).observe(duration.as_secs_f64());
     }
 }
 
@@ -178,9 +179,9 @@ pub struct MethodMetrics {
     method: &'static str,
     usual: &'static str,
     requests: Family<RequestLabels, Counter>,
-    durations: Family<MethodLabels, Durations>,
+    durations: Family<MethodLabels, Histogram>,
     /// The method's histogram. Created at the first request, so that methods that nobody has called aren't shown.
-    own_durations: OnceLock<Durations>,
+    own_durations: OnceLock<Histogram>,
     /// The counter of answers with the usual code, created at the first of them.
     usual_answers: OnceLock<Counter>,
 }
@@ -206,7 +207,7 @@ impl MethodMetrics {
         let labels = || MethodLabels { protocol: self.protocol, method: self.method.into() };
         self.own_durations
             .get_or_init(|| self.durations.get_or_create_owned(&labels()))
-            .observe(duration);
+            .observe(duration.as_secs_f64());
     }
 
     fn counter(&self, code: &'static str) -> Counter {

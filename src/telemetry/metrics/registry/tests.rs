@@ -15,6 +15,24 @@ fn has(metrics: &Metrics, line: &str) -> bool {
 }
 
 #[test]
+fn a_bucket_holds_durations_up_to_its_bound() {
+    let metrics = Metrics::new();
+    for ns in [0, 100_000, 100_001, 60_000_000_000] {
+        metrics.log.synced(Duration::from_nanos(ns));
+    }
+    let text = metrics.render(ExpositionFormat::Classic);
+    let buckets =
+        text.lines().filter_map(|line| line.strip_prefix("proglog_fsync_duration_seconds_bucket"));
+    let buckets: String =
+        buckets.map(|bucket| bucket.replace("{le=\"", " ").replace("\"} ", ":")).collect();
+    assert_eq!(
+        buckets,
+        " 0.00005:1 0.0001:2 0.00025:3 0.0005:3 0.001:3 0.0025:3 0.005:3 0.01:3 0.025:3 0.05:3 0.1:3 0.25:3 \
+         0.5:3 1.0:3 2.5:3 5.0:3 10.0:3 +Inf:4"
+    );
+}
+
+#[test]
 fn each_instance_has_its_own_numbers() {
     let (one, other) = (Metrics::new(), Metrics::new());
     let mut appends = Appends::default();
