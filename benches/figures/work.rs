@@ -182,14 +182,8 @@ impl Work {
 
     fn numbers(&self) -> Vec<u64> {
         let n_records = self.n_records();
-        let mut state = 0x9E37_79B9_7F4A_7C15_u64;
-        let next = |_| {
-            state ^= state << 13;
-            state ^= state >> 7;
-            state ^= state << 17;
-            state % n_records
-        };
-        (0..N_RANDOM_READS).map(next).collect()
+        let mut random = fastrand::Rng::with_seed(1);
+        (0..N_RANDOM_READS).map(|_| random.u64(..n_records)).collect()
     }
 
     pub(crate) fn floor(&self, scratch: &Scratch) -> f64 {

@@ -13,6 +13,7 @@ use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::Duration;
 
+use fastrand::Rng;
 use proglog::log::{LogReader, Offset, Verdict};
 
 use crate::support::{LogDir, from_environment, seed, verify};
@@ -22,18 +23,6 @@ const RUNS_PER_LOG: usize = 20;
 
 /// After how many kills one run may end by itself.
 const RUNS_PER_END: u64 = 4;
-
-/// Pseudo-random numbers.
-struct Moments(u64);
-
-impl Moments {
-    fn next_below(&mut self, limit: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % limit
-    }
-}
 
 /// Line number `n` of run `run`.
 fn line(run: u64, n: u64) -> String {
@@ -137,7 +126,7 @@ fn assert_there(dir: &Path, printed: &BTreeMap<u64, String>) {
 
 #[test]
 fn what_was_printed_before_a_kill_is_there() {
-    let mut moments = Moments(seed() | 1);
+    let mut moments = Rng::with_seed(seed());
     let runs: Vec<u64> = (0..from_environment("PROGLOG_KILLS", 20)).collect();
     let mut n_printed = 0;
     for runs in runs.chunks(RUNS_PER_LOG) {
@@ -147,10 +136,10 @@ fn what_was_printed_before_a_kill_is_there() {
 }
 
 /// Kills one run after another in the same directory. Returns how many offsets were printed.
-fn kill_over_and_over(runs: &[u64], moments: &mut Moments) -> usize {
+fn kill_over_and_over(runs: &[u64], moments: &mut Rng) -> usize {
     let (dir, mut printed) = (LogDir::new(), BTreeMap::new());
     for &run in runs {
-        let moment = Duration::from_micros(moments.next_below(60_000));
+        let moment = Duration::from_micros(moments.u64(..60_000));
         let offsets = run_until_killed(&dir.path(), run, moment);
         let lines = offsets.into_iter().zip(0..).map(|(offset, n)| (offset, line(run, n)));
         let mut fresh: BTreeMap<u64, String> = lines.collect();

@@ -16,6 +16,7 @@ use std::time::SystemTime;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use fastrand::Rng;
 use proglog::log::{LogReader, Offset, Verdict, verify};
 use rustix::process::Signal;
 
@@ -35,14 +36,6 @@ type Acknowledged = BTreeMap<u64, String>;
 fn from_environment(name: &str, default: u64) -> u64 {
     let text = std::env::var(name).ok();
     text.map_or(default, |text| text.parse().expect("a number in the environment"))
-}
-
-/// Returns a pseudo-random number below `limit`.
-const fn next_below(state: &mut u64, limit: u64) -> u64 {
-    *state ^= *state << 13;
-    *state ^= *state >> 7;
-    *state ^= *state << 17;
-    *state % limit
 }
 
 fn start(dir: &Path) -> Serving {
@@ -120,24 +113,25 @@ fn assert_served(serving: &Serving, acknowledged: &Acknowledged) {
 #[test]
 fn what_was_acknowledged_to_any_client_before_a_kill_is_there() {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("a time");
-    let mut seed = from_environment("PROGLOG_SEED", now.as_micros() as u64) | 1;
+    let seed = from_environment("PROGLOG_SEED", now.as_micros() as u64);
     println!("PROGLOG_SEED={seed}");
+    let mut random = Rng::with_seed(seed);
     let n_kills = from_environment("PROGLOG_KILLS", 5);
     let mut n_acknowledged = 0;
     for first in (0..n_kills).step_by(KILLS_PER_LOG) {
         let runs = first..n_kills.min(first + KILLS_PER_LOG as u64);
-        n_acknowledged += kill_over_and_over(runs, &mut seed);
+        n_acknowledged += kill_over_and_over(runs, &mut random);
     }
     println!("{n_kills} kills of serve, {n_acknowledged} acknowledged records: 0 lost, 0 wrong");
 }
 
 /// Kills the server once in each run, all in one directory. Returns the number of acknowledged records.
-fn kill_over_and_over(runs: Range<u64>, seed: &mut u64) -> usize {
+fn kill_over_and_over(runs: Range<u64>, random: &mut Rng) -> usize {
     let dir = tempfile::tempdir().expect("a directory");
     let mut all = Acknowledged::new();
     let mut serving = start(dir.path());
     for run in runs {
-        let n_acknowledged = 1 + next_below(seed, MAX_ACKNOWLEDGED);
+        let n_acknowledged = random.u64(1..=MAX_ACKNOWLEDGED);
         let mut fresh = run_until_killed(serving, run, n_acknowledged);
         let report = verify(dir.path(), &|_| {}).expect("a report");
         assert_ne!(report.verdict(), Verdict::Damaged, "{:?}", report.findings);

@@ -199,10 +199,6 @@ fn append(
 
 /// The same numbers below `n_records` each time.
 fn random_numbers(n_records: u64) -> impl Iterator<Item = u64> {
-    let mut state = 1_u64;
-    (0..N_READS).map(move |_| {
-        state =
-            state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (state >> 33) % n_records
-    })
+    let mut random = fastrand::Rng::with_seed(1);
+    (0..N_READS).map(move |_| random.u64(..n_records))
 }

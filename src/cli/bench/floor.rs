@@ -6,7 +6,7 @@ use std::io::{BufReader, BufWriter, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use super::workload::{Measurement, Random, StopFlag, Workload, measure};
+use super::workload::{Measurement, StopFlag, Workload, measure};
 use crate::cli::failure::Failure;
 
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -74,13 +74,13 @@ pub(crate) fn read_random(
     let file = File::open(path).map_err(failed)?;
     let frame_bytes = 8 + workload.record_bytes;
     let mut frame = vec![0; frame_bytes as usize];
-    let mut random = Random::new(thread + 1);
+    let mut random = fastrand::Rng::with_seed(thread);
     let mut share = workload.share_of(thread);
     measure(workload.record_bytes, stop, || {
         if share.next().is_none() {
             return Ok(0);
         }
-        let position = random.below(workload.n_records) * frame_bytes;
+        let position = random.u64(..workload.n_records) * frame_bytes;
         file.read_exact_at(&mut frame, position).map_err(failed)?;
         Ok(1)
     })

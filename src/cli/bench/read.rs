@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Args;
 
 use super::report::Comparison;
-use super::workload::{Measurement, Random, StopFlag, Workload, measure, on_threads};
+use super::workload::{Measurement, StopFlag, Workload, measure, on_threads};
 use super::{SizeArgs, floor};
 use crate::cli::server_args::CallArgs;
 use crate::log::{Append, Log, LogConfig, LogReader, NewRecord, Offset, SyncPolicy};
@@ -102,13 +102,13 @@ fn read_random(
     thread: u64,
     stop: StopFlag<'_>,
 ) -> anyhow::Result<Measurement> {
-    let mut random = Random::new(thread + 1);
+    let mut random = fastrand::Rng::with_seed(thread);
     let mut share = workload.share_of(thread);
     measure(workload.record_bytes, stop, || {
         if share.next().is_none() {
             return Ok(0);
         }
-        std::hint::black_box(log.read(Offset(random.below(workload.n_records)))?.value);
+        std::hint::black_box(log.read(Offset(random.u64(..workload.n_records)))?.value);
         Ok(1)
     })
 }

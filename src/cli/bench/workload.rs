@@ -20,8 +20,8 @@ pub(crate) struct Workload {
 impl Workload {
     /// The value of each record: random bytes, so that a file system that compresses has no advantage.
     pub(crate) fn value(&self) -> Vec<u8> {
-        let mut random = Random::new(1);
-        (0..self.record_bytes).map(|_| random.next() as u8).collect()
+        let mut random = fastrand::Rng::with_seed(1);
+        (0..self.record_bytes).map(|_| random.u8(..)).collect()
     }
 
     /// The numbers of the records that one thread handles.
@@ -121,26 +121,6 @@ pub(crate) fn on_threads(
 
 fn panicked() -> anyhow::Error {
     Failure::new(Exit::Failed, "internal", "a thread of the benchmark panicked").into()
-}
-
-/// A xorshift generator. Its numbers are the same in every run, and good enough to pick records by.
-pub(crate) struct Random(u64);
-
-impl Random {
-    pub(crate) const fn new(seed: u64) -> Random {
-        Random(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
-    }
-
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        self.next() % bound.max(1)
-    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use tonic::Status;
 
 use super::Service;
 use super::http::Poster;
-use crate::cli::bench::workload::{Random, Workload};
+use crate::cli::bench::workload::Workload;
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
 use crate::client::{ClientConfig, LogCalls, connect_directly};
@@ -25,7 +25,7 @@ pub(super) enum Callers {
 /// One client.
 pub(super) enum Caller {
     Produce { calls: LogCalls, value: Bytes },
-    Consume { calls: LogCalls, lowest: u64, n_records: u64, random: Random },
+    Consume { calls: LogCalls, lowest: u64, n_records: u64, random: fastrand::Rng },
     Post(Box<Poster>),
 }
 
@@ -71,7 +71,7 @@ impl Callers {
                 calls: connection(connections),
                 lowest: *lowest,
                 n_records: *n_records,
-                random: Random::new(client + 1),
+                random: fastrand::Rng::with_seed(client),
             },
             Callers::Post { servers, value } => {
                 let server = &servers[client as usize % servers.len()];
@@ -92,7 +92,7 @@ impl Caller {
                 Ok(value.len())
             }
             Caller::Consume { calls, lowest, n_records, random } => {
-                let offset = *lowest + random.below(*n_records);
+                let offset = *lowest + random.u64(..*n_records);
                 let request = v1::ConsumeRequest { offset };
                 let answer = calls.consume(request).await.map_err(|status| failed(&status))?;
                 Ok(answer.into_inner().record.map_or(0, |record| record.value.len()))
