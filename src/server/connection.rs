@@ -5,7 +5,7 @@
 
 use std::convert::Infallible;
 use std::future::pending;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use hyper_util::server::graceful::GracefulConnection;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
+use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::server::TlsStream;
 use tower::Service;
 
@@ -32,7 +33,6 @@ use super::peer::{Peer, PeerStream};
 use super::rejection_log::ClientAddress;
 use super::send_queue::TcpTransport;
 use super::slot_holder::SlotHolder;
-use super::write_deadline::WriteDeadline;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn};
 use crate::service::CommitLog;
@@ -115,7 +115,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         let (answer, progress) = (hold_until_sent(open, answer), progress.clone());
         async move { Ok::<_, Infallible>(answer.await?.map(|body| progress.track(body))) }
     });
-    let stream = WriteDeadline::new(stream, config.write_stall_timeout);
+    let stream = with_write_timeout(stream, config.write_stall_timeout);
     let deadline = HeadDeadline::new(tracker, config.header_read_timeout);
     let stream = TokioIo::new(ReadDeadline::new(stream, deadline));
     let connection = http1::Builder::new()
@@ -127,6 +127,14 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         .serve_connection(stream, service);
     // hyper closes a connection that is idle for too long, so there is no deadline for that here.
     serve(connection, slots.http_end(), pending(), shutdown).await;
+}
+
+/// Fails a write that makes no progress within `limit`. hyper would wait for ever for a client that doesn't read.
+fn with_write_timeout<S: AsyncWrite>(stream: S, limit: Duration) -> Pin<Box<TimeoutWriter<S>>> {
+    let mut stream = TimeoutWriter::new(stream);
+    // Over a century, and yet no overflow when it is added to the time.
+    stream.set_timeout(Some(limit.min(Duration::from_secs(u32::MAX.into()))));
+    Box::pin(stream)
 }
 
 /// Keeps `held` until the answer's body is dropped.
@@ -206,7 +214,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
         let answer = async move { Ok(calls.answer(request, address).await) };
         hold_until_sent(call_counter.begin(), answer)
     });
-    let stream = SharedWrite::new(WriteDeadline::new(stream, config.write_stall_timeout));
+    let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);
     let stream = TokioIo::new(coalescer.server(ReadDeadline::new(stream, deadline)));
     let connection = http2::Builder::new(TokioExecutor::new())

@@ -40,7 +40,6 @@ mod shutdown;
 mod slot_holder;
 mod status_table;
 mod timestamps;
-mod write_deadline;
 
 pub(crate) use addresses::reachable;
 pub use config::{MIN_HEADER_BYTES, Protection, ServerConfig};
