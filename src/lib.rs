@@ -32,11 +32,12 @@
 //! | --- | --- |
 //! | none (`default-features = false`) | [`log`], with some 30 crates |
 //! | `directory` | the program `proglog` for logs in a directory, without server and client, which builds in a fraction of the time; some 80 crates |
-//! | `program`, the default | the whole program `proglog`, and what it is made of: [`client`], [`server`], [`service`], [`security`], [`telemetry`], [`wire`] and [`cli`]; some 300 crates |
+//! | `program`, the default | the whole program `proglog`, and what it is made of: [`client`], [`server`], [`cluster`], [`service`], [`security`], [`telemetry`] and [`cli`]; some 300 crates |
 //!
 //! `text`, `fuzzing`, `shuttle` and `simulation` are for the project's own tests and promise nothing.
 //!
-//! To append to the log of a server, start at [`client`].
+//! To append to the log of a server, start at [`client`]. [`server`] serves a log over HTTP and gRPC, and [`cluster`]
+//! replicates one with Raft.
 
 #[cfg(feature = "directory")]
 #[cfg_attr(
@@ -78,4 +79,5 @@ pub mod telemetry;
 )]
 mod text;
 #[cfg(feature = "program")]
+#[doc(hidden)]
 pub mod wire;

@@ -101,6 +101,7 @@ impl Guard {
     /// # Errors
     ///
     /// The caller isn't authenticated, or it may not do this.
+    #[doc(hidden)]
     pub fn require(
         &self,
         credentials: &Credentials<'_>,
@@ -118,6 +119,7 @@ impl Guard {
     /// # Errors
     ///
     /// The caller isn't authenticated.
+    #[doc(hidden)]
     pub fn require_known(&self, credentials: &Credentials<'_>) -> Result<Subject, Refusal> {
         self.authenticate(credentials).map_err(|error| self.unauthenticated(error, None))
     }
@@ -127,6 +129,7 @@ impl Guard {
     /// # Errors
     ///
     /// The subject's certificate or token has expired, or the access list has changed.
+    #[doc(hidden)]
     pub fn require_still(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
             && now_s() >= *expires_at_s
@@ -143,6 +146,7 @@ impl Guard {
     ///
     /// The token is bad, even if the certificate is good; the two are for different subjects; or there are no
     /// credentials although some are demanded.
+    #[doc(hidden)]
     pub fn authenticate(&self, credentials: &Credentials<'_>) -> Result<Subject, Unauthenticated> {
         self.identify(credentials, now_s()).map_err(|reason| Unauthenticated { reason })
     }
@@ -175,6 +179,7 @@ impl Guard {
     /// # Errors
     ///
     /// The subject may not do this.
+    #[doc(hidden)]
     pub fn authorize(&self, subject: &Subject, action: Action) -> Result<(), Denied> {
         let allowed = match (&self.access_list, subject) {
             (None, _) => true,

@@ -30,16 +30,19 @@ mod text;
 pub mod tls;
 mod token;
 
-pub use acl::{
-    AccessList, AccessListConfig, AccessListError, Action, DEFAULT_MODEL, Decision, Rule,
-};
+pub use acl::{AccessList, AccessListConfig, AccessListError};
 pub use file::FileError;
-pub use guard::{Credentials, Denied, Guard, GuardConfig, Refusal, Unauthenticated, bearer_token};
+pub use guard::{Guard, GuardConfig};
 pub use reload::Reload;
-pub use secret::{Secret, read_secret};
-pub use subject::{BadSubject, Subject, check_subject};
 pub(crate) use text::clean_pem;
-pub use token::{
-    Claims, DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, MAX_TOKEN_BYTES, NewToken, SigningKey,
-    TokenConfig, TokenError, Unverified, Verifier, issue,
+pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
+
+// Internals of the program, which were released as public.
+#[doc(hidden)]
+pub use self::{
+    acl::{Action, DEFAULT_MODEL, Decision, Rule},
+    guard::{Credentials, Denied, Refusal, Unauthenticated, bearer_token},
+    secret::{Secret, read_secret},
+    subject::{BadSubject, Subject, check_subject},
+    token::{Claims, MAX_TOKEN_BYTES, NewToken, SigningKey, TokenError, Unverified, issue},
 };

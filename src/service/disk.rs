@@ -51,6 +51,7 @@ impl DiskUse {
 
     /// Returns the figures that metrics show, with the share at which appends stop.
     #[must_use]
+    #[doc(hidden)]
     pub fn figures(&self, watermarks: Option<Watermarks>) -> DiskFigures {
         let total_bytes = self.used_bytes.saturating_add(self.available_bytes).max(1);
         DiskFigures {

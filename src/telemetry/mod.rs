@@ -10,11 +10,16 @@
 mod metrics;
 mod traces;
 
+pub use metrics::{ExpositionFormat, Metrics};
+
+// Internals of the program, which were released as public.
+#[doc(hidden)]
 pub use metrics::{
-    Appends, Connection, DiskFigures, ExpositionFormat, LagFigures, LogFigures, LogMetrics,
-    MethodMetrics, Metrics, PeerFigures, Protocol, RaftFigures, RequestMetrics,
+    Appends, Connection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
+    PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
 pub(crate) use traces::HttpExport;
+#[doc(hidden)]
 pub use traces::{
     SPANS, TraceContext, Traces, TracesError, TracesResource, continue_from, note_answer, pass_on,
     request_span,

@@ -49,6 +49,7 @@ impl AccessList {
     /// Decides whether `subject` may do this with the log of this name. A rule has to allow it, for that log or for
     /// `*`. A rule that denies wins.
     #[must_use]
+    #[doc(hidden)]
     pub fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
         let answer = self.rules.get().decide(subject, log, action);
         Decision { allowed: answer.allowed, rule: answer.rule }

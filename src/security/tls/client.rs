@@ -55,6 +55,7 @@ impl ClientTls {
     /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
     /// deadline of its own.
     #[must_use]
+    #[doc(hidden)]
     pub fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
         TlsConnector::new(Arc::clone(self), within)
     }

@@ -5,17 +5,13 @@
 //! use std::sync::Arc;
 //! use std::time::Duration;
 //!
-//! use proglog::security::tls::{Alpn, IdentityFiles, ServerTls, TlsFiles, peer_subject};
+//! use proglog::security::tls::{IdentityFiles, ServerTls, TlsFiles};
 //!
-//! # async fn example(stream: tokio::net::TcpStream) -> Result<(), Box<dyn std::error::Error>> {
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let identity = IdentityFiles { cert: "server.pem".into(), key: "server-key.pem".into() };
 //! let tls = Arc::new(ServerTls::load(TlsFiles { identity, client_ca: Some("ca.pem".into()) })?);
 //! let reloading = Arc::clone(&tls).reload_every(Duration::from_secs(1));
 //! tokio::spawn(reloading); // until it is aborted
-//!
-//! let acceptor = tls.acceptor(Alpn::Http1);
-//! let stream = acceptor.accept(stream, Duration::from_secs(10)).await?;
-//! let subject = peer_subject(&stream)?;
 //! # Ok(())
 //! # }
 //! ```
@@ -40,11 +36,17 @@ mod subject;
 mod tests;
 mod validity;
 
-pub use accept::{Alpn, TlsAcceptor};
 pub use client::{ClientTls, ClientTlsOptions};
-pub use connect::TlsConnector;
 pub(crate) use connect::open;
-pub use error::{AcceptError, ConnectError, SubjectError, TlsError};
+pub use error::TlsError;
 pub use load::{IdentityFiles, Reloaded};
 pub use server::{ServerTls, TlsFiles};
-pub use subject::{CertificateSubject, peer_subject};
+
+// Internals of the program, which were released as public.
+#[doc(hidden)]
+pub use self::{
+    accept::{Alpn, TlsAcceptor},
+    connect::TlsConnector,
+    error::{AcceptError, ConnectError, SubjectError},
+    subject::{CertificateSubject, peer_subject},
+};

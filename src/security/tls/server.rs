@@ -64,6 +64,7 @@ impl ServerTls {
 
     /// Creates an acceptor for connections with this protocol.
     #[must_use]
+    #[doc(hidden)]
     pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
         TlsAcceptor::new(Arc::clone(self), alpn)
     }

@@ -39,6 +39,7 @@ impl Verifier {
     /// # Errors
     ///
     /// The token is refused. The error says why, for logs.
+    #[doc(hidden)]
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let parts = TokenParts::of(token)?;
         let algorithm =

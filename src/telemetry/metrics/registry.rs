@@ -21,8 +21,10 @@ use super::requests::RequestMetrics;
 #[derive(Debug)]
 pub struct Metrics {
     /// Appends, reads, syncs and recovery.
+    #[doc(hidden)]
     pub log: LogMetrics,
     /// Connections and requests.
+    #[doc(hidden)]
     pub requests: RequestMetrics,
     /// The mutex is a plain one, since nothing awaits while it is locked.
     registry: Mutex<Registry>,
@@ -58,23 +60,27 @@ impl Metrics {
         }
     }
 
-    /// Shows the figures of a log, as long as there are any. Call this, and each method below, once for a server.
+    /// Shows the figures of a log, as long as there are any. Call each `watch_` method once for a server.
+    #[doc(hidden)]
     pub fn watch_log(&self, figures: impl Fn() -> Option<LogFigures> + Send + Sync + 'static) {
         self.collect(LogCollector(Box::new(figures)));
     }
 
     /// Shows the figures of a file system, as long as there are any.
+    #[doc(hidden)]
     pub fn watch_disk(&self, figures: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
         self.collect(DiskCollector(Box::new(figures)));
     }
 
     /// Shows how a server sees its cluster, as long as it belongs to one.
+    #[doc(hidden)]
     pub fn watch_raft(&self, figures: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
         self.collect(RaftCollector(Box::new(figures)));
     }
 
     /// Shows the numbers of requests that were refused: since their sender lacked the permission, and since they had no
     /// valid credentials.
+    #[doc(hidden)]
     pub fn watch_denials(
         &self,
         denied: impl Fn() -> u64 + Send + Sync + 'static,
@@ -85,6 +91,7 @@ impl Metrics {
     }
 
     /// Shows when the server's current certificate expires.
+    #[doc(hidden)]
     pub fn watch_certificate(
         &self,
         expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,
@@ -97,6 +104,7 @@ impl Metrics {
     }
 
     /// Shows when the server's current certificate for the other servers of its cluster expires.
+    #[doc(hidden)]
     pub fn watch_peer_certificate(
         &self,
         expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,
