@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio::net::TcpListener;
 
-use super::accept_loop::AcceptLoop;
 use super::addresses::{Addresses, Entrance, public_address};
-use super::limit_warnings::LimitWarnings;
-use super::{Protection, ServerConfig, Shutdown, connection, grpc, http};
+use super::connection::accept_loop::AcceptLoop;
+use super::limits::warnings::LimitWarnings;
+use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
 use crate::service::CommitLog;
 use crate::telemetry::{Metrics, Protocol};
 
@@ -130,7 +130,7 @@ impl<L: CommitLog> Server<L> {
             let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
             let serve = move |stream, slots| {
                 let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
-                connection::serve_http(stream, router.clone(), slots, config, shutdown)
+                serve_connection::serve_http(stream, router.clone(), slots, config, shutdown)
             };
             accept_loop(Protocol::Http).run(listener, LimitWarnings::default(), serve).await;
         };
@@ -142,7 +142,7 @@ impl<L: CommitLog> Server<L> {
                 (Arc::new(calls), Arc::clone(&config), shutdown.clone());
             let serve = move |stream, slots| {
                 let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
-                connection::serve_grpc(stream, Arc::clone(&calls), slots, config, shutdown)
+                serve_connection::serve_grpc(stream, Arc::clone(&calls), slots, config, shutdown)
             };
             accept_loop(Protocol::Grpc).run(listener, LimitWarnings::default(), serve).await;
         };
@@ -182,7 +182,13 @@ impl<L: CommitLog> Server<L> {
             shutdown: end.clone(),
         };
         let serve = move |stream, slots| {
-            connection::serve_http(stream, router.clone(), slots, Arc::clone(&config), end.clone())
+            serve_connection::serve_http(
+                stream,
+                router.clone(),
+                slots,
+                Arc::clone(&config),
+                end.clone(),
+            )
         };
         accept_loop.run(listener, LimitWarnings::for_probes(), serve).await;
     }

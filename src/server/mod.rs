@@ -1,5 +1,8 @@
 //! Serves a [`CommitLog`](crate::service::CommitLog) over HTTP and gRPC, and limits what clients may cost.
 //!
+//! `listen` runs the server, and `serve_connection` passes each connection to `http` or `grpc`. Those two import
+//! `connection`, which imports `limits`. The other files are shared by the folders, and import none of them.
+//!
 //! How a server stops
 //! 1. A signal or a test requests the [`Shutdown`] that was passed to [`run`].
 //! 2. The listeners are closed, so there are no new connections.
@@ -15,31 +18,19 @@
 //! - A panic ends one request only: its client gets an error, and the server goes on.
 //! - This layer doesn't know about files.
 
-mod accept_loop;
-mod address_slots;
 mod addresses;
 mod admission;
-mod answer_budget;
-mod byte_budget;
 mod config;
 mod connection;
-mod connection_slots;
 mod grpc;
-mod head_deadline;
 mod http;
-mod incomplete_answer;
-mod limit_warnings;
+mod limits;
 mod listen;
-mod open_calls;
 mod panics;
-mod peer;
-mod record_check;
 mod rejection_log;
-mod send_queue;
+mod serve_connection;
 mod shutdown;
-mod slot_holder;
 mod status_table;
-mod timestamps;
 
 pub(crate) use addresses::reachable;
 pub use config::{MIN_HEADER_BYTES, Protection, ServerConfig};

@@ -1,5 +1,6 @@
 //! The limits of a server in docs/reliability.md are exact: each figure is taken from the page and passes, and one more
-//! doesn't. The memory for responses can't be seen from outside, so src/server/answer_budget.rs tries that figure.
+//! doesn't. The memory for responses can't be seen from outside, so src/server/limits/response_budget.rs
+//! tests that limit.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;

@@ -3,7 +3,7 @@
 use tonic::Status;
 
 use super::status::{invalid, with_record_number};
-use crate::server::timestamps::check_unit;
+use crate::server::limits::timestamps::check_unit;
 use crate::service::{Batch, NewRecord, Offset};
 use crate::wire::v1;
 

@@ -8,8 +8,8 @@ use tonic::{Code, Status, Streaming};
 use super::batch::new_record;
 use super::status::status;
 use crate::log::TYPE_LOST;
-use crate::server::byte_budget::{ByteBudget, Reservation};
-use crate::server::timestamps::TimestampLimit;
+use crate::server::limits::byte_budget::{ByteBudget, Reservation};
+use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{Batch, NewRecord, Offset, ServiceError};
 use crate::wire::v1;
 

@@ -12,7 +12,7 @@ use tonic::Status;
 
 use super::status::status;
 use crate::server::Shutdown;
-use crate::server::answer_budget::{AnswerBudget, ReservationSlot};
+use crate::server::limits::response_budget::{AnswerBudget, ReservationSlot};
 use crate::service::{Chunk, CommitLog, Offset, ScanLimits, ServiceError};
 use crate::wire::v1;
 

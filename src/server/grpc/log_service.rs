@@ -16,9 +16,9 @@ use super::produce::{self, Acknowledgements, AppendTarget};
 use super::status::{invalid, status, with_record_number};
 use crate::server::Shutdown;
 use crate::server::addresses::Entrance;
-use crate::server::answer_budget::{AnswerBudget, ReservationSlot};
-use crate::server::record_check::check_records;
-use crate::server::timestamps::TimestampLimit;
+use crate::server::limits::record_check::check_records;
+use crate::server::limits::response_budget::{AnswerBudget, ReservationSlot};
+use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
     Appended, Batch, BatchSize, CommitLog, Offset, Record, ServerInfo, ServerRole, ServiceError,
 };

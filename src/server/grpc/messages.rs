@@ -20,7 +20,7 @@ use super::access;
 use super::status::{status, too_long, too_slow};
 use crate::server::ServerConfig;
 use crate::server::admission::{Access, Lease};
-use crate::server::byte_budget::{ByteBudget, Reservation};
+use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::ServiceError;
 
 /// The length of the prefix of each message, which says whether it is compressed, and how long it is.

@@ -9,9 +9,9 @@ use super::origin::Origins;
 use crate::server::Shutdown;
 use crate::server::addresses::Addresses;
 use crate::server::admission::Admission;
-use crate::server::answer_budget::AnswerBudget;
+use crate::server::limits::response_budget::AnswerBudget;
+use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
-use crate::server::timestamps::TimestampLimit;
 use crate::service::{CommitLog, Offset, Record, ServiceError};
 use crate::telemetry::Metrics;
 

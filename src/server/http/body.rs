@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::request_error::RequestError;
 use crate::server::ServerConfig;
-use crate::server::byte_budget::{ByteBudget, Reservation};
+use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 
 /// The limits, and the memory that all bodies share.
 #[derive(Clone, Debug)]

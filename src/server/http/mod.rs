@@ -1,4 +1,11 @@
 //! The HTTP interface: its routes, and what every request has in common.
+//!
+//! - `routes`, `resource`, `app`: routing and shared state
+//! - `guarded_handler`, `origin`, `cors`, `request_log`, `path`: middleware
+//! - `query`, `accept`, `body`, `coding`, `inflate`, `zstd`: parse a request
+//! - `request_error`, `problem`, `document`: errors and JSON responses
+//! - `v1`, `original`, `health`, `metrics`, `welcome`: the handlers
+//! - `openapi`, `schemas`: the OpenAPI document
 
 mod accept;
 mod app;

@@ -12,7 +12,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::request_error::RequestError;
-use crate::server::record_check::InvalidRecord;
+use crate::server::limits::record_check::InvalidRecord;
 use crate::server::rejection_log::Rejection;
 use crate::server::status_table::{StatusRow, status_row};
 use crate::service::ServiceError;

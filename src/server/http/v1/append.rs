@@ -22,7 +22,7 @@ use super::body_type::BodyType;
 use super::labels::Labels;
 use super::split::Split;
 use super::{batch, charset};
-use crate::server::record_check::check_records;
+use crate::server::limits::record_check::check_records;
 use crate::service::{self, Batch, CommitLog, Header, NewRecord, Offset};
 
 const KNOWN: &[&str] = &["expect_offset", "split"];

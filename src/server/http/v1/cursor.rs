@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::server::answer_budget::AnswerBudget;
+use crate::server::limits::response_budget::AnswerBudget;
 use crate::service::{Chunk, CommitLog, Offset, ScanLimits, ServiceError};
 use crate::text::time::now_us;
 

@@ -22,8 +22,8 @@ use super::list_query::{ID_BEFORE_ALL, ListQuery};
 use super::list_response::{log_cut_off, response};
 use crate::log::LogError;
 use crate::server::Shutdown;
-use crate::server::answer_budget::AnswerBudget;
-use crate::server::peer::{self, Peer};
+use crate::server::connection::peer::{self, Peer};
+use crate::server::limits::response_budget::AnswerBudget;
 use crate::service::{Chunk, CommitLog, Offset, ServiceError};
 
 /// After this time without a record, a comment is sent. It shows proxies that the connection is alive, and shows the

@@ -13,7 +13,7 @@ use super::super::problem::Problem;
 use super::cursor::ReadLimits;
 use super::list_query::ListQuery;
 use super::{events, ndjson, page};
-use crate::server::peer::{self, Peer};
+use crate::server::connection::peer::{self, Peer};
 use crate::service::{CommitLog, ServiceError};
 
 const TEXT: &str = "text/plain; charset=utf-8";

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::ServerConfig;
+use crate::server::ServerConfig;
 use crate::telemetry::Protocol;
 
 /// The least time between two equal warnings, so that many clients don't fill the log.
@@ -13,7 +13,7 @@ const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Writes each kind of warning at most once in each interval.
 #[derive(Debug, Default)]
-pub(super) struct LimitWarnings {
+pub(crate) struct LimitWarnings {
     /// Whether they are about probes, whose limits have no flags.
     is_for_probes: bool,
     all_wait: Pacer,
@@ -38,12 +38,12 @@ impl Pacer {
 
 impl LimitWarnings {
     /// Creates the warnings of the port for probes.
-    pub(super) fn for_probes() -> LimitWarnings {
+    pub(crate) fn for_probes() -> LimitWarnings {
         LimitWarnings { is_for_probes: true, ..LimitWarnings::default() }
     }
 
     /// Warns that a connection waits until any other one ends.
-    pub(super) fn all_wait(&mut self, protocol: Protocol, config: &ServerConfig) {
+    pub(crate) fn all_wait(&mut self, protocol: Protocol, config: &ServerConfig) {
         if self.is_for_probes {
             return self.probes_wait();
         }
@@ -56,7 +56,7 @@ impl LimitWarnings {
     }
 
     /// Warns that a connection waits until another one from its address ends.
-    pub(super) fn address_waits(
+    pub(crate) fn address_waits(
         &mut self,
         protocol: Protocol,
         address: IpAddr,
@@ -75,7 +75,7 @@ impl LimitWarnings {
     }
 
     /// Warns that a connection is closed, because too many from its address wait already.
-    pub(super) fn address_closed(
+    pub(crate) fn address_closed(
         &mut self,
         protocol: Protocol,
         address: IpAddr,

@@ -31,7 +31,7 @@ const MAY_RESET: u8 = 4;
 
 /// The state of the answer that a connection is sending. The connection's stream and the answer's body share it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct AnswerProgress(Arc<AtomicU8>);
+pub(crate) struct AnswerProgress(Arc<AtomicU8>);
 
 impl AnswerProgress {
     fn get(&self) -> u8 {
@@ -43,7 +43,7 @@ impl AnswerProgress {
     }
 
     /// Wraps the body of the next answer, to follow its state.
-    pub(super) fn track<B: Body>(&self, body: B) -> AnswerBody<B> {
+    pub(crate) fn track<B: Body>(&self, body: B) -> AnswerBody<B> {
         // A client that knows the length notices by itself that something is missing.
         if body.size_hint().exact().is_none() {
             self.set(SENDING);
@@ -55,7 +55,7 @@ impl AnswerProgress {
 /// The body of an answer. It holds a failure back until all that came before is sent: hyper ends the connection at a
 /// failure, and drops what it has yet to send.
 #[derive(Debug)]
-pub(super) struct AnswerBody<B: Body> {
+pub(crate) struct AnswerBody<B: Body> {
     body: B,
     failure: Option<B::Error>,
     progress: AnswerProgress,
@@ -104,7 +104,7 @@ impl<B: Body<Error: Unpin> + Unpin> Body for AnswerBody<B> {
 
 /// The stream of a connection, which ends with a reset while an answer is incomplete.
 #[derive(Debug)]
-pub(super) struct ResettingStream<S> {
+pub(crate) struct ResettingStream<S> {
     stream: S,
     progress: AnswerProgress,
     /// Whether the socket is set to end with a reset.
@@ -112,7 +112,7 @@ pub(super) struct ResettingStream<S> {
 }
 
 impl<S: TcpTransport> ResettingStream<S> {
-    pub(super) const fn new(stream: S, progress: AnswerProgress) -> ResettingStream<S> {
+    pub(crate) const fn new(stream: S, progress: AnswerProgress) -> ResettingStream<S> {
         ResettingStream { stream, progress, resets: false }
     }
 

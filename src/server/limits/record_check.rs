@@ -6,14 +6,14 @@ use crate::service::{NewRecord, ServiceError};
 
 /// A record for which its whole batch is rejected.
 #[derive(Debug)]
-pub(super) struct InvalidRecord {
+pub(crate) struct InvalidRecord {
     /// Its place in the request, from 1.
-    pub(super) number: u64,
-    pub(super) error: ServiceError,
+    pub(crate) number: u64,
+    pub(crate) error: ServiceError,
 }
 
 /// Finds the first record that can't be appended.
-pub(super) fn check_records(
+pub(crate) fn check_records(
     records: &[NewRecord],
     max_record_bytes: u64,
     timestamps: TimestampLimit,

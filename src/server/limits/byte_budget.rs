@@ -12,7 +12,7 @@ use crate::service::ServiceError;
 
 /// The bytes that may be reserved at a time. Clones share them.
 #[derive(Clone, Debug)]
-pub(super) struct ByteBudget {
+pub(crate) struct ByteBudget {
     /// One permit for each free byte. It is never closed.
     free: Arc<Semaphore>,
     max_bytes: usize,
@@ -20,22 +20,22 @@ pub(super) struct ByteBudget {
 
 /// Bytes reserved from a budget, which get them back when this is dropped. The default reserves none.
 #[derive(Debug, Default)]
-pub(super) struct Reservation(Option<OwnedSemaphorePermit>);
+pub(crate) struct Reservation(Option<OwnedSemaphorePermit>);
 
 impl ByteBudget {
-    pub(super) fn new(max_bytes: u64) -> ByteBudget {
+    pub(crate) fn new(max_bytes: u64) -> ByteBudget {
         let max_bytes = usize::try_from(max_bytes).unwrap_or(usize::MAX);
         let max_bytes = max_bytes.min(Semaphore::MAX_PERMITS);
         ByteBudget { free: Arc::new(Semaphore::new(max_bytes)), max_bytes }
     }
 
     /// Cuts a size down to the whole budget. What is larger can then still be served, alone.
-    pub(super) fn clamp(&self, n_bytes: u64) -> usize {
+    pub(crate) fn clamp(&self, n_bytes: u64) -> usize {
         usize::try_from(n_bytes).unwrap_or(usize::MAX).min(self.max_bytes)
     }
 
     /// Waits until `n_bytes` are free, and reserves them.
-    pub(super) async fn reserve(&self, n_bytes: usize) -> Reservation {
+    pub(crate) async fn reserve(&self, n_bytes: usize) -> Reservation {
         let n_bytes = u32::try_from(n_bytes.min(self.max_bytes)).unwrap_or(u32::MAX);
         if n_bytes == 0 {
             return Reservation::default();
@@ -47,7 +47,7 @@ impl ByteBudget {
     ///
     /// # Errors
     /// [`ServiceError::Busy`] if too few bytes are free; the reservation stays as it was.
-    pub(super) fn resize(
+    pub(crate) fn resize(
         &self,
         reservation: &mut Reservation,
         n_bytes: usize,
@@ -67,7 +67,7 @@ impl ByteBudget {
     ///
     /// # Errors
     /// [`ServiceError::Busy`] if too few bytes are free; the reservation stays as it was.
-    pub(super) fn grow(
+    pub(crate) fn grow(
         &self,
         reservation: &mut Reservation,
         n_bytes: usize,
@@ -76,11 +76,11 @@ impl ByteBudget {
     }
 
     /// The error for a client whose bytes don't fit in.
-    pub(super) fn busy(&self) -> ServiceError {
+    pub(crate) fn busy(&self) -> ServiceError {
         ServiceError::Busy { waiting_bytes: self.reserved_bytes() as u64 }
     }
 
-    pub(super) fn reserved_bytes(&self) -> usize {
+    pub(crate) fn reserved_bytes(&self) -> usize {
         self.max_bytes - self.free.available_permits()
     }
 }
@@ -91,7 +91,7 @@ impl Reservation {
     }
 
     /// Adds another reservation from the same budget.
-    pub(super) fn merge(&mut self, other: Reservation) {
+    pub(crate) fn merge(&mut self, other: Reservation) {
         match (&mut self.0, other.0) {
             (_, None) => {}
             (Some(permit), Some(other)) => permit.merge(other),
@@ -100,7 +100,7 @@ impl Reservation {
     }
 
     /// Ties the reservation to `bytes`: it ends when their last clone is dropped.
-    pub(super) fn attach_to(self, bytes: impl Into<Bytes>) -> Bytes {
+    pub(crate) fn attach_to(self, bytes: impl Into<Bytes>) -> Bytes {
         let bytes = bytes.into();
         match self.0 {
             None => bytes,

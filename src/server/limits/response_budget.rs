@@ -25,7 +25,7 @@ const MIN_BUDGET_BYTES: u64 = 24 << 20;
 
 /// The memory for answers of one interface.
 #[derive(Debug)]
-pub(super) struct AnswerBudget {
+pub(crate) struct AnswerBudget {
     budget: ByteBudget,
     /// One permit for each read at a time: the size of an answer is known only after it was read into memory.
     readers: Semaphore,
@@ -36,16 +36,16 @@ pub(super) struct AnswerBudget {
 /// Carries the reservation for an answer of gRPC from the method, which makes a message, to the body with its bytes:
 /// tonic encodes one into the other. An extension of the request.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ReservationSlot(Arc<Mutex<Reservation>>);
+pub(crate) struct ReservationSlot(Arc<Mutex<Reservation>>);
 
 impl ReservationSlot {
     /// Adds the reservation for the next message.
-    pub(super) fn put(&self, reservation: Reservation) {
+    pub(crate) fn put(&self, reservation: Reservation) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).merge(reservation);
     }
 
     /// Attaches reservations to the bytes of an answer's body, so that each lasts until its bytes are sent.
-    pub(super) fn attach_to(self, body: Body) -> Body {
+    pub(crate) fn attach_to(self, body: Body) -> Body {
         Body::new(body.map_frame(move |frame| {
             frame.map_data(|bytes| {
                 let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -57,7 +57,7 @@ impl ReservationSlot {
 
 impl AnswerBudget {
     /// Memory for two answers with the longest record; `max_wait` is how long an answer waits for it.
-    pub(super) fn new(max_record_bytes: u64, max_wait: Duration) -> AnswerBudget {
+    pub(crate) fn new(max_record_bytes: u64, max_wait: Duration) -> AnswerBudget {
         // In base64, and with the JSON around it.
         let max_bytes = max_record_bytes.saturating_mul(3).max(MIN_BUDGET_BYTES);
         let n_readers = thread::available_parallelism().map_or(2, usize::from).saturating_mul(2);
@@ -69,7 +69,7 @@ impl AnswerBudget {
     ///
     /// # Errors
     /// The error of `read`; [`ServiceError::Busy`] if there is no memory for too long.
-    pub(super) async fn read<T, F: Future<Output = Result<T, ServiceError>>>(
+    pub(crate) async fn read<T, F: Future<Output = Result<T, ServiceError>>>(
         &self,
         read: impl Fn() -> F,
         n_bytes: impl Fn(&T) -> usize,
@@ -128,7 +128,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_budget_is_that_of_the_manual() {
-        let manual = include_str!("../../docs/reliability.md");
+        let manual = include_str!("../../../docs/reliability.md");
         let (_, row) = manual.split_once("| responses of all readers").expect("the row");
         let mut figures = row.split([' ', ',']).filter_map(|word| word.parse::<usize>().ok());
         let (free_kib, all_mib) = (figures.next().expect("KiB"), figures.next().expect("MiB"));

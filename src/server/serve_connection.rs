@@ -26,13 +26,13 @@ use tokio_rustls::server::TlsStream;
 use tower::Service;
 
 use super::admission::Certificate;
+use super::connection::head_deadline::{HeadDeadline, RequestTracker};
+use super::connection::incomplete_response::{AnswerProgress, ResettingStream};
+use super::connection::peer::{Peer, PeerStream};
+use super::connection::send_queue::TcpTransport;
+use super::connection::slot_holder::SlotHolder;
 use super::grpc::{Calls, LongCalls, N_SHORT_CALLS};
-use super::head_deadline::{HeadDeadline, RequestTracker};
-use super::incomplete_answer::{AnswerProgress, ResettingStream};
-use super::peer::{Peer, PeerStream};
 use super::rejection_log::ClientAddress;
-use super::send_queue::TcpTransport;
-use super::slot_holder::SlotHolder;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn};
 use crate::service::CommitLog;

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 /// The open calls of one connection. The connection and the code that answers share it.
 #[derive(Clone, Debug)]
-pub(super) struct OpenCalls(Arc<State>);
+pub(crate) struct OpenCalls(Arc<State>);
 
 #[derive(Debug)]
 struct State {
@@ -23,23 +23,23 @@ struct State {
 
 /// An open call, until this is dropped.
 #[derive(Debug)]
-pub(super) struct OpenCall(OpenCalls);
+pub(crate) struct OpenCall(OpenCalls);
 
 impl OpenCalls {
-    pub(super) fn new() -> OpenCalls {
+    pub(crate) fn new() -> OpenCalls {
         let (n_open, ended_us) = (AtomicUsize::new(0), AtomicU64::new(0));
         let none_open = Notify::new();
         OpenCalls(Arc::new(State { began: Instant::now(), n_open, ended_us, none_open }))
     }
 
-    pub(super) fn begin(&self) -> OpenCall {
+    pub(crate) fn begin(&self) -> OpenCall {
         self.0.n_open.fetch_add(1, Ordering::AcqRel);
         OpenCall(self.clone())
     }
 
     /// Waits until no call has been open for `limit`. Sleeps until the earliest time at which that can be true, so
     /// calls don't have to wake it.
-    pub(super) async fn idle_for(&self, limit: Duration) {
+    pub(crate) async fn idle_for(&self, limit: Duration) {
         loop {
             let idle = self.idle();
             if idle.is_some_and(|idle| idle >= limit) {
@@ -50,12 +50,12 @@ impl OpenCalls {
     }
 
     /// Whether a call has ended.
-    pub(super) fn has_ended_one(&self) -> bool {
+    pub(crate) fn has_ended_one(&self) -> bool {
         self.0.ended_us.load(Ordering::Acquire) > 0
     }
 
     /// Waits for a moment when no call is open.
-    pub(super) async fn none_open(&self) {
+    pub(crate) async fn none_open(&self) {
         loop {
             let none_open = self.0.none_open.notified();
             if self.0.n_open.load(Ordering::Acquire) == 0 {

@@ -5,24 +5,24 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use super::ServerConfig;
+use crate::server::ServerConfig;
 use crate::service::{NewRecord, ServiceError};
 use crate::text::time::display_time;
 use crate::text::unix_time::Unit;
 
 /// How far ahead of the clock a timestamp may be.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TimestampLimit {
+pub(crate) struct TimestampLimit {
     max_ahead: Duration,
 }
 
 impl TimestampLimit {
-    pub(super) const fn new(config: &ServerConfig) -> TimestampLimit {
+    pub(crate) const fn new(config: &ServerConfig) -> TimestampLimit {
         TimestampLimit { max_ahead: config.max_timestamp_ahead }
     }
 
     /// Refuses a record whose timestamp is too far ahead.
-    pub(super) fn check(self, record: &NewRecord) -> Result<(), ServiceError> {
+    pub(crate) fn check(self, record: &NewRecord) -> Result<(), ServiceError> {
         let Some(timestamp_us) = record.timestamp_us else { return Ok(()) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let latest = now.saturating_add(self.max_ahead).as_micros();
@@ -39,7 +39,7 @@ impl TimestampLimit {
 ///
 /// # Errors
 /// A message that names the likely unit.
-pub(super) fn check_unit(timestamp_us: Option<u64>) -> Result<(), String> {
+pub(crate) fn check_unit(timestamp_us: Option<u64>) -> Result<(), String> {
     let Some(number) = timestamp_us else { return Ok(()) };
     match Unit::of(number) {
         None | Some(Unit::Microseconds) => Ok(()),

@@ -15,22 +15,22 @@ use tokio::net::TcpStream;
 
 /// A TCP stream. It is closed when this and all its [`Peer`]s are dropped.
 #[derive(Debug)]
-pub(super) struct PeerStream(Arc<TcpStream>);
+pub(crate) struct PeerStream(Arc<TcpStream>);
 
 /// The client at the other end.
 #[derive(Clone, Debug)]
-pub(super) struct Peer(Arc<TcpStream>);
+pub(crate) struct Peer(Arc<TcpStream>);
 
 impl PeerStream {
-    pub(super) fn new(stream: TcpStream) -> PeerStream {
+    pub(crate) fn new(stream: TcpStream) -> PeerStream {
         PeerStream(Arc::new(stream))
     }
 
-    pub(super) fn peer(&self) -> Peer {
+    pub(crate) fn peer(&self) -> Peer {
         Peer(Arc::clone(&self.0))
     }
 
-    pub(super) fn socket(&self) -> &TcpStream {
+    pub(crate) fn socket(&self) -> &TcpStream {
         &self.0
     }
 }
@@ -38,7 +38,7 @@ impl PeerStream {
 impl Peer {
     /// Waits until the client has closed its sending half. Waits for ever if the client has already sent its next
     /// request, since the end can't be seen past that.
-    pub(super) async fn gone(&self) {
+    pub(crate) async fn gone(&self) {
         if let Ok(1..) = self.0.peek(&mut [0]).await {
             pending::<()>().await;
         }
@@ -46,14 +46,14 @@ impl Peer {
 }
 
 /// Whether a client has closed its sending half, even if there is a request before the end that nobody has read.
-pub(super) fn has_hung_up(socket: &TcpStream) -> bool {
+pub(crate) fn has_hung_up(socket: &TcpStream) -> bool {
     let no_wait = Timespec { tv_sec: 0, tv_nsec: 0 };
     poll(&mut [PollFd::new(socket, PollFlags::RDHUP)], Some(&no_wait))
         .is_ok_and(|n_ready| n_ready > 0)
 }
 
 /// Waits until the client has left; for ever if `peer` is `None`, which can't tell.
-pub(super) async fn gone(peer: Option<&Peer>) {
+pub(crate) async fn gone(peer: Option<&Peer>) {
     match peer {
         Some(peer) => peer.gone().await,
         None => pending().await,

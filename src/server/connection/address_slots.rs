@@ -8,7 +8,7 @@ use super::connection_slots::ConnectionSlots;
 
 /// The slots of each address that has a connection.
 #[derive(Debug)]
-pub(super) struct AddressSlots {
+pub(crate) struct AddressSlots {
     /// Kept alive by the connections from the address.
     slots: HashMap<IpAddr, Weak<ConnectionSlots>>,
     n_slots: usize,
@@ -17,11 +17,11 @@ pub(super) struct AddressSlots {
 
 impl AddressSlots {
     /// Gives each address `n_slots` connections at a time, and `max_queued` more that wait.
-    pub(super) fn new(n_slots: usize, max_queued: usize) -> AddressSlots {
+    pub(crate) fn new(n_slots: usize, max_queued: usize) -> AddressSlots {
         AddressSlots { slots: HashMap::new(), n_slots, max_queued }
     }
 
-    pub(super) fn of(&mut self, address: IpAddr) -> Arc<ConnectionSlots> {
+    pub(crate) fn of(&mut self, address: IpAddr) -> Arc<ConnectionSlots> {
         let address = network(address);
         if let Some(slots) = self.slots.get(&address).and_then(Weak::upgrade) {
             return slots;

@@ -36,18 +36,18 @@ const MAX_SHORT_ANSWER_BYTES: u64 = 16 << 10;
 
 /// The slots of one connection, and its open requests.
 #[derive(Debug)]
-pub(super) struct SlotHolder {
+pub(crate) struct SlotHolder {
     address_slots: Arc<ConnectionSlots>,
     all_slots: Arc<ConnectionSlots>,
     /// One of `address_slots` and one of `all_slots`. A plain mutex: nothing awaits while it is locked.
     held: Mutex<[ConnectionSlot; 2]>,
     began: Instant,
-    pub(super) requests: OpenCalls,
+    pub(crate) requests: OpenCalls,
 }
 
 impl SlotHolder {
     /// A connection with a slot of its address, and one of all connections.
-    pub(super) fn new(address_slot: ConnectionSlot, all_slot: ConnectionSlot) -> Arc<SlotHolder> {
+    pub(crate) fn new(address_slot: ConnectionSlot, all_slot: ConnectionSlot) -> Arc<SlotHolder> {
         Arc::new(SlotHolder {
             address_slots: Arc::clone(address_slot.slots()),
             all_slots: Arc::clone(all_slot.slots()),
@@ -58,7 +58,7 @@ impl SlotHolder {
     }
 
     /// Adds `Connection: close` to an answer of HTTP if another connection waits for a slot.
-    pub(super) async fn answer<B: Body>(
+    pub(crate) async fn answer<B: Body>(
         self: Arc<Self>,
         version: Version,
         answer: impl Future<Output = Result<Response<B>, Infallible>>,
@@ -80,7 +80,7 @@ impl SlotHolder {
     }
 
     /// Waits until this connection of HTTP has to be closed while it is idle.
-    pub(super) async fn http_end(&self) {
+    pub(crate) async fn http_end(&self) {
         loop {
             self.demand().await;
             self.requests.idle_for(MIN_HTTP_IDLE).await;
@@ -94,7 +94,7 @@ impl SlotHolder {
     }
 
     /// Waits until this connection of gRPC has to end, at a moment when no call is open.
-    pub(super) async fn grpc_end(&self) {
+    pub(crate) async fn grpc_end(&self) {
         loop {
             self.demand().await;
             sleep_until(self.began + self.min_grpc_age()).await;
@@ -106,7 +106,7 @@ impl SlotHolder {
     }
 
     /// Takes back that this connection ends: its client goes on using it, so another one has to end.
-    pub(super) fn keep_slots(&self) {
+    pub(crate) fn keep_slots(&self) {
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         held.iter_mut().for_each(ConnectionSlot::keep);
     }

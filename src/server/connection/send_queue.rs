@@ -12,7 +12,7 @@ use tokio_rustls::server::TlsStream;
 use super::peer::PeerStream;
 
 /// A stream that runs over a TCP socket.
-pub(super) trait TcpTransport {
+pub(crate) trait TcpTransport {
     fn socket(&self) -> &TcpStream;
 }
 
@@ -30,7 +30,7 @@ impl TcpTransport for TlsStream<TcpStream> {
 
 /// Ready once the socket's send queue is empty. The queue holds little from then on, which makes writes slow, so this
 /// is for a socket that is about to close.
-pub(super) fn poll_sent(socket: &TcpStream, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+pub(crate) fn poll_sent(socket: &TcpStream, context: &mut Context<'_>) -> Poll<io::Result<()>> {
     // With this option the socket is writable only when all is sent.
     SockRef::from(socket).set_tcp_notsent_lowat(1)?;
     loop {

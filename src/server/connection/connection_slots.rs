@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 /// The slots and the queue for them.
 #[derive(Debug)]
-pub(super) struct ConnectionSlots {
+pub(crate) struct ConnectionSlots {
     state: Mutex<SlotState>,
     max_queued: usize,
     /// Whether there is demand: more connections wait than are about to end.
@@ -30,21 +30,21 @@ struct SlotState {
 
 /// The slot of one connection. Dropping it hands it to the connection that has waited longest.
 #[derive(Debug)]
-pub(super) struct ConnectionSlot {
+pub(crate) struct ConnectionSlot {
     slots: Arc<ConnectionSlots>,
     is_ending: bool,
 }
 
 /// A place in the queue. Dropping it leaves the queue.
 #[derive(Debug)]
-pub(super) struct QueueTicket {
+pub(crate) struct QueueTicket {
     slots: Arc<ConnectionSlots>,
     slot: oneshot::Receiver<ConnectionSlot>,
 }
 
 /// What a new connection gets.
 #[derive(Debug)]
-pub(super) enum SlotClaim {
+pub(crate) enum SlotClaim {
     Slot(ConnectionSlot),
     Queued(QueueTicket),
     /// No slot is free, and the queue is full.
@@ -53,7 +53,7 @@ pub(super) enum SlotClaim {
 
 impl SlotClaim {
     /// Waits for the slot. A claim that was refused never gets one.
-    pub(super) async fn slot(self) -> ConnectionSlot {
+    pub(crate) async fn slot(self) -> ConnectionSlot {
         match self {
             SlotClaim::Slot(slot) => slot,
             SlotClaim::Queued(ticket) => ticket.slot().await,
@@ -63,7 +63,7 @@ impl SlotClaim {
 }
 
 impl ConnectionSlots {
-    pub(super) fn new(n_slots: usize, max_queued: usize) -> Arc<ConnectionSlots> {
+    pub(crate) fn new(n_slots: usize, max_queued: usize) -> Arc<ConnectionSlots> {
         let state =
             SlotState { n_free: n_slots, queue: VecDeque::new(), n_ending: 0, demand_since: None };
         let (demand, _) = watch::channel(false);
@@ -71,7 +71,7 @@ impl ConnectionSlots {
     }
 
     /// Takes a free slot, or else a place in the queue.
-    pub(super) fn claim(self: &Arc<Self>) -> SlotClaim {
+    pub(crate) fn claim(self: &Arc<Self>) -> SlotClaim {
         let mut state = self.state();
         if state.n_free > 0 {
             state.n_free -= 1;
@@ -87,17 +87,17 @@ impl ConnectionSlots {
     }
 
     /// Waits until there is demand: a connection waits, and none has agreed to end for it.
-    pub(super) async fn demand(&self) {
+    pub(crate) async fn demand(&self) {
         // The sender is in `self`, so there is no error.
         let _ = self.demand.subscribe().wait_for(|has_demand| *has_demand).await;
     }
 
-    pub(super) fn has_demand(&self) -> bool {
+    pub(crate) fn has_demand(&self) -> bool {
         *self.demand.borrow()
     }
 
     /// For how long there has been demand; zero if there is none.
-    pub(super) fn demand_age(&self) -> Duration {
+    pub(crate) fn demand_age(&self) -> Duration {
         self.state().demand_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
@@ -118,13 +118,13 @@ impl ConnectionSlots {
 }
 
 impl ConnectionSlot {
-    pub(super) const fn slots(&self) -> &Arc<ConnectionSlots> {
+    pub(crate) const fn slots(&self) -> &Arc<ConnectionSlots> {
         &self.slots
     }
 
     /// Whether the connection has to end, because another one waits for its slot. A caller that gets `true` must end
     /// the connection: nobody else is asked to.
-    pub(super) fn must_end(&mut self) -> bool {
+    pub(crate) fn must_end(&mut self) -> bool {
         let mut state = self.slots.state();
         if !self.is_ending && state.queue.len() > state.n_ending {
             state.n_ending += 1;
@@ -135,7 +135,7 @@ impl ConnectionSlot {
     }
 
     /// Takes back what [`ConnectionSlot::must_end`] has agreed to, so that another connection is asked to end.
-    pub(super) fn keep(&mut self) {
+    pub(crate) fn keep(&mut self) {
         if std::mem::take(&mut self.is_ending) {
             let mut state = self.slots.state();
             state.n_ending -= 1;
@@ -161,7 +161,7 @@ impl Drop for ConnectionSlot {
 
 impl QueueTicket {
     /// Waits for the slot.
-    pub(super) async fn slot(mut self) -> ConnectionSlot {
+    pub(crate) async fn slot(mut self) -> ConnectionSlot {
         match (&mut self.slot).await {
             Ok(slot) => slot,
             // A sender is dropped only after it has sent a slot.

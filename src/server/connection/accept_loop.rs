@@ -17,10 +17,10 @@ use tokio::time::{sleep, timeout};
 
 use super::address_slots::AddressSlots;
 use super::connection_slots::{ConnectionSlot, ConnectionSlots, SlotClaim};
-use super::limit_warnings::LimitWarnings;
 use super::peer::has_hung_up;
 use super::slot_holder::SlotHolder;
-use super::{ServerConfig, Shutdown};
+use crate::server::limits::warnings::LimitWarnings;
+use crate::server::{ServerConfig, Shutdown};
 use crate::telemetry::{Metrics, Protocol};
 
 /// How often the server checks whether the client of a waiting connection is still there.
@@ -31,16 +31,16 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(500);
 
 /// Accepts the connections of one interface.
 #[derive(Clone, Debug)]
-pub(super) struct AcceptLoop {
-    pub(super) protocol: Protocol,
-    pub(super) config: Arc<ServerConfig>,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) shutdown: Shutdown,
+pub(crate) struct AcceptLoop {
+    pub(crate) protocol: Protocol,
+    pub(crate) config: Arc<ServerConfig>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) shutdown: Shutdown,
 }
 
 impl AcceptLoop {
     /// Serves each connection with `serve`. Returns after a shutdown, when all connections have ended.
-    pub(super) async fn run<F, S>(
+    pub(crate) async fn run<F, S>(
         mut self,
         listener: TcpListener,
         mut warnings: LimitWarnings,

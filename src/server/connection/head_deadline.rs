@@ -14,7 +14,7 @@ use crate::wire::read_deadline::DeadlineRule;
 
 /// Knows whether a connection is answering a request. The connection's stream and the code that answers share it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RequestTracker(Arc<State>);
+pub(crate) struct RequestTracker(Arc<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -27,11 +27,11 @@ struct State {
 /// A request that is being answered, until this is dropped. All that is read meanwhile belongs to its body, or to later
 /// requests.
 #[derive(Debug)]
-pub(super) struct TrackedRequest(RequestTracker);
+pub(crate) struct TrackedRequest(RequestTracker);
 
 impl RequestTracker {
     /// Notes that the header of a request is complete.
-    pub(super) fn begin(&self, has_body: bool) -> TrackedRequest {
+    pub(crate) fn begin(&self, has_body: bool) -> TrackedRequest {
         self.0.has_body.store(has_body, Ordering::Release);
         self.0.n_requests.fetch_add(1, Ordering::AcqRel);
         self.0.is_answering.store(true, Ordering::Release);
@@ -47,7 +47,7 @@ impl Drop for TrackedRequest {
 
 /// Gives a header a limited time from its first byte on.
 #[derive(Debug)]
-pub(super) struct HeadDeadline {
+pub(crate) struct HeadDeadline {
     tracker: RequestTracker,
     limit: Duration,
     /// The number of requests whose header was complete at the last read.
@@ -62,7 +62,7 @@ pub(super) struct HeadDeadline {
 const END_BYTES: usize = 3;
 
 impl HeadDeadline {
-    pub(super) const fn new(tracker: RequestTracker, limit: Duration) -> HeadDeadline {
+    pub(crate) const fn new(tracker: RequestTracker, limit: Duration) -> HeadDeadline {
         // A new connection is in the state after a complete header.
         let newest = [b'\n'; END_BYTES];
         HeadDeadline { tracker, limit, n_requests: 0, newest, deadline: None }

@@ -1,0 +1,74 @@
+//! Assembles the services of one gRPC listener.
+
+use std::sync::Arc;
+
+use tonic::codec::CompressionEncoding::Gzip;
+use tonic::service::Routes;
+
+use super::call::Calls;
+use super::call_metrics::CallMetrics;
+use super::cluster_service::ClusterService;
+use super::health::HealthService;
+use super::log_service::LogService;
+use super::messages::MessageLimits;
+use super::reflection;
+use crate::server::addresses::Entrance;
+use crate::server::admission::Admission;
+use crate::server::limits::response_budget::AnswerBudget;
+use crate::server::limits::timestamps::TimestampLimit;
+use crate::server::rejection_log::RejectionLog;
+use crate::server::{ServerConfig, Shutdown};
+use crate::service::CommitLog;
+use crate::telemetry::{Metrics, Protocol};
+use crate::wire::v1::log_server::LogServer;
+
+/// The length of a message without the value, key and headers of its record.
+const MESSAGE_SLACK_BYTES: u64 = 64 * 1024;
+
+/// The least limit on the length of a message, for batches of small records.
+const MIN_MESSAGE_BYTES: u64 = 4 << 20;
+
+/// Creates all services of a log, for clients that come in by `entrance`.
+pub(in crate::server) fn calls<L: CommitLog>(
+    log: Arc<L>,
+    config: &ServerConfig,
+    entrance: Entrance,
+    metrics: &Metrics,
+    shutdown: Shutdown,
+) -> Calls<L> {
+    let max_message_bytes = max_message_bytes(config.max_record_bytes);
+    let limits = Arc::new(MessageLimits::new(config, max_message_bytes));
+    let timestamps = TimestampLimit::new(config);
+    let answers = Arc::new(AnswerBudget::new(config.max_record_bytes, config.write_stall_timeout));
+    let health = HealthService::server(Arc::clone(&log), shutdown.clone());
+    let cluster = ClusterService::server(Arc::clone(&log));
+    let service = LogService {
+        log: Arc::clone(&log),
+        answers,
+        limits: Arc::clone(&limits),
+        timestamps,
+        entrance,
+        shutdown,
+    };
+    let methods = LogServer::new(service)
+        .max_decoding_message_size(max_message_bytes)
+        .max_encoding_message_size(usize::MAX)
+        .accept_compressed(Gzip)
+        .send_compressed(Gzip);
+    Calls {
+        log,
+        methods,
+        others: reflection::add_to(Routes::new(health).add_service(cluster))
+            .prepare()
+            .into_axum_router(),
+        admission: Admission::by(config.protection.guard.clone()),
+        limits,
+        metrics: CallMetrics::by(metrics),
+        rejections: Arc::new(RejectionLog::new(Protocol::Grpc)),
+    }
+}
+
+fn max_message_bytes(max_record_bytes: u64) -> usize {
+    let bytes = max_record_bytes.max(MIN_MESSAGE_BYTES).saturating_add(MESSAGE_SLACK_BYTES);
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}

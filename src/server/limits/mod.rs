@@ -1,0 +1,12 @@
+//! Limits on what clients may send and on the memory that they may hold.
+//!
+//! - `byte_budget`: memory that all clients share
+//! - `response_budget`: that budget for responses
+//! - `record_check`, `timestamps`: validate records before they reach the log
+//! - `warnings`: rate-limited warnings about the connection limits
+
+pub(super) mod byte_budget;
+pub(super) mod record_check;
+pub(super) mod response_budget;
+pub(super) mod timestamps;
+pub(super) mod warnings;
