@@ -2,29 +2,36 @@
 //! `--accept-loss` for those that lose data.
 
 use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
 
 use super::context::Context;
 use super::exit::Exit;
+use super::failure::Failure;
 use super::log_dir;
 use super::output::{counted, print_json};
-use crate::log::{self, Consent, LogReader, Offset, RepairStep};
+use crate::log::{self, Consent, LogError, LogReader, Offset, RepairStep};
 
 const DETAILS: &str = "\
 Without --yes it prints a plan and changes nothing.
 
   --yes                 cut torn tails, rebuild indexes, remove empty leftovers: loses nothing
   --yes --accept-loss   also give up the damaged records that the plan names; first their bytes are
-                        saved in a quarantine folder next to the log; all offsets stay the same
+                        saved in a quarantine folder; all offsets stay the same
+
+The quarantine folder is DIR.quarantine, next to the log. It is DIR/quarantine if the log's directory is
+a mount point or nothing may be created next to it. New files belong to the log's owner, also if root runs
+the repair.
 
 Exit codes: 0 nothing is left to do, 7 steps are left that lose nothing, 3 steps are left that lose data.
 
 Examples:
   proglog repair
   proglog repair --yes
-  proglog repair --yes --accept-loss";
+  proglog repair --yes --accept-loss
+  proglog repair --yes --accept-loss --quarantine /var/tmp/quarantine";
 
 /// Show what can be done about damage; do it with --yes
 #[derive(Args, Clone, Debug)]
@@ -34,9 +41,13 @@ pub(crate) struct RepairArgs {
     #[arg(short, long)]
     yes: bool,
 
-    /// With --yes: also give up damaged records; their bytes are saved next to the log
+    /// With --yes: also give up damaged records; their bytes are saved in a quarantine folder
     #[arg(long)]
     accept_loss: bool,
+
+    /// Where to save damaged files, in a numbered folder for each repair
+    #[arg(long, env = "PROGLOG_QUARANTINE", value_name = "DIR")]
+    quarantine: Option<PathBuf>,
 }
 
 /// Prints the plan, or the steps that were carried out.
@@ -66,9 +77,33 @@ fn carry_out(args: &RepairArgs, context: &Context) -> anyhow::Result<Outcome> {
         return Ok(Outcome { planned_only: true, done: Vec::new(), left, quarantine: None });
     }
     let consent = if args.accept_loss { Consent::AcceptLoss } else { Consent::Lossless };
-    let repaired = log::repair(&context.dir, consent)?;
+    let repaired = match &args.quarantine {
+        Some(quarantine) => log::repair_with_quarantine(&context.dir, consent, quarantine),
+        None => log::repair(&context.dir, consent),
+    };
+    let repaired = repaired.map_err(|error| advise(&error, args.quarantine.as_deref()))?;
     let quarantine = repaired.quarantine.map(|path| path.display().to_string());
     Ok(Outcome { planned_only: false, done: repaired.done, left: repaired.left, quarantine })
+}
+
+/// Names `--quarantine` if the copies can't be written.
+fn advise(error: &LogError, chosen: Option<&Path>) -> Failure {
+    let failure = Failure::from(error);
+    let (LogError::Io { path, .. }
+    | LogError::DiskFull { path, .. }
+    | LogError::NotADirectory { path }) = error
+    else {
+        return failure;
+    };
+    let is_quarantine = |dir: &Path| dir.to_string_lossy().ends_with("quarantine");
+    let is_of_quarantine = match chosen {
+        Some(chosen) => path.starts_with(chosen) || chosen.starts_with(path),
+        None => path.ancestors().take(3).any(is_quarantine),
+    };
+    if !is_of_quarantine {
+        return failure;
+    }
+    failure.hint("--quarantine DIR saves the damaged files elsewhere; it needs room for their whole segments")
 }
 
 struct Outcome {

@@ -47,7 +47,9 @@ pub(crate) mod fuzzing;
 
 pub use checking::dump::{DumpedEntry, EntryState, dump_index};
 pub use checking::finding::{Finding, FindingKind};
-pub use checking::repair::{Consent, Repaired, plan_repair, repair, repair_on};
+pub use checking::repair::{
+    Consent, Repaired, plan_repair, repair, repair_on, repair_with_quarantine,
+};
 pub use checking::repair_plan::{Plan, RepairStep};
 pub use checking::verify::{Report, Verdict, verify, verify_on};
 pub use format::headers::{Header, Headers};

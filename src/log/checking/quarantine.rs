@@ -1,39 +1,57 @@
-//! The quarantine: a folder next to the log, with copies of the files that a repair rewrites.
+//! The quarantine: a folder with copies of the files that a repair rewrites. Only the log's owner has access to it.
 
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::log::system::dir::LogDir;
+use crate::log::system::dir::{LogDir, QUARANTINE_DIR, parent_of};
 use crate::log::system::fs::{self, Access};
 use crate::log::types::LogError;
 
-/// The folder of one repair: `DIR.quarantine/N`, where `N` is the first number that isn't used.
+/// The folder of one repair. Its name is the first number that isn't used.
 #[derive(Debug)]
 pub(in crate::log) struct Quarantine {
     dir: LogDir,
 }
 
 impl Quarantine {
-    pub(in crate::log) fn create(log: &LogDir) -> Result<Quarantine, LogError> {
+    /// Creates the folder in `chosen`. By default it is in `DIR.quarantine`, or else in `DIR/quarantine`.
+    pub(in crate::log) fn create(
+        log: &LogDir,
+        chosen: Option<&Path>,
+    ) -> Result<Quarantine, LogError> {
+        if let Some(chosen) = chosen {
+            return Quarantine::create_in(chosen, log);
+        }
         // A path such as `.` has a last name only once it is resolved.
         let resolved = log.fs.resolve(&log.path);
         let resolved = resolved.map_err(|error| LogError::io("resolve", &log.path, error))?;
-        let mut name = resolved.file_name().map_or_else(OsString::new, OsString::from);
-        name.push(".quarantine");
-        let parent = LogDir::open_or_create(Arc::clone(&log.fs), &resolved.with_file_name(name))?;
+        // What is next to a volume may vanish with its container.
+        let is_volume = log.fs.is_mount_point(&resolved);
+        if !is_volume.map_err(|error| LogError::io("look at", &resolved, error))? {
+            let mut name = resolved.file_name().map_or_else(OsString::new, OsString::from);
+            name.push(".quarantine");
+            match Quarantine::create_in(&resolved.with_file_name(name), log) {
+                Err(error) if is_not_writable(&error) => {}
+                created => return created,
+            }
+        }
+        Quarantine::create_in(&resolved.join(QUARANTINE_DIR), log)
+    }
+
+    fn create_in(parent: &Path, log: &LogDir) -> Result<Quarantine, LogError> {
+        if !matches!(log.fs.is_dir(parent), Ok(true)) {
+            LogDir::open_or_create(Arc::clone(&log.fs), parent_of(parent))?;
+            create_private(parent, log)?;
+        }
         let mut number = 1;
         loop {
-            let path = parent.path.join(number.to_string());
-            match log.fs.create_dir(&path) {
-                Ok(()) => {
-                    parent.sync()?;
-                    return Ok(Quarantine { dir: LogDir { fs: Arc::clone(&log.fs), path } });
-                }
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
-                Err(error) => return Err(LogError::io("create the directory", &path, error)),
+            let path = parent.join(number.to_string());
+            if create_private(&path, log)? {
+                return Ok(Quarantine { dir: LogDir { path, ..log.clone() } });
             }
+            number += 1;
         }
     }
 
@@ -51,4 +69,18 @@ impl Quarantine {
     pub(in crate::log) fn into_path(self) -> PathBuf {
         self.dir.path
     }
+}
+
+/// Creates a directory for the log's owner, and syncs its name. Returns `false` if the name is taken.
+fn create_private(path: &Path, log: &LogDir) -> Result<bool, LogError> {
+    match log.fs.create_dir_for(&log.path, path, true) {
+        Ok(()) => LogDir { path: path.into(), ..log.clone() }.sync_parent().map(|()| true),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
+        Err(error) => Err(LogError::io("create the directory", path, error)),
+    }
+}
+
+fn is_not_writable(error: &LogError) -> bool {
+    let LogError::Io { source, .. } = error else { return false };
+    matches!(source.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)
 }

@@ -3,7 +3,7 @@
 //! Invariants
 //! - Without [`Consent::AcceptLoss`] nothing is removed that was ever acknowledged.
 //! - With it, the files of all segments that have to be rewritten are first copied to the
-//!   quarantine folder next to the log, and synced there. A mark takes the place of each lost
+//!   quarantine folder, and synced there. A mark takes the place of each lost
 //!   record, so that offsets stay dense and no offset is used twice.
 
 use std::path::{Path, PathBuf};
@@ -55,13 +55,26 @@ pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
     Ok(Plan { steps: plan(&judged) })
 }
 
-/// Repairs a log by the steps that `consent` allows.
+/// Repairs a log by the steps that `consent` allows. Files with damage are first copied to a numbered folder in
+/// `DIR.quarantine`; in `DIR/quarantine` if `DIR` is a mount point or nothing may be created next to it.
 ///
 /// # Errors
 /// As [`plan_repair`]. A failed call leaves no more damage than there was, so the repair can be run
 /// again.
 pub fn repair(dir: &Path, consent: Consent) -> Result<Repaired, LogError> {
     repair_on(Arc::new(OsFileSystem), dir, consent)
+}
+
+/// Like [`repair`], with the numbered folder in `quarantine`, which is created if it's missing.
+///
+/// # Errors
+/// As [`repair`].
+pub fn repair_with_quarantine(
+    dir: &Path,
+    consent: Consent,
+    quarantine: &Path,
+) -> Result<Repaired, LogError> {
+    carry_out(LogDir::open(Arc::new(OsFileSystem), dir)?, consent, Some(quarantine))
 }
 
 /// Like [`repair`], on any file system.
@@ -73,7 +86,14 @@ pub fn repair_on(
     dir: &Path,
     consent: Consent,
 ) -> Result<Repaired, LogError> {
-    let dir = LogDir::open(fs, dir)?;
+    carry_out(LogDir::open(fs, dir)?, consent, None)
+}
+
+fn carry_out(
+    dir: LogDir,
+    consent: Consent,
+    quarantine: Option<&Path>,
+) -> Result<Repaired, LogError> {
     RaftDir::refuse_member(&dir)?;
     let mut lock = WriterLock::take(&dir)?;
     // Again, since a member may have been created while this waited for the lock.
@@ -88,12 +108,12 @@ pub fn repair_on(
         (repaired.done, repaired.left) = (lossless, lossy);
         return Ok(repaired);
     }
+    let mut quarantine = Quarantine::create(&dir, quarantine)?;
     // Empty segments go before anything is rewritten: after a mark they would look as if records
     // were missing.
     for files in judged.leftovers.drain(..) {
         dir.remove_segment(files)?;
     }
-    let mut quarantine = Quarantine::create(&dir)?;
     rewrite::rewrite_damaged(&dir, &judged, &mut quarantine)?;
     lock.cover(&dir)?;
     repaired.quarantine = Some(quarantine.into_path());

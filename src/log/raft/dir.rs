@@ -50,7 +50,7 @@ impl RaftDir {
     /// Creates the folder, unless it exists.
     pub(in crate::log) fn create(&self) -> Result<(), LogError> {
         let path = &self.dir.path;
-        match self.dir.fs.create_dir(path) {
+        match self.dir.fs.create_dir_for(&self.log.path, path, false) {
             Err(_) if matches!(self.dir.fs.is_dir(path), Ok(true)) => {}
             created => {
                 created.map_err(|error| LogError::io("create the directory", path, error))?;

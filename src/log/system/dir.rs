@@ -15,6 +15,9 @@ use crate::log::types::{LogError, Offset};
 /// The folder in which a server of a cluster keeps its own files. It's no stray.
 pub(in crate::log) const RAFT_DIR: &str = "raft";
 
+/// The folder for a repair's copies if there is no place for them next to the log. It's no stray.
+pub(in crate::log) const QUARANTINE_DIR: &str = "quarantine";
+
 /// What follows the name of a file while [`LogDir::replace_file`] writes its successor.
 const UNFINISHED: &str = ".new";
 
@@ -196,7 +199,7 @@ impl LogDir {
         for entry in entries {
             match parse_name(&entry.name) {
                 Some(name) if !entry.is_dir => note(&mut segments, name),
-                _ if entry.is_dir && entry.name == RAFT_DIR => {}
+                _ if entry.is_dir && [RAFT_DIR, QUARANTINE_DIR].contains(&&*entry.name) => {}
                 _ if is_systems(&entry.name) => {}
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);
@@ -272,7 +275,7 @@ fn absent(fs: &dyn FileSystem, path: &Path) -> LogError {
     LogError::DanglingLink { link: link.to_path_buf(), target }
 }
 
-fn parent_of(path: &Path) -> &Path {
+pub(in crate::log) fn parent_of(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
         _ => Path::new("."),

@@ -2,6 +2,8 @@
 
 mod interface;
 mod os;
+mod ownership;
+mod place;
 mod whole;
 
 pub use interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};

@@ -1,4 +1,4 @@
-//! What the log needs of a file system, as traits. Each method makes one call to the operating system.
+//! What the log needs of a file system, as traits. Each method is one step that can fail.
 
 use std::any::Any;
 use std::fmt;
@@ -68,11 +68,28 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// # Errors
     /// Those of `mkdir`; `AlreadyExists` also if a file has the name.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
+    /// Creates one directory that belongs to the owner of the log in `log`. If it `is_private`, nobody else has access;
+    /// otherwise at most those who have access to the log. By default it is like any other directory.
+    ///
+    /// # Errors
+    /// Those of [`FileSystem::create_dir`]; `PermissionDenied` if it can't be given to the owner.
+    fn create_dir_for(&self, log: &Path, dir: &Path, is_private: bool) -> io::Result<()> {
+        let _ = (log, is_private);
+        self.create_dir(dir)
+    }
     /// Whether `path` is a directory.
     ///
     /// # Errors
     /// Those of `stat`; `NotFound` if nothing has this name.
     fn is_dir(&self, path: &Path) -> io::Result<bool>;
+    /// Whether a directory is on another device than its parent.
+    ///
+    /// # Errors
+    /// Those of `stat`.
+    fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
+        let _ = dir;
+        Ok(false)
+    }
     /// The absolute path of an existing file or directory, with all links resolved.
     ///
     /// # Errors

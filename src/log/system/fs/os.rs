@@ -1,17 +1,22 @@
 //! The file system of the operating system.
 
-use std::fs::{self, File, Metadata, OpenOptions, TryLockError};
+use std::fs::{self, File, Metadata, TryLockError};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{FallocateFlags, FlockOperation};
+use rustix::fs::{AtFlags, FallocateFlags, FlockOperation, OFlags, renameat, unlinkat};
 
 use super::interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
+use super::ownership::Ownership;
+use super::place::Place;
 use crate::log::system::mmap::{MappedFile, Mapping};
 
 /// The file system of the operating system.
+///
+/// A new file gets the owner and the group of the stores beside it, or else of its directory, and no wider mode. Root
+/// follows another user's symbolic link only to something that this user owns.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsFileSystem;
 
@@ -20,8 +25,18 @@ impl FileSystem for OsFileSystem {
         fs::create_dir(dir)
     }
 
+    fn create_dir_for(&self, log: &Path, dir: &Path, is_private: bool) -> io::Result<()> {
+        let ownership = Ownership::of(&Place::of(log)?.open(OFlags::PATH | OFlags::DIRECTORY)?)?;
+        let ownership = if is_private { ownership.private() } else { ownership };
+        ownership.create_dir(&Place::of(dir)?)
+    }
+
     fn is_dir(&self, path: &Path) -> io::Result<bool> {
         Ok(fs::metadata(path)?.is_dir())
+    }
+
+    fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
+        Ok(fs::metadata(dir)?.dev() != fs::metadata(dir.join(".."))?.dev())
     }
 
     fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
@@ -48,20 +63,23 @@ impl FileSystem for OsFileSystem {
     }
 
     fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn StorageFile>> {
-        let file = OpenOptions::new()
-            .read(true)
-            .write(access != Access::Read)
-            .create_new(access == Access::CreateNew)
-            .open(path)?;
-        Ok(Arc::new(OsFile { file }))
+        let place = Place::of(path)?;
+        let file = match access {
+            Access::Read => place.open(OFlags::RDONLY)?,
+            Access::ReadWrite => place.open(OFlags::RDWR)?,
+            Access::CreateNew => Ownership::of(&place.dir)?.create_file(&place)?,
+        };
+        Ok(Arc::new(OsFile { file: file.into() }))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        let place = Place::of(path)?;
+        Ok(unlinkat(&place.dir, place.name, AtFlags::empty())?)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(from, to)
+        let (from, to) = (Place::of(from)?, Place::of(to)?);
+        Ok(renameat(&from.dir, from.name, &to.dir, to.name)?)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
@@ -83,7 +101,7 @@ impl FileSystem for OsFileSystem {
 
     fn lock_file(&self, file: &Path) -> io::Result<Option<DirLock>> {
         // NFS grants an exclusive lock only on a file that is open for writing.
-        try_lock(OpenOptions::new().read(true).write(true).open(file)?, LockKind::Exclusive)
+        try_lock(Place::of(file)?.open(OFlags::RDWR)?.into(), LockKind::Exclusive)
     }
 }
 
