@@ -1,8 +1,9 @@
 //! Signals: which are caught, and which ask the program to stop.
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+use std::{io, thread};
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGXFSZ};
 use signal_hook::flag;
@@ -18,39 +19,47 @@ pub(crate) fn survive_file_size_limit() -> Result<(), Failure> {
     flag::register(SIGXFSZ, seen).map(drop).map_err(|error| failed(&error))
 }
 
-/// A flag that the first SIGINT or SIGTERM sets. The second one kills the process.
+/// Signals within this time count as one: `timeout` sends its signal to the command, and again to its process group.
+const TOGETHER: Duration = Duration::from_millis(250);
+
+/// A flag that the first SIGINT or SIGTERM sets. A later one kills the process.
 pub(crate) fn stop_flag() -> Result<Arc<AtomicBool>, Failure> {
     let stopping = Arc::new(AtomicBool::new(false));
-    kill_once(&[SIGINT, SIGTERM], &stopping).map_err(|error| failed(&error))?;
+    for signal in [SIGINT, SIGTERM] {
+        flag::register(signal, Arc::clone(&stopping)).map_err(|error| failed(&error))?;
+    }
+    watch(&[SIGINT, SIGTERM], drop).map_err(|error| failed(&error))?;
     Ok(stopping)
 }
 
-/// Calls `stop` on a new thread with the first signal that asks the program to stop. The second one kills the process,
-/// except for SIGHUP, which a terminal sends several times when it is closed.
+/// Calls `stop` on a new thread with the first signal that asks the program to stop. A later one kills the process.
 pub(crate) fn on_stop(stop: impl FnOnce(i32) + Send + 'static) -> Result<(), Failure> {
     let ignored = ignored_signals();
-    let is_heeded = |signal: &i32| ignored & mask_of(*signal) == 0;
-    let by_request = [SIGINT, SIGTERM].into_iter().chain([SIGQUIT].into_iter().filter(is_heeded));
-    let killing: Vec<i32> = by_request.collect();
-    kill_once(&killing, &Arc::default()).map_err(|error| failed(&error))?;
-    let heeded = killing.into_iter().chain([SIGHUP].into_iter().filter(is_heeded));
-    let mut signals = Signals::new(heeded).map_err(|error| failed(&error))?;
-    std::thread::spawn(move || {
-        if let Some(signal) = signals.forever().next() {
-            stop(signal);
-        }
-    });
-    Ok(())
+    let heeded = [SIGQUIT, SIGHUP].into_iter().filter(|signal| ignored & mask_of(*signal) == 0);
+    let signals: Vec<i32> = [SIGINT, SIGTERM].into_iter().chain(heeded).collect();
+    watch(&signals, stop).map_err(|error| failed(&error))
 }
 
-/// The first of these signals sets `stopping`; one that comes while it is set has its default effect.
-fn kill_once(signals: &[i32], stopping: &Arc<AtomicBool>) -> io::Result<()> {
-    for &signal in signals {
-        flag::register_conditional_default(signal, Arc::clone(stopping))?;
+/// Calls `stop` with the first of these signals. Once [`TOGETHER`] has passed, they have their default effect again, except
+/// for SIGHUP, which a terminal sends several times when it is closed.
+fn watch(signals: &[i32], stop: impl FnOnce(i32) + Send + 'static) -> io::Result<()> {
+    let mut arriving = Signals::new(signals)?;
+    let is_deadly = Arc::new(AtomicBool::new(false));
+    for &signal in signals.iter().filter(|signal| **signal != SIGHUP) {
+        flag::register_conditional_default(signal, Arc::clone(&is_deadly))?;
     }
-    for &signal in signals {
-        flag::register(signal, Arc::clone(stopping))?;
-    }
+    // `stop` may block, which is when a later signal is needed.
+    let (sender, first) = mpsc::channel();
+    thread::Builder::new().spawn(move || first.recv().map(stop))?;
+    thread::Builder::new().spawn(move || {
+        for signal in arriving.forever() {
+            let _ = sender.send(signal);
+            if signal != SIGHUP {
+                thread::sleep(TOGETHER);
+                return is_deadly.store(true, Ordering::SeqCst);
+            }
+        }
+    })?;
     Ok(())
 }
 

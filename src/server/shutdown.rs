@@ -1,9 +1,13 @@
 //! The signal to stop. It is passed to everything that has to stop, and never global.
 
+use std::time::{Duration, Instant};
 use std::{io, process};
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
+
+/// Signals within this time count as one: `timeout` sends its signal to the command, and again to its process group.
+const TOGETHER: Duration = Duration::from_millis(250);
 
 /// Tells its holder when to stop. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -41,8 +45,8 @@ impl Shutdown {
     }
 }
 
-/// Requests a shutdown at the first SIGINT or SIGTERM, and ends the process at the second. Has to be called within a
-/// Tokio runtime.
+/// Requests a shutdown at the first SIGINT or SIGTERM, and ends the process at the second. Signals within 250 ms count
+/// as one. Has to be called within a Tokio runtime.
 ///
 /// # Errors
 /// The system refuses to handle a signal.
@@ -59,7 +63,13 @@ pub fn trigger_on_signals(trigger: ShutdownTrigger) -> io::Result<()> {
         let (name, _) = next().await;
         tracing::info!("{name}: finishing open requests; a second signal stops the server at once");
         trigger.request();
-        let (name, code) = next().await;
+        let first = Instant::now();
+        let (name, code) = loop {
+            let later = next().await;
+            if first.elapsed() >= TOGETHER {
+                break later;
+            }
+        };
         tracing::warn!("{name}: stopped at once; acknowledged records are safe");
         process::exit(code);
     });

@@ -1,8 +1,9 @@
 //! Signals that end an append: every line that was read is appended, to a directory and to a server.
 
-use std::io::Write;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rustix::io::ioctl_fionread;
 use rustix::process::{Pid, Signal, kill_process};
@@ -81,6 +82,52 @@ fn a_closed_terminal_may_ask_several_times() {
     }
     assert_eq!(wait(&mut child).code(), Some(129));
     assert_eq!(place.run("read").stdout, "one\n");
+}
+
+/// Sends SIGTERM as `timeout` does: to the process, and as soon as that has arrived again, as if to its group.
+fn terminate_twice(pid: Pid) {
+    kill_process(pid, Signal::TERM).expect("the process is there");
+    let path = format!("/proc/{}/status", pid.as_raw_nonzero());
+    let is_pending = |line: &str| line.starts_with("ShdPnd:") && line.ends_with("4000");
+    while std::fs::read_to_string(&path).expect("a status").lines().any(is_pending) {
+        std::thread::yield_now();
+    }
+    kill_process(pid, Signal::TERM).expect("nobody has waited for the process");
+}
+
+#[test]
+fn signals_that_arrive_together_count_once() {
+    let place = Place::new();
+    let mut child = lingering(&mut place.command(["append", "--linger", "1h"]));
+    terminate_twice(Pid::from_child(&child));
+    assert_eq!(wait(&mut child).code(), Some(143));
+    assert_eq!(place.run("read").stdout, "one\n");
+
+    let serving = place.serve_with("--grace 1h");
+    let mut client = TcpStream::connect(serving.http).expect("connected");
+    let head = "POST /v1/records HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n";
+    client.write_all(head.as_bytes()).expect("sent");
+    client.read_exact(&mut [0; 12]).expect("the request is in flight");
+    terminate_twice(serving.pid());
+    client.write_all(b"two").expect("sent");
+    assert_eq!(serving.end().0, Some(0));
+    assert_eq!(place.run("read").stdout, "one\ntwo\n");
+}
+
+#[test]
+fn a_later_signal_kills_a_command_that_is_stuck() {
+    let place = Place::new();
+    place.run_with("append --format raw", &vec![b'x'; 1 << 20]).success();
+    // Nobody reads the rest of the record.
+    let mut child = place.start("read --follow");
+    child.stdout.as_mut().expect("piped").read_exact(&mut [0]).expect("it prints");
+    let deadline = Instant::now() + PATIENCE;
+    while child.try_wait().expect("a process").is_none() {
+        assert!(Instant::now() < deadline, "the process didn't end");
+        signal(&child, Signal::TERM);
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    assert_eq!(wait(&mut child).code(), None);
 }
 
 #[test]

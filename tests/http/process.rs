@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use proglog::log::{Verdict, verify};
 use rustix::process::{Resource, Rlimit, Signal, prlimit};
@@ -77,7 +77,15 @@ fn a_second_signal_ends_it_at_once() {
     while TcpStream::connect(serving.http).is_ok() {
         thread::yield_now();
     }
-    let (code, said) = serving.stop(Signal::TERM);
+    // Signals that arrive together count once. The request's connection ends with the process.
+    thread::scope(|scope| {
+        let closed = scope.spawn(|| client.until_closed());
+        while !closed.is_finished() {
+            serving.signal(Signal::TERM);
+            thread::sleep(Duration::from_millis(10));
+        }
+    });
+    let (code, said) = serving.end();
     assert_eq!(code, Some(143), "{said}");
 }
 
