@@ -50,8 +50,8 @@ Examples:
   tail -f app.log | proglog append --server localhost:8400
 
 A line ends with its delimiter alone: a carriage return before it belongs to the record. The last line
-needs no delimiter. If a record is invalid, the ones before it are appended, and the message names its
-line.";
+needs no delimiter. With --format json, blank lines are skipped. If a record is invalid, the ones before
+it are appended, and the message names its line.";
 
 /// Append records: each line of the files, or of standard input
 #[derive(Args, Clone, Debug)]
@@ -142,6 +142,8 @@ pub(crate) fn run(
         None => failure,
     })?;
     let prints_offsets = args.print_offsets;
+    let dir = args.server.server.is_none().then_some(&*context.dir);
+    inputs.iter().try_for_each(|input| input.check_is_no_output(dir, prints_offsets))?;
     let from_environment = environment::note(&args.from_environment);
     let ended = match args.server.server.clone() {
         #[cfg(feature = "program")]
@@ -186,7 +188,12 @@ fn append_to_directory(
         _ => Failure::from(&error),
     })?;
     recovery_notes::print(context, log.recovery());
-    check_ready(&log, args.first_offset.or(args.expect_offset))?;
+    check_ready(&log, args.first_offset.or(args.expect_offset)).map_err(|error| match error {
+        LogError::OffsetMismatch { expected, next } if args.first_offset.is_some() => {
+            Failure::from(&error).hint(continue_copy(expected, next))
+        }
+        _ => Failure::from(&error),
+    })?;
     let is_highest = args.log.max_record_bytes == MAX_RECORD_BYTES_LIMIT;
     let target = Target {
         sink: &log,
@@ -202,6 +209,18 @@ fn append_to_directory(
     let (tally, signal) = appended?;
     closed.map_err(|error| not_closed(&error, &tally))?;
     Ok((tally, signal))
+}
+
+/// The hint for a `--first-offset` that isn't where the log ends. That offset alone would append the same records again.
+fn continue_copy(first: Offset, next: Offset) -> String {
+    if first > next {
+        return "the log exists and ends before that offset, and a log has no gaps: copy into a new directory".into();
+    }
+    format!(
+        "the log has records already: copy into a new directory; or, if this copy has left none of its source's records \
+         out, continue it with only the newer ones, which `proglog read --offset {next} --format json` prints, and \
+         that offset as the first"
+    )
 }
 
 /// Opens the log. Short appends from scripts may come at the same time, so another writer may soon be done.

@@ -206,7 +206,7 @@ fn print(cluster: &ClusterInfo, out: &mut impl Write) -> io::Result<()> {
             "{:name$}  {:8}  {:>11}  {:>9}  {:>6}  {:>4}  {:>8}  {:8}  {}",
             server.name,
             server.role.as_str(),
-            grouped(server.next_offset.0),
+            server.next_offset.0,
             or_dash(server.lag_records.map(grouped)),
             or_dash(server.lag_ms.map(|ms| format!("{} s", ms / 1000))),
             or_dash(server.disk_percent.map(|percent| format!("{percent} %"))),
@@ -325,9 +325,9 @@ mod tests {
 cluster 000000000000000a, as log-a sees it
 
 NAME   ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     CLIENTS AT
-log-a  leader          1,200          0     0 s   7 %       0 s  now       log-a:8400
-log-b  follower        1,200      9,000     9 s   7 %   -11.2 s  9 s ago   log-b:8400
-c      learner         1,200          -       -     -         -  never     c:8400
+log-a  leader           1200          0     0 s   7 %       0 s  now       log-a:8400
+log-b  follower         1200      9,000     9 s   7 %   -11.2 s  9 s ago   log-b:8400
+c      learner          1200          -       -     -         -  never     c:8400
 
 one more
 log-b: slow

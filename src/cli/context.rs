@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::output::OutputFormat;
 use super::streams::stderr;
+use crate::text::printable::printable;
 
 /// The values of the global flags.
 #[derive(Clone, Debug)]
@@ -22,7 +23,7 @@ impl Context {
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
             // If standard error is closed, there is no way to report that.
-            let _ = stderr().write_all(format!("note: {text}\n").as_bytes());
+            let _ = stderr().write_all(format!("note: {}\n", printable(text)).as_bytes());
         }
     }
 

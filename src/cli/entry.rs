@@ -1,7 +1,7 @@
 //! From the words of the command line to an exit code.
 
 use std::ffi::OsString;
-use std::io::BufWriter;
+use std::io::{self, BufWriter};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -17,9 +17,10 @@ use super::settings::ConfigFile;
 use super::short_help::with_help;
 use super::streams::{print_of_clap, stderr, stdout};
 use super::{
-    append, bench, completions, dump_index, file_limit, info, log_target, logging, man, missing,
-    read, repair, settings, signals, truncate, verify,
+    append, bench, completions, dump_index, file_limit, info, log_files, log_target, logging, man,
+    missing, read, repair, settings, signals, truncate, usage_error, verify,
 };
+use crate::text::printable::Escaping;
 
 /// Runs `proglog` with the command line of this process, prints results and errors, and returns the exit code.
 #[must_use]
@@ -90,11 +91,13 @@ fn complete(
 /// Ends the program when there is no command to run: prints the help that was requested, or reports the mistake.
 fn print_usage(error: anyhow::Error, words: &[OsString]) -> Exit {
     let format = output_format(words);
-    let error = match error.downcast::<clap::Error>() {
+    let mut error = match error.downcast::<clap::Error>() {
         Ok(error) => error,
         Err(error) => return report(error, format, words),
     };
-    if format == OutputFormat::Json && error.use_stderr() {
+    // In clap's own text, foreign escape sequences can't be told from its colors.
+    let has_escapes = usage_error::escape(&mut error);
+    if (format == OutputFormat::Json || has_escapes) && error.use_stderr() {
         return usage_failure(&error).report(format, &mut BufWriter::new(stderr()));
     }
     match print_of_clap(&error) {
@@ -111,7 +114,7 @@ fn usage_failure(error: &clap::Error) -> Failure {
         ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand | ErrorKind::MissingSubcommand => {
             "a subcommand is missing".to_owned()
         }
-        _ => settings::usage_message(error),
+        _ => usage_error::message(error),
     };
     let text = error.to_string();
     let tip = text.split("\n\n").find_map(|part| part.trim().strip_prefix("tip: "));
@@ -138,9 +141,14 @@ fn output_format(words: &[OsString]) -> OutputFormat {
 }
 
 fn run(cli: Cli, words: &[OsString]) -> Exit {
+    let context = cli.global.context();
+    if log_files::written_by(io::stderr(), &context.dir).is_some() {
+        // Even the message about that would damage the log.
+        return Exit::Usage;
+    }
     let level = logging::level(cli.global.verbose, cli.global.quiet);
     let traces = logging::start(level, cli.global.log_format, cli.command.notes_recovery());
-    let context = cli.global.context();
+    settings::warn_of_near_misses(command);
     let exit = match dispatch(cli.command, &context) {
         Ok(exit) => exit,
         Err(error) => report(error, context.output, words),
@@ -164,10 +172,12 @@ fn report(error: anyhow::Error, format: OutputFormat, words: &[OsString]) -> Exi
 fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
     signals::survive_file_size_limit()?;
     file_limit::raise();
-    let mut out = stdout()?;
+    log_files::check_output(&context.dir)?;
+    // Only records are printed as they are. Other results may hold names of files, or text from a server.
+    let mut out = Escaping(stdout()?);
     match subcommand {
         Command::Append(args) => append::run(args, context, &mut out),
-        Command::Read(args) => read::run(args, context, &mut out),
+        Command::Read(args) => read::run(args, context, &mut out.0),
         Command::DumpIndex(args) => dump_index::run(args, context, &mut out),
         Command::Info(args) => info::run(args, context, &mut out),
         Command::Watch(command) => command.run(context, &mut out),
@@ -176,8 +186,8 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Truncate(args) => truncate::run(args, context, &mut out),
         Command::Bench(args) => bench::run(args, context, &mut out),
         Command::Server(command) => command.run(context, &mut out),
-        Command::Completions(args) => completions::run(&args, command(), &mut out),
-        Command::Man(args) => man::run(&args, command(), &mut out),
+        Command::Completions(args) => completions::run(&args, command(), &mut out.0),
+        Command::Man(args) => man::run(&args, command(), &mut out.0),
     }
 }
 

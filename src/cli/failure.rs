@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 use super::exit::Exit;
 use super::output::{OutputFormat, print_json};
 use crate::log::LogError;
+use crate::text::printable::printable;
 
 /// An error as it is reported to the user.
 #[derive(Debug, Serialize)]
@@ -93,8 +94,8 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "error: {}", self.message)?;
-        self.hint.as_ref().map_or(Ok(()), |hint| write!(f, "\nhint: {hint}"))
+        write!(f, "error: {}", printable(&self.message))?;
+        self.hint.as_ref().map_or(Ok(()), |hint| write!(f, "\nhint: {}", printable(hint)))
     }
 }
 

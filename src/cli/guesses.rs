@@ -12,9 +12,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Command;
 
-use self::line::{next_is_value, quoted, separated};
+use self::line::{next_is_value, separated};
 use self::table::{FILTERS, FLAGS, Flag, READERS, RECORD_FLAGS, SUBCOMMANDS, Value};
 use super::log_dir::is_log;
+use super::output::quoted;
 use crate::text::offset_spec::OffsetSpec;
 
 /// A valid command in place of the one that was typed.

@@ -12,9 +12,10 @@ use serde::Serialize;
 use super::context::Context;
 use super::exit::Exit;
 use super::log_dir;
-use super::output::{binary_bytes, counted, grouped, print_json};
+use super::output::{binary_bytes, counted, exact_bytes, print_json};
 use super::server_args::ServerArgs;
 use crate::log::{Checksums, LogReader, Recovery};
+use crate::text::printable::printable;
 use crate::text::time::display_time;
 
 const DETAILS: &str = "\
@@ -124,12 +125,12 @@ impl Info {
         };
         let rows = [
             place,
-            ("lowest offset", grouped(self.lowest_offset)),
-            ("next offset", grouped(self.next_offset)),
-            ("records", grouped(self.records)),
+            ("lowest offset", self.lowest_offset.to_string()),
+            ("next offset", self.next_offset.to_string()),
+            ("records", self.records.to_string()),
             ("first time", self.first_time.clone().unwrap_or_else(none)),
             ("last time", self.last_time.clone().unwrap_or_else(none)),
-            ("segments", grouped(self.segments)),
+            ("segments", self.segments.to_string()),
             ("size", binary_bytes(self.bytes)),
             ("checksums", self.checksummed.map_or_else(none, str::to_owned)),
             ("state", self.state_sentence()),
@@ -137,7 +138,7 @@ impl Info {
         ];
         let serving = self.serving.iter().flat_map(Serving::rows);
         for (name, value) in rows.into_iter().chain(serving) {
-            writeln!(out, "{:15}{value}", format!("{name}:"))?;
+            writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
         }
         out.flush()
     }
@@ -158,7 +159,7 @@ impl Serving {
     fn rows(&self) -> Vec<(&'static str, String)> {
         let mut rows = vec![
             ("durability", self.durability.to_owned()),
-            ("max record", binary_bytes(self.max_record_bytes)),
+            ("max record", exact_bytes(self.max_record_bytes)),
             (
                 "appends",
                 self.refusal.as_ref().map_or("taken".into(), |code| format!("refused: {code}")),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::exit::Exit;
 use super::failure::Failure;
-use super::output::{counted, grouped};
+use super::output::{counted, quoted};
 use crate::log::member::MemberLog;
 use crate::log::{self, LogError, LogReader};
 
@@ -68,14 +68,14 @@ pub(crate) fn failure(dir: &Path) -> Failure {
         ),
         ([log], _) => (
             format!("{name} holds no log, but {} does", log.display()),
-            format!("name it with --dir {}", log.display()),
+            format!("name it with --dir {}", quoted(log.as_os_str())),
         ),
         (logs @ [first, ..], _) => (
             format!(
                 "{name} holds no log, but {} directories in it do",
-                grouped(logs.len() as u64)
+                logs.len()
             ),
-            format!("name the one that you mean, such as --dir {}", first.display()),
+            format!("name the one that you mean, such as --dir {}", quoted(first.as_os_str())),
         ),
     };
     Failure::new(Exit::Failed, "no_such_log", message).hint(hint).field("dir", name.to_string())

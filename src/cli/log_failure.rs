@@ -48,10 +48,16 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
         }
         "offset_out_of_range" => Some("`proglog info` shows what the log holds".into()),
         "offset_mismatch" => {
-            let next = next?;
-            Some(format!(
-                "look at what was appended in the meantime, then use --expect-offset {next}"
-            ))
+            let (expected, next) = (fields.get("expected")?.as_u64()?, next?.as_u64()?);
+            Some(match expected < next {
+                true => format!(
+                    "the records from offset {expected} on may be this input, from an earlier run: look at them with \
+                     `proglog read --offset {expected}`, and append only what is missing"
+                ),
+                false => "the log ends before that offset: check that it is the right log, and that nothing is missing \
+                          from it"
+                    .into(),
+            })
         }
         _ => None,
     }

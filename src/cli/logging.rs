@@ -4,15 +4,18 @@ use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::ValueEnum;
-use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
+use tracing::{Metadata, Subscriber};
+use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::fmt::{self, writer::MakeWriterExt};
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
+use tracing_subscriber::fmt::{self, FormatFields, writer::MakeWriterExt};
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
-use super::streams::stderr;
+use super::streams::{stderr, styled_stderr};
 use super::traces::{self, SPANS, Traces, TracesSetup};
+use crate::text::printable::printable;
 
 /// The format of diagnostics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -86,14 +89,18 @@ fn subscriber(
     format: LogFormat,
     traces: Option<&Traces>,
 ) -> impl Subscriber + Send + Sync + use<> {
+    let is_shown = |_: &Metadata<'_>| !HAS_SCREEN.load(Ordering::Relaxed);
     let diagnostics = fmt::layer()
-        .with_writer(stderr.with_filter(|_| !HAS_SCREEN.load(Ordering::Relaxed)))
         .with_ansi(io::stderr().is_terminal() && !is_plain())
         // Without this, a closed standard error would end the program.
         .log_internal_errors(false);
     let diagnostics = match format {
-        LogFormat::Text => diagnostics.with_target(false).boxed(),
-        LogFormat::Json => diagnostics.json().boxed(),
+        LogFormat::Text => diagnostics
+            .with_target(false)
+            .fmt_fields(EscapedFields)
+            .with_writer(styled_stderr.with_filter(is_shown))
+            .boxed(),
+        LogFormat::Json => diagnostics.json().with_writer(stderr.with_filter(is_shown)).boxed(),
     };
     // A layer that is `None` counts as one that wants everything. Without a filter over both layers, each request would
     // create spans that nobody takes.
@@ -103,6 +110,22 @@ fn subscriber(
         .with(traces.map(Traces::layer))
         .with(diagnostics.with_filter(printed))
         .with(wanted)
+}
+
+/// Prints the message and the fields of an event as one line without control characters: they may hold what a client has
+/// sent.
+struct EscapedFields;
+
+impl<'w> FormatFields<'w> for EscapedFields {
+    fn format_fields<R: RecordFields>(
+        &self,
+        mut writer: Writer<'w>,
+        fields: R,
+    ) -> std::fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        writer.write_str(&printable(&text))
+    }
 }
 
 /// The level of diagnostics for `--verbose` and `--quiet`.

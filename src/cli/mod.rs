@@ -35,6 +35,7 @@ mod local_time;
 mod log_args;
 mod log_dir;
 mod log_failure;
+mod log_files;
 mod log_target;
 mod logging;
 mod missing;
@@ -45,6 +46,7 @@ mod settings;
 mod short_help;
 mod signals;
 mod streams;
+mod usage_error;
 
 #[cfg(feature = "program")]
 mod acl;

@@ -1,5 +1,7 @@
 //! Prints results, and formats numbers for people.
 
+use std::borrow::Cow;
+use std::ffi::OsStr;
 use std::io::{self, Write};
 
 use clap::ValueEnum;
@@ -35,7 +37,7 @@ pub(crate) fn print_json(out: &mut impl Write, document: &impl Serialize) -> io:
     out.flush()
 }
 
-/// `1234567` as `1,234,567`.
+/// `1234567` as `1,234,567`. Not for offsets, counts and limits, which users paste into flags.
 pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
@@ -48,15 +50,32 @@ pub(crate) fn grouped(number: u64) -> String {
     text
 }
 
-/// `1 record`, `2,000 records`.
+/// `1 record`, `2000 records`.
 pub(crate) fn counted(number: u64, noun: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
-    format!("{} {noun}{plural}", grouped(number))
+    format!("{number} {noun}{plural}")
 }
 
 /// A byte count in binary units: `1.2 GiB`.
 pub(crate) fn binary_bytes(bytes: u64) -> String {
     bytesize::ByteSize(bytes).display().iec().to_string()
+}
+
+/// A limit as its flag takes it, without rounding: `4095KiB`.
+pub(crate) fn exact_bytes(bytes: u64) -> String {
+    let units = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+    match units.into_iter().find(|(size, _)| bytes >= *size && bytes.is_multiple_of(*size)) {
+        Some((size, unit)) => format!("{}{unit}", bytes / size),
+        None => bytes.to_string(),
+    }
+}
+
+/// The word quoted for a shell, if it needs quotes.
+pub(crate) fn quoted(word: &OsStr) -> String {
+    let word = word.to_string_lossy();
+    let quoted = shlex::try_quote(&word).map(Cow::into_owned);
+    // A command line has no zero bytes.
+    quoted.unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -75,8 +94,16 @@ mod tests {
             assert_eq!(grouped(number), text);
         }
         assert_eq!(counted(1, "record"), "1 record");
-        assert_eq!(counted(2000, "record"), "2,000 records");
+        assert_eq!(counted(2000, "record"), "2000 records");
         assert_eq!(counted(0, "record"), "0 records");
+    }
+
+    #[test]
+    fn a_limit_parses_back_exactly() {
+        assert_eq!(exact_bytes(4095 << 10), "4095KiB");
+        for bytes in [0, 1, 1000, 1024, 1025, 4095 << 10, 3 << 20, (1 << 30) - 1024, 5 << 30] {
+            assert_eq!(crate::text::values::parse_bytes(&exact_bytes(bytes)), Ok(bytes));
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Notes about what was mended when a log was opened after a crash.
 
 use super::context::Context;
-use super::output::{counted, grouped};
+use super::output::counted;
 use crate::log::Recovery;
 
 /// Prints a note for each torn tail that was cut and each empty segment that was removed. Nothing that was acknowledged
@@ -21,9 +21,9 @@ fn recovery_notes(recovery: &Recovery) -> impl Iterator<Item = String> {
         format!(
             "a torn tail was cut: {} from offset {} on (segment {}, position {}), never acknowledged as durable",
             counted(tail.bytes, "byte"),
-            grouped(tail.offset.0),
+            tail.offset.0,
             tail.segment,
-            grouped(tail.position.0),
+            tail.position.0,
         )
     });
     cut.chain(removed)

@@ -10,6 +10,7 @@
 mod environment;
 mod file_text;
 pub(super) mod home;
+mod near_misses;
 mod sources;
 
 use std::collections::BTreeMap;
@@ -22,7 +23,8 @@ use clap::{Arg, ArgAction, Command};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-pub(crate) use self::environment::{matches, name_variables, usage_message};
+pub(crate) use self::environment::{matches, name_variables};
+pub(crate) use self::near_misses::warn_of_near_misses;
 pub(crate) use self::sources::{Setting, SettingSource, Settings};
 use super::exit::Exit;
 use super::failure::Failure;

@@ -12,6 +12,8 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::fs::{OFlags, fcntl_getfl};
 use rustix::io::Errno;
 
+use crate::text::printable::Escaping;
+
 /// A stream that waits where a non-blocking one fails with `WouldBlock`.
 #[derive(Debug)]
 pub(crate) struct BlockingStream<S>(S);
@@ -22,7 +24,12 @@ pub(crate) fn stdin() -> BlockingStream<Stdin> {
 }
 
 /// Standard error, without a buffer. A message has to be written in one call, so that others don't get into it.
-pub(crate) fn stderr() -> BlockingStream<Stderr> {
+pub(crate) fn stderr() -> Escaping<BlockingStream<Stderr>> {
+    Escaping(styled_stderr())
+}
+
+/// Standard error for text with colors, whose foreign parts are escaped already.
+pub(crate) fn styled_stderr() -> BlockingStream<Stderr> {
     BlockingStream(io::stderr())
 }
 

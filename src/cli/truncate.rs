@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::context::Context;
 use super::exit::Exit;
 use super::failure::Failure;
-use super::output::{binary_bytes, counted, grouped, print_json};
+use super::output::{binary_bytes, counted, print_json};
 use super::{local_time, log_dir, recovery_notes};
 use crate::log::{Log, LogConfig, LogError, LogReader, Offset, SegmentInfo};
 use crate::text::time::now_us;
@@ -177,7 +177,7 @@ impl Removal {
 
     fn sentence(&self, dry_run: bool) -> String {
         if self.segments == 0 {
-            let lowest = grouped(self.lowest.0);
+            let lowest = self.lowest.0;
             return format!(
                 "nothing to remove: no segment is wholly before it; the log starts at offset {lowest}"
             );
@@ -189,7 +189,7 @@ impl Removal {
             counted(self.segments, "segment"),
             counted(self.records, "record"),
             binary_bytes(self.bytes),
-            grouped(self.lowest.0)
+            self.lowest.0
         )
     }
 

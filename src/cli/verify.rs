@@ -10,7 +10,7 @@ use super::context::Context;
 use super::exit::Exit;
 use super::log_dir;
 use super::log_failure::replace_node;
-use super::output::{binary_bytes, counted, grouped, print_json};
+use super::output::{binary_bytes, counted, print_json};
 use super::progress;
 use crate::log::member::MemberLog;
 use crate::log::{self, Finding, FindingKind, Report, Verdict};
@@ -94,7 +94,7 @@ fn print_text(report: &Report, out: &mut impl Write) -> std::io::Result<()> {
             finding.position,
             finding.offset,
             finding.kind.as_str(),
-            finding.message
+            crate::text::printable::printable(&finding.message)
         )?;
     }
     writeln!(out, "{}", sentence(report))?;
@@ -114,10 +114,10 @@ fn sentence(report: &Report) -> String {
         sentence += &format!(", {}", counted(n_findings, "finding"));
     }
     if report.untold > 0 {
-        sentence += &format!(", {} of them not shown", grouped(report.untold));
+        sentence += &format!(", {} of them not shown", report.untold);
     }
     if report.unchecksummed > 0 {
-        sentence += &format!("; {} without a checksum", grouped(report.unchecksummed));
+        sentence += &format!("; {} without a checksum", report.unchecksummed);
     }
     if report.lost > 0 {
         sentence += &format!("; {} given up by a repair", counted(report.lost, "record"));

@@ -45,6 +45,13 @@ impl InputFormat {
         usize::try_from(bytes).unwrap_or(usize::MAX)
     }
 
+    /// Whether the piece is a blank line between JSON objects. In the other formats a blank line is a record.
+    #[cfg(feature = "directory")]
+    pub(crate) fn skips(self, piece: &[u8]) -> bool {
+        self == InputFormat::Json
+            && without_mark(piece).is_ok_and(|line| line.trim_ascii().is_empty())
+    }
+
     /// Decodes one piece. What the piece doesn't say of its record is taken from `defaults`, such as the headers.
     pub(crate) fn decode(
         self,

@@ -12,6 +12,8 @@ mod new_record;
 pub(crate) mod object;
 pub(crate) mod offset_spec;
 pub(crate) mod pieces;
+#[cfg(feature = "directory")]
+pub(crate) mod printable;
 pub(crate) mod read_range;
 pub(crate) mod template;
 #[cfg(test)]

@@ -7,6 +7,8 @@
 //! - `signals`: an append that is stopped keeps each line that it has read
 //! - `damage`: logs that a crash or a bad disk has left
 //! - `directories`: those without a log, links to nowhere, and logs that were replaced
+//! - `own_files`: a log's files as input or output, and the modes of new ones
+//! - `messages`: foreign text, typos, and advice
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `cluster`: the directory of a cluster's server that is stopped
 //! - `exposure`: what `serve` demands before other machines can connect
@@ -21,7 +23,9 @@ mod damage;
 mod deploy;
 mod directories;
 mod exposure;
+mod messages;
 mod nonblocking_streams;
+mod own_files;
 mod server;
 #[path = "../serving/mod.rs"]
 mod serving;

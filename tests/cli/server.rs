@@ -117,7 +117,7 @@ fn a_record_too_large_for_the_server_is_named() {
     input.resize((5 << 20) + 4, b'x');
     let refused = run_with(&serving, "append", &input);
     assert_eq!(refused.exit, Some(1));
-    let said = "standard input, line 3: the line is longer than 4,193,280 bytes";
+    let said = "standard input, line 3: the line is longer than 4193280 bytes";
     assert!(refused.stderr.contains(said), "{}", refused.stderr);
     assert!(refused.stderr.contains("start the server with"), "{}", refused.stderr);
     assert_eq!(run(&serving, "read").stdout, "a\nb\n");

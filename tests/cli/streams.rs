@@ -254,7 +254,7 @@ fn the_file_size_limit_is_an_error_and_no_death() {
     assert_eq!(said.exit, Some(1), "{}", said.stderr);
     assert!(said.stderr.contains("File too large"), "{}", said.stderr);
     // Who follows the hint has each line once.
-    let (_, rest) = said.stderr.split_once("append from line ").expect("a way to go on");
+    let (_, rest) = said.stderr.split_once("only the input from line ").expect("a way to go on");
     let digits = rest.chars().take_while(|c| *c != ' ').filter(char::is_ascii_digit);
     let first: usize = digits.collect::<String>().parse().expect("the number of a line");
     let missing = &lines.as_bytes()[(first - 1) * "a line\n".len()..];

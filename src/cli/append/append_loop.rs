@@ -13,7 +13,6 @@ use super::record_fault::RecordFault;
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
 use crate::cli::log_failure::RAISE_RECORD_LIMIT;
-use crate::cli::output::grouped;
 use crate::log::Offset;
 use crate::text::NewRecord;
 use crate::text::decode::InputFormat;
@@ -126,6 +125,9 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
     fn take(&mut self, block: &Bytes) -> anyhow::Result<()> {
         for piece in pieces(block, self.decoding.delimiter) {
             self.n_lines += 1;
+            if self.decoding.format.skips(&piece) {
+                continue;
+            }
             let place =
                 InputLine { input: self.inputs.len().saturating_sub(1), line: self.n_lines };
             let (format, defaults) = (self.decoding.format, &self.decoding.defaults);
@@ -138,7 +140,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                 }
                 Err(reason) => {
                     self.flush()?;
-                    return Err(self.bad_input(place, "bad_input", &reason).into());
+                    return Err(self.bad_input(place, "bad_input", &reason, None).into());
                 }
             }
         }
@@ -159,14 +161,18 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                 let reason = format!(
                     "{} longer than {} bytes, so its record is over the limit",
                     if self.is_raw() { "it is" } else { "the line is" },
-                    grouped(*limit as u64),
+                    limit,
                 );
-                self.bad_input(place, "record_too_large", &reason).hint(self.raise_limit)
+                self.bad_input(place, "record_too_large", &reason, Some(self.raise_limit))
             }
             PieceError::Io(error) => {
                 let name = self.name(place);
                 let message = format!("can't read {name}: {error}; {}", self.describe_tally());
-                self.with_tally(Failure::new(Exit::Failed, "io", message).field("input", name))
+                self.with_rest(
+                    place,
+                    Failure::new(Exit::Failed, "io", message).field("input", name),
+                    None,
+                )
             }
         }
     }
@@ -174,9 +180,8 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
     fn refused(&self, error: BatchError) -> anyhow::Error {
         match error {
             BatchError::Record(place, RecordFault::TooLarge { bytes, max }) => {
-                let (bytes, max) = (grouped(bytes), grouped(max));
                 let reason = format!("a record of {bytes} bytes is over the limit of {max}");
-                self.bad_input(place, "record_too_large", &reason).hint(self.raise_limit).into()
+                self.bad_input(place, "record_too_large", &reason, Some(self.raise_limit)).into()
             }
             BatchError::Record(place, RecordFault::TimestampAhead { timestamp_us, latest_us }) => {
                 let (time, latest) = (display_time(timestamp_us), display_time(latest_us));
@@ -185,12 +190,12 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                 );
                 let hint = "correct the clock that it comes from, or start the server with a greater \
                             --max-timestamp-ahead";
-                self.bad_input(place, "timestamp_ahead", &reason).hint(hint).into()
+                self.bad_input(place, "timestamp_ahead", &reason, Some(hint)).into()
             }
             BatchError::Refused(place, failure) => {
                 let way_on = match &*failure.code {
-                    // The hint of a wrong offset names the right one.
-                    "offset_mismatch" => None,
+                    // Another writer got in between, so no offset is safe to name.
+                    "offset_mismatch" => self.rest(place),
                     // A batch whose sync failed may be in the log.
                     "io" | "disk_full" => self.way_on(place),
                     _ => self.way_on(place).filter(|_| self.batcher.tally().records > 0),
@@ -200,7 +205,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
             BatchError::Unknown(place, failure) => {
                 let way_on = self.way_on(place).map(|way_on| {
                     format!(
-                        "{way_on}. An append that begins with --expect-offset gets over this by itself, as long as \
+                        "{way_on}. An append that was started with --expect-offset retries safely by itself, as long as \
                          nobody else appends"
                     )
                 });
@@ -236,20 +241,46 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
         let next = last.map(Offset::next).or(self.next_offset)?;
         let from = self.describe(place);
         Some(format!(
-            "to go on, append from {from} on with `--expect-offset {next}`; if that is refused, the log has grown: \
-             look at its records from there on"
+            "to continue, append only the input from {from} on, with `--expect-offset {next}`; if that is rejected, \
+             the log has grown: look at its records from there on"
         ))
     }
 
-    fn bad_input(&self, place: InputLine, code: &'static str, reason: &str) -> Failure {
+    /// What is left to append, if the same input again would duplicate records.
+    fn rest(&self, place: InputLine) -> Option<String> {
+        let from = self.describe(place);
+        (self.batcher.tally().records > 0).then(|| {
+            format!(
+                "append only the input from {from} on: what comes before it is in the log already"
+            )
+        })
+    }
+
+    fn bad_input(
+        &self,
+        place: InputLine,
+        code: &'static str,
+        reason: &str,
+        remedy: Option<&str>,
+    ) -> Failure {
         let (name, tally) = (self.name(place), self.describe_tally());
         let failure = if self.is_raw() {
             Failure::new(Exit::Failed, code, format!("{name}: {reason}; {tally}"))
         } else {
-            let message = format!("{name}, line {}: {reason}; {tally}", grouped(place.line));
+            let message = format!("{name}, line {}: {reason}; {tally}", place.line);
             Failure::new(Exit::Failed, code, message).field("line", place.line)
         };
-        self.with_tally(failure.field("input", name))
+        self.with_rest(place, failure.field("input", name), remedy)
+    }
+
+    /// Adds the tally, and a hint with the remedy and with what is left to append after it.
+    fn with_rest(&self, place: InputLine, failure: Failure, remedy: Option<&str>) -> Failure {
+        let hint = match (remedy, self.rest(place)) {
+            (Some(remedy), Some(rest)) => Some(format!("{remedy}; then {rest}")),
+            (None, Some(rest)) => Some(format!("correct that, then {rest}")),
+            (remedy, None) => remedy.map(str::to_owned),
+        };
+        self.with_tally(Failure { hint, ..failure })
     }
 
     fn with_tally(&self, failure: Failure) -> Failure {
@@ -262,7 +293,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
 
     fn describe(&self, place: InputLine) -> String {
         let name = self.name(place);
-        if self.is_raw() { name } else { format!("line {} of {name}", grouped(place.line)) }
+        if self.is_raw() { name } else { format!("line {} of {name}", place.line) }
     }
 
     fn name(&self, place: InputLine) -> String {

@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 use crate::cli::failure::Failure;
 use crate::cli::log_dir::is_log;
+use crate::cli::log_files::UsedFile;
 use crate::cli::streams::stdin;
 use crate::text::pieces::{BlockReader, Delimiter, PieceError};
 
@@ -54,6 +55,32 @@ impl Input {
             Input::Stdin => "standard input".into(),
             Input::File(path) => path.display().to_string(),
         }
+    }
+
+    /// Fails if the input would grow as it is read. `dir` is the log's directory, unless a server has it.
+    pub(crate) fn check_is_no_output(
+        &self,
+        dir: Option<&Path>,
+        prints_offsets: bool,
+    ) -> Result<(), Failure> {
+        let file = match self {
+            Input::Stdin => UsedFile::behind(io::stdin()),
+            Input::File(path) => UsedFile::at(path),
+        };
+        let (Some(file), name) = (file, self.name()) else { return Ok(()) };
+        if let Some(path) = dir.map_or_else(|| file.in_running_log(), |dir| file.in_log(dir)) {
+            let message = format!(
+                "{name}: the input is the log's own file {}; nothing was appended",
+                path.display()
+            );
+            return Err(Failure::usage(message)
+                .hint("leave it out; `proglog read` prints the records of a log"));
+        }
+        if prints_offsets && UsedFile::behind(io::stdout()).is_some_and(|out| out.is(&file)) {
+            let message = format!("{name}: the input is also the output; nothing was appended");
+            return Err(Failure::usage(message).hint("redirect the offsets to another file"));
+        }
+        Ok(())
     }
 
     fn open(&self) -> io::Result<Box<dyn Read>> {

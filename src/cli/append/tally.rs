@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
-use crate::cli::output::{counted, grouped};
+use crate::cli::output::counted;
 use crate::log::{Appended, Durability, Offset};
 
 /// What was appended so far.
@@ -33,12 +33,11 @@ impl Tally {
         match self.last_offset {
             None => "nothing was appended".into(),
             Some(last) if self.records == 1 => {
-                format!("1 record was appended before, at offset {}", grouped(last.0))
+                format!("1 record was appended before, at offset {}", last.0)
             }
             Some(last) => format!(
                 "{} records were appended before, the last at offset {}",
-                grouped(self.records),
-                grouped(last.0)
+                self.records, last.0
             ),
         }
     }
@@ -65,7 +64,7 @@ impl Tally {
         else {
             return format!("appended {records}");
         };
-        let (first, last, durability) = (grouped(first.0), grouped(last.0), durability.as_str());
+        let (first, last, durability) = (first.0, last.0, durability.as_str());
         if self.records == 1 {
             format!("appended {records} at offset {first} ({durability})")
         } else {
@@ -79,10 +78,7 @@ impl Tally {
             0 => return None,
             1 => "1 record is older than one before it and got its time".to_owned(),
             n_records => {
-                format!(
-                    "{} records are older than one before them and got its time",
-                    grouped(n_records)
-                )
+                format!("{n_records} records are older than one before them and got its time")
             }
         };
         Some(format!(
@@ -133,7 +129,7 @@ mod tests {
         assert_eq!(tally(&[(0, 0)]).sentence(), "appended 1 record at offset 0 (fsync)");
         assert_eq!(
             tally(&[(0, 999), (1000, 1999)]).sentence(),
-            "appended 2,000 records at offsets 0 to 1,999 (fsync)"
+            "appended 2000 records at offsets 0 to 1999 (fsync)"
         );
     }
 

@@ -1,6 +1,5 @@
-//! The words of a command line: which are values of flags, and how a shell quotes them.
+//! The words of a command line: which are flags, and which are their values.
 
-use std::borrow::Cow;
 use std::ffi::{OsStr, OsString};
 
 use clap::{Arg, Command};
@@ -52,12 +51,4 @@ pub(super) fn separated(word: &OsStr) -> Vec<OsString> {
 
 pub(super) fn is_number(word: &str) -> bool {
     !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-/// The word quoted for a shell, if it needs quotes.
-pub(super) fn quoted(word: &OsStr) -> String {
-    let word = word.to_string_lossy();
-    let quoted = shlex::try_quote(&word).map(Cow::into_owned);
-    // A command line has no zero bytes.
-    quoted.unwrap_or_default()
 }

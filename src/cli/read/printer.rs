@@ -6,7 +6,6 @@ use std::ops::Range;
 use indicatif::ProgressBar;
 
 use crate::cli::context::Context;
-use crate::cli::output::grouped;
 use crate::log::{Corruption, LogError, Offset, RecordRef, Scan};
 use crate::text::format::RecordFormat;
 use crate::text::read_range::ReadRange;
@@ -120,12 +119,8 @@ impl<W: Write> Printer<'_, W> {
 fn missing_note(first: Offset, end: Offset, why: &str) -> Option<String> {
     match end.since(first) {
         0 => None,
-        1 => Some(format!("offset {} was {why}", grouped(first.0))),
-        _ => Some(format!(
-            "offsets {} to {} were {why}",
-            grouped(first.0),
-            grouped(end.0.saturating_sub(1))
-        )),
+        1 => Some(format!("offset {} was {why}", first.0)),
+        _ => Some(format!("offsets {} to {} were {why}", first.0, end.0.saturating_sub(1))),
     }
 }
 
@@ -138,6 +133,6 @@ mod tests {
         let note = |first, end| missing_note(Offset(first), Offset(end), "lost");
         assert_eq!(note(5, 5), None);
         assert_eq!(note(5, 6).as_deref(), Some("offset 5 was lost"));
-        assert_eq!(note(5, 2000).as_deref(), Some("offsets 5 to 1,999 were lost"));
+        assert_eq!(note(5, 2000).as_deref(), Some("offsets 5 to 1999 were lost"));
     }
 }

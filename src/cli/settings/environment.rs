@@ -11,6 +11,7 @@ use clap::{ArgMatches, Command};
 
 use crate::cli::exit::Exit;
 use crate::cli::failure::Failure;
+use crate::cli::usage_error;
 
 /// Parses `words` and the environment.
 ///
@@ -18,14 +19,15 @@ use crate::cli::failure::Failure;
 /// clap's own, or a [`Failure`] if a variable is to blame.
 pub(crate) fn matches(command: Command, words: &[OsString]) -> anyhow::Result<ArgMatches> {
     let command = without(command, &is_empty);
-    let error = match command.clone().try_get_matches_from(words) {
+    let mut error = match command.clone().try_get_matches_from(words) {
         Ok(matches) => return Ok(matches),
         Err(error) => error,
     };
     let variable = error.use_stderr().then(|| to_blame(&command, words, &error)).flatten();
     let Some(variable) = variable else { return Err(error.into()) };
+    usage_error::escape(&mut error);
     let hint = format!("{variable} is set in the environment: correct it there, or unset it");
-    Err(Failure::usage(usage_message(&error)).hint(hint).into())
+    Err(Failure::usage(usage_error::message(&error)).hint(hint).into())
 }
 
 /// Adds the names of variables to a usage error that was found after parsing. Its message names flags and values, which
@@ -77,23 +79,16 @@ pub(super) fn without_environment(command: Command) -> Command {
     without(command, &|_| true)
 }
 
-/// clap's message, without the usage that follows.
-pub(crate) fn usage_message(error: &clap::Error) -> String {
-    let text = error.to_string();
-    let message = text.split("\n\n").next().unwrap_or_default();
-    message.strip_prefix("error: ").unwrap_or(message).trim().to_owned()
-}
-
 /// The variable that causes the error: without it, there is another error or none. clap doesn't say where a value comes
 /// from.
 fn to_blame(command: &Command, words: &[OsString], error: &clap::Error) -> Option<String> {
-    let message_with_it = usage_message(error);
+    let message_with_it = usage_error::message(error);
     let mut variables = BTreeSet::new();
     collect_set(command, &mut variables);
     let is_to_blame = |variable: &&OsString| {
         let command = without(command.clone(), &|name| name == variable.as_os_str());
         let parsed = command.try_get_matches_from(words);
-        parsed.map_or_else(|error| usage_message(&error) != message_with_it, |_| true)
+        parsed.map_or_else(|error| usage_error::message(&error) != message_with_it, |_| true)
     };
     let variable = variables.iter().find(is_to_blame)?;
     Some(variable.to_string_lossy().into_owned())

@@ -16,6 +16,7 @@ use crate::cli::output::print_json;
 use crate::cli::streams::stdin;
 use crate::encoding::decode;
 use crate::security::{MAX_TOKEN_BYTES, TokenConfig, TokenError, Unverified, Verifier};
+use crate::text::printable::printable;
 use crate::text::time::{display_time, now_us};
 
 const VARIABLE: &str = "PROGLOG_TOKEN";
@@ -151,14 +152,6 @@ fn print_object(out: &mut impl Write, title: &str, object: &Map<String, Value>) 
         writeln!(out, "  {:8}{}{time}", printable(name), printable(&value.to_string()))?;
     }
     Ok(())
-}
-
-/// Escapes control characters, so that a stranger's token can't control the terminal.
-fn printable(text: &str) -> String {
-    let escape = |c: char| {
-        if c.is_control() { c.escape_unicode().to_string() } else { c.to_string() }
-    };
-    text.chars().map(escape).collect()
 }
 
 #[cfg(test)]

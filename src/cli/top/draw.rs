@@ -14,7 +14,7 @@ use super::rates::{Flow, Rates};
 use super::sample::{Disk, Sample, ServerFigures};
 use super::source::WatchTarget;
 use super::view::View;
-use crate::cli::output::{binary_bytes, counted, grouped};
+use crate::cli::output::{binary_bytes, counted};
 use crate::text::time::display_time;
 
 /// The width of the names at the left.
@@ -134,8 +134,8 @@ impl Screen<'_, '_> {
     }
 
     fn log(&mut self, sample: &Sample) {
-        let committed = sample.committed.map(|offset| format!(", committed {}", grouped(offset)));
-        let (lowest, next) = (grouped(sample.lowest), grouped(sample.next));
+        let committed = sample.committed.map(|offset| format!(", committed {offset}"));
+        let (lowest, next) = (sample.lowest, sample.next);
         let committed = committed.unwrap_or_default();
         self.row("offsets", format!("lowest {lowest}, next {next}{committed}"));
         let segments = counted(sample.n_segments, "segment");
@@ -172,7 +172,7 @@ impl Screen<'_, '_> {
     fn connections(&mut self, server: Option<&ServerFigures>) {
         let Some(server) = server else { return };
         let (http, grpc) = (server.http_connections, server.grpc_connections);
-        self.row("connections", format!("HTTP {}, gRPC {}", grouped(http), grouped(grpc)));
+        self.row("connections", format!("HTTP {http}, gRPC {grpc}"));
     }
 
     fn latencies(&mut self, rates: Option<&Rates>, is_told: bool) {

@@ -36,7 +36,7 @@ pub(super) fn percent(ratio: f64) -> String {
 
 /// A number, or a dash.
 pub(super) fn number(number: Option<u64>) -> String {
-    number.map_or_else(|| UNKNOWN.to_owned(), grouped)
+    number.map_or_else(|| UNKNOWN.to_owned(), |number| number.to_string())
 }
 
 #[cfg(test)]

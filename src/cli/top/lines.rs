@@ -247,7 +247,7 @@ mod tests {
         let pairs: Vec<_> = words(&header).into_iter().zip(words(&row)).skip(1).collect();
         for pair in [
             ("state", "ready"),
-            ("next", "1,235,067"),
+            ("next", "1235067"),
             ("append/s", "500"),
             ("append B/s", "1.0 MiB"),
             ("append p50", "500 µs"),

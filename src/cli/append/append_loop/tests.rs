@@ -160,7 +160,7 @@ fn an_unknown_outcome_says_how_to_go_on() {
     let failure = failure(&run);
     assert_eq!((failure.exit, &*failure.code), (Exit::Failed, "outcome_unknown"));
     let hint = failure.hint.as_deref().expect("a way to go on");
-    let way_on = "append from line 3 of standard input on with `--expect-offset 2`";
+    let way_on = "only the input from line 3 of standard input on, with `--expect-offset 2`";
     assert!(hint.contains(way_on), "{hint}");
     assert_eq!((&failure.fields["line"], &failure.fields["appended"]), (&3.into(), &2.into()));
 }
@@ -168,8 +168,11 @@ fn an_unknown_outcome_says_how_to_go_on() {
 #[test]
 fn a_batch_that_could_not_be_synced_is_not_appended_twice() {
     for (lines, way_on) in [
-        ("unsynced\n", "append from line 1 of standard input on with `--expect-offset 0`"),
-        ("a\nb\nunsynced\n", "append from line 3 of standard input on with `--expect-offset 2`"),
+        ("unsynced\n", "only the input from line 1 of standard input on, with `--expect-offset 0`"),
+        (
+            "a\nb\nunsynced\n",
+            "only the input from line 3 of standard input on, with `--expect-offset 2`",
+        ),
     ] {
         let events = vec![
             Event::Starts(Input::Stdin),
@@ -188,7 +191,7 @@ fn an_endless_line_names_its_number() {
     let run = run(InputFormat::Line, (100, 100), None, stdin(&["a\n"], too_long));
     assert_eq!(run.batches, [["a"]]);
     let failure = failure(&run);
-    assert!(failure.message.contains("line 2: the line is longer than 5,000 bytes"), "{failure}");
+    assert!(failure.message.contains("line 2: the line is longer than 5000 bytes"), "{failure}");
     assert!(failure.message.ends_with("1 record was appended before, at offset 0"), "{failure}");
 }
 
@@ -228,4 +231,34 @@ fn a_batch_lingers_for_what_comes_late() {
     std::thread::spawn(move || feed(&sender, stdin(&["a\n", "b\n"], Event::End)));
     assert!(matches!(append_loop.run(), Ok(None)));
     assert_eq!(memory.batches.take(), [["a", "b"]]);
+}
+
+#[test]
+fn blank_lines_between_json_objects_are_skipped_and_counted() {
+    let lines = ["\u{feff}\n{\"text\":\"a\"}\n\r\n \t\n{\"text\":\"b\"}\n\n"];
+    let json = run(InputFormat::Json, (100, 100), None, stdin(&lines, Event::End));
+    assert!(matches!(json.result, Ok(None)));
+    assert_eq!(json.batches, [["a", "b"]]);
+    let bad = run(InputFormat::Json, (100, 100), None, stdin(&["\n\n?\n"], Event::End));
+    assert_eq!(failure(&bad).fields["line"], 3);
+    for format in [InputFormat::Line, InputFormat::Base64] {
+        assert_eq!(run(format, (100, 100), None, stdin(&["\n"], Event::End)).batches, [[""]]);
+    }
+}
+
+#[test]
+fn after_a_part_was_appended_each_hint_names_the_rest() {
+    let unreadable = Event::Broken(std::io::Error::other("no").into());
+    for (format, lines, last) in [
+        (InputFormat::Base64, "YQ==\n?\n", Event::End),
+        (InputFormat::Line, "a\n0123456789\n", Event::End),
+        (InputFormat::Line, "a\nunsynced\n", Event::End),
+        (InputFormat::Line, "a\nlost\n", Event::End),
+        (InputFormat::Line, "a\n", Event::Broken(PieceError::TooLong { limit: 9 })),
+        (InputFormat::Line, "a\n", unreadable),
+    ] {
+        let run = run(format, (1, 100), None, stdin(&[lines], last));
+        let hint = failure(&run).hint.as_deref().expect(lines);
+        assert!(hint.contains("only the input from line 2 of standard input on"), "{hint}");
+    }
 }

@@ -35,7 +35,7 @@ fn a_server_shows_all_there_is() {
     for row in [
         "proglog top  server log.example:8080 (HTTP)  every 1s, ",
         "ready",
-        "offsets     lowest 10, next 1,235,067, committed 1,234,567",
+        "offsets     lowest 10, next 1235067, committed 1234567",
         "log         3 segments, 5.0 MiB",
         " 42 % used, 7.0 GiB free; appends stop at 95 %",
         "connections HTTP 1, gRPC 2",
@@ -72,7 +72,7 @@ fn a_server_that_is_gone_is_shown_with_what_was_seen_last() {
     view.take(Err(Failure::new(Exit::Failed, "unavailable", "can't reach it")));
     let text = text(&view);
     assert!(text.contains("UNKNOWN  can't reach it"), "{text}");
-    assert!(text.contains("next 1,235,067"), "{text}");
+    assert!(text.contains("next 1235067"), "{text}");
     assert!(text.contains("appends     - records/s"), "{text}");
 }
 
