@@ -61,7 +61,7 @@ impl Entries {
         Entries { consensus, gathered: Vec::new(), gathered_bytes: 0, progress, under_way }
     }
 
-    /// Runs until nobody proposes anything any more. It has to run on the thread of [`Consensus::spawn`].
+    /// Runs until nobody proposes anything any more.
     pub(super) async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Proposal>) {
         let mut checks = interval(MAX_WAIT);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);

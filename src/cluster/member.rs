@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::channels::Lane;
-use super::consensus::{ChangeError, Changed, Consensus, Links, Standing, Undecided};
+use super::consensus::{ChangeError, Changed, Consensus, Links, Standing};
 use super::disk::Disk;
 use super::lags::Lags;
 use super::machine::spawn_blocking;
@@ -72,11 +72,8 @@ impl Member {
         else {
             return Ok(lowest);
         };
-        match self.consensus.raise_floor(floor).await {
-            Ok(()) => Ok(floor),
-            Err(Undecided::NoRoom(error)) => Err(error.into()),
-            Err(Undecided::NotLeading | Undecided::Unknown) => Err(no_leader()),
-        }
+        self.consensus.raise_floor(floor).await.map_err(|_| no_leader())?;
+        Ok(floor)
     }
 
     /// Removes segments of which no record is kept any more.

@@ -247,7 +247,7 @@ impl Peers for PeersService {
             Ok(request)
         });
         let start = Some(member.links.start);
-        let mut answers = member.consensus.append_all(requests).await;
+        let mut answers = member.consensus.append_all(requests);
         let answers = stream::poll_fn(move |context| answers.poll_recv(context));
         let answers = answers.map(move |answer| {
             answer.map(|answer| peers::AppendEntriesResponse { start, ..answer })

@@ -127,7 +127,6 @@ impl From<Undecided> for Verdict {
     fn from(undecided: Undecided) -> Verdict {
         match undecided {
             Undecided::NotLeading => Verdict::NotTaken,
-            Undecided::NoRoom(error) => Verdict::Refused(ServiceError::from(error)),
             Undecided::Unknown => Verdict::Unknown,
         }
     }

@@ -21,20 +21,18 @@ impl Consensus {
         &self,
         request: peers::AppendEntriesRequest,
     ) -> Result<peers::AppendEntriesResponse, Status> {
-        let _shut = self.shut_short_way().await;
         let appended = self.raft.append_entries(messages::to_append(request)?).await;
         appended.map(messages::from_appended).map_err(stopped)
     }
 
     /// The same for a stream of messages. The answers end with the first message that can't be taken, and say why.
-    pub(in crate::cluster) async fn append_all(
+    pub(in crate::cluster) fn append_all(
         &self,
         requests: impl Stream<Item = Result<peers::AppendEntriesRequest, Status>> + Send + 'static,
     ) -> mpsc::Receiver<Result<peers::AppendEntriesResponse, Status>> {
-        let (shut, refusal) = (self.shut_short_way().await, Arc::new(OnceLock::new()));
+        let refusal = Arc::new(OnceLock::new());
         let refused = Arc::clone(&refusal);
-        // The short way stays shut as long as there may be further messages.
-        let requests = requests.scan((refused, shut), |(refused, _), request| {
+        let requests = requests.scan(refused, |refused, request| {
             let request = request.and_then(messages::to_append);
             ready(request.map_err(|status| refused.set(status)).ok())
         });
@@ -60,7 +58,6 @@ impl Consensus {
     ) -> Result<peers::VoteResponse, Status> {
         let is_trial = request.is_trial;
         let request = messages::to_vote_request(request)?;
-        let _shut = self.shut_short_way().await;
         let voted = if is_trial {
             self.raft.pre_vote(request).await
         } else {
@@ -77,7 +74,6 @@ impl Consensus {
         let snapshot = messages::snapshot(messages::to_boundary(request)).map_err(|error| {
             Status::invalid_argument(format!("the boundary can't be installed: {error}"))
         })?;
-        let _shut = self.shut_short_way().await;
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         installed.map(|response| messages::from_vote(&response.vote)).map_err(stopped)
     }
@@ -87,7 +83,6 @@ impl Consensus {
         request: peers::TakeOverRequest,
     ) -> Result<peers::TakeOverResponse, Status> {
         let request = messages::to_take_over(request)?;
-        let _shut = self.shut_short_way().await;
         let accepted = self.raft.handle_transfer_leader(request).await.map_err(stopped)?.is_ok();
         Ok(peers::TakeOverResponse { accepted })
     }

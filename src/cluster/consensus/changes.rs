@@ -144,10 +144,9 @@ impl Consensus {
         + Send
         + 'static,
     ) -> Changed {
-        let (consensus, turn) = (self.clone(), turn.clone());
+        let turn = turn.clone();
         let change = async move {
             let _turn = turn;
-            let _shut = consensus.shut_short_way().await;
             change.await
         };
         match timeout(DECISION_WAIT, tokio::spawn(change)).await {
@@ -193,7 +192,6 @@ impl Consensus {
 
     /// Asks another voter to lead.
     pub(in crate::cluster) async fn hand_over(&self, to: u64) -> Changed {
-        let _shut = self.shut_short_way().await;
         self.raft.trigger().transfer_leader(to).await.map_err(|_| TAKES_NO_PART.into())
     }
 }

@@ -6,7 +6,6 @@
 
 use std::io;
 
-use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::type_config::alias::{EntryOf, LogIdOf, VoteOf};
 
@@ -14,7 +13,7 @@ use super::disk_threads::DiskThreads;
 use super::log_reader::LogReader;
 use super::network::Links;
 use super::shared_log::SharedLog;
-use super::types::{self, Data, Types, entry_id, log_id};
+use super::types::{self, Types, entry_id, log_id};
 
 /// The log as openraft writes it.
 pub(super) struct LogStore {
@@ -28,24 +27,6 @@ impl LogStore {
     pub(super) fn new(log: SharedLog, links: Option<Links>) -> io::Result<LogStore> {
         let threads = DiskThreads::start(&log)?;
         Ok(LogStore { log, links, threads })
-    }
-
-    /// Removes the entries that the log has already, by the short way. They come first.
-    fn take_written(&self, entries: &mut Vec<EntryOf<Types>>) -> io::Result<()> {
-        let is_written =
-            |entry: &&EntryOf<Types>| entry.payload == EntryPayload::Normal(Data::Written);
-        let n_written = entries.iter().take_while(is_written).count();
-        for entry in entries.drain(..n_written) {
-            let id = entry_id(entry.log_id);
-            if let Some(refusal) = self.log.member.lasting_refusal() {
-                return Err(io::Error::other(refusal));
-            }
-            let found = self.log.member.id_at(id.index).map_err(io::Error::other)?;
-            if found != Some(id) {
-                return Err(io::Error::other(format!("the log has {found:?} in place of {id:?}")));
-            }
-        }
-        Ok(())
     }
 }
 
@@ -83,13 +64,7 @@ impl RaftLogStorage<Types> for LogStore {
         I: IntoIterator<Item = EntryOf<Types>> + Send,
         I::IntoIter: Send,
     {
-        let mut entries: Vec<_> = entries.into_iter().collect();
-        self.take_written(&mut entries)?;
-        if entries.is_empty() {
-            written.io_completed(Ok(()));
-            return Ok(());
-        }
-        self.threads.append(entries, written).await
+        self.threads.append(entries.into_iter().collect(), written).await
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {

@@ -24,7 +24,6 @@ mod pending_reads;
 mod progress;
 mod room;
 mod shared_log;
-mod short_way;
 mod standing;
 mod state_machine;
 #[cfg(test)]
@@ -33,12 +32,11 @@ mod types;
 mod unanswered;
 
 use std::collections::BTreeMap;
-use std::future::{Future, ready};
+use std::future::Future;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::Either;
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ReadPolicy;
@@ -58,7 +56,6 @@ use self::pending_reads::PendingReads;
 pub(super) use self::progress::Leadership;
 use self::shared_log::SharedLog;
 pub(super) use self::shared_log::Visible;
-use self::short_way::ShortWay;
 pub(super) use self::standing::Standing;
 use self::state_machine::StateMachine;
 pub(super) use self::types::Outcome;
@@ -79,8 +76,6 @@ const DECISION_WAIT: Duration = Duration::from_secs(10);
 pub(super) enum Undecided {
     /// It is in no log, since this server doesn't lead.
     NotLeading,
-    /// It is in no log, since the disk of the only member is full.
-    NoRoom(LogError),
     /// It may be committed, now or later.
     Unknown,
 }
@@ -96,7 +91,6 @@ pub(super) struct Consensus {
     thread: TaskThread,
     quorum: CheckQuorum,
     reads: PendingReads,
-    short_way: ShortWay,
     /// Held during a change of the members.
     changing: Arc<Mutex<()>>,
 }
@@ -129,7 +123,6 @@ impl Consensus {
             thread,
             quorum,
             reads,
-            short_way: ShortWay::default(),
             changing: Arc::default(),
         };
         // Once openraft answers, its metrics have the members.
@@ -138,8 +131,8 @@ impl Consensus {
         Ok(consensus)
     }
 
-    /// Runs a task on the thread of this member's consensus. It must never wait for a device, but for
-    /// appends on the short way. The task isn't interrupted for others while it has something to do.
+    /// Runs a task on the thread of this member's consensus. It must never block. The
+    /// task isn't interrupted for others while it has something to do.
     pub(super) fn spawn<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
@@ -188,36 +181,24 @@ impl Consensus {
 
     /// Removes what lies below an offset, on all members.
     pub(super) async fn raise_floor(&self, floor: Offset) -> Result<(), Undecided> {
-        let consensus = self.clone();
-        let decided = self.spawn(async move {
-            consensus.write(Data::Control(Control::Floor(floor))).await?.await.map(drop)
-        });
-        match timeout(DECISION_WAIT, decided).await {
-            Ok(Ok(decided)) => decided,
-            Ok(Err(_)) | Err(_) => Err(Undecided::Unknown),
-        }
+        let decided = async { self.write(Data::Control(Control::Floor(floor))).await?.await };
+        timeout(DECISION_WAIT, decided).await.map_err(|_| Undecided::Unknown)?.map(drop)
     }
 
-    /// Without other members this waits for the device, so it has to run on the thread of [`Consensus::spawn`].
     async fn write(
         &self,
         data: Data,
     ) -> Result<impl Future<Output = Result<Outcome, Undecided>> + Send + use<>, Undecided> {
-        let mut state = self.short_way.state.lock().await;
-        let data = match self.write_first(&mut state, data).await {
-            Ok(written) => return Ok(Either::Left(ready(written))),
-            Err(data) => data,
-        };
         let (proposer, outcome) = ProgressResponder::complete_only();
         let taken = self.raft.client_write_ff(data, Some(proposer)).await;
         taken.map_err(|_| Undecided::NotLeading)?;
-        Ok(Either::Right(async move {
+        Ok(async move {
             match outcome.await {
                 Ok(Ok(written)) => Ok(written.data),
                 Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(Undecided::NotLeading),
                 Ok(Err(_)) | Err(_) => Err(Undecided::Unknown),
             }
-        }))
+        })
     }
 
     /// The index up to which entries were committed when this was called. Only the leader knows it, after a majority has
@@ -233,7 +214,6 @@ impl Consensus {
 
     /// Lets the log of this member begin after a committed entry. openraft keeps what it still has to send to others.
     pub(super) async fn purge(&self, index: u64) -> io::Result<()> {
-        self.tell_all().await;
         let is_applied = |metrics: &RaftMetrics<Types>| {
             metrics.last_applied.is_some_and(|applied| applied.index >= index)
         };

@@ -42,7 +42,7 @@ impl Room {
     }
 
     /// Takes note of whether the disk had room for a write.
-    pub(super) fn note<T>(&self, written: &Result<T, LogError>) {
+    fn note<T>(&self, written: &Result<T, LogError>) {
         let mut state = self.state();
         match written {
             // What others wait for may be more.

@@ -2,24 +2,24 @@
 //!
 //! Invariants
 //! - What openraft learns of committed entries is never newer than the log.
-//! - Calls that may wait for a device run on threads that may block, but for the appends of a sole member.
+//! - Calls that may wait for a device run on threads that may block.
 
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::{EntryOf, WatchReceiverOf};
-use openraft::{Entry, EntryPayload, ServerState};
 use tokio::sync::watch;
 
 use super::super::machine::spawn_blocking;
 use super::disk_waits::DiskWaits;
 use super::newest::Newest;
 use super::room::Room;
-use super::types::{self, Data, Outcome, Types, log_id, raft_entry};
+use super::types::{Types, raft_entry};
 use crate::log::member::{Boundary, EntryId, MemberLog};
 use crate::log::{LogError, Offset};
 
@@ -101,14 +101,15 @@ impl SharedLog {
     }
 
     /// Whether the cluster has no other member. A new one begins without a vote, so it can't lead before this is known.
-    pub(super) fn is_sole_member(&self) -> bool {
+    fn is_sole_member(&self) -> bool {
         self.standing.get().is_some_and(|standing| {
             let standing = standing.borrow_watched();
             standing.membership_config.nodes().map(|(id, _)| *id).eq([standing.id])
         })
     }
 
-    /// The index up to which entries are committed, if this is the only member: then nobody has to be asked.
+    /// The index up to which entries are committed, if this is the only member: then nobody has to be asked, and
+    /// reads work while openraft waits for free space.
     pub(super) fn committed_alone(&self) -> Option<u64> {
         if !self.is_sole_member() {
             return None;
@@ -119,31 +120,6 @@ impl SharedLog {
         let knows_all =
             standing.state == ServerState::Leader && standing.vote.leader_id.term == committed.term;
         knows_all.then_some(committed.index)
-    }
-
-    /// The name that the next entry gets, if this is the only member, leads, and has committed all that its log has.
-    pub(super) fn next_alone(&self) -> Option<EntryId> {
-        let (committed, last) = (self.committed_alone()?, self.member.last()?);
-        (last.index == committed).then_some(EntryId { index: last.index + 1, term: last.term })
-    }
-
-    /// Writes an entry, syncs it, and shows it to users. Only a member without others may do that by itself.
-    pub(super) fn append_alone(&self, id: EntryId, data: Data) -> Result<Outcome, LogError> {
-        let entry = [Entry { log_id: log_id(id), payload: EntryPayload::Normal(data) }];
-        let stored = self.waits.during(|| {
-            let stored = match types::append(&self.member, &entry) {
-                // There may be room again since the last append.
-                Err(error) if error.is_full_disk() => {
-                    self.member.resume().and_then(|()| types::append(&self.member, &entry))
-                }
-                stored => stored,
-            }?;
-            self.member.sync()?;
-            Ok::<_, LogError>(stored)
-        })?;
-        self.member.commit(id.index)?;
-        self.publish();
-        Ok(stored.first().map_or(Outcome::Noted, Outcome::from))
     }
 
     /// To be called before openraft is asked to remove the entries up to this one.
@@ -184,7 +160,7 @@ impl SharedLog {
         self.visible.subscribe()
     }
 
-    pub(super) fn publish(&self) {
+    fn publish(&self) {
         let next_index = self.member.committed().map_or(0, |committed| committed.index + 1);
         let visible = Visible { next_index, next_offset: self.member.records().next_offset() };
         self.visible.send_if_modified(|now| {

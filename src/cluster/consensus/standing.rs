@@ -12,8 +12,9 @@ use tokio::time::timeout;
 
 use super::super::peer::Peer;
 use super::Consensus;
-use super::types::{Types, cause_of};
+use super::types::{Data, Types, cause_of};
 use crate::log::LogError;
+use crate::log::member::Control;
 use crate::wire::peers::{Member, Role};
 
 /// How often to look for a leader. One that a majority answers again brings no notice.
@@ -121,7 +122,9 @@ impl Consensus {
     /// Looks whether a full disk has room again.
     pub(in crate::cluster) async fn look_for_room(&self) {
         if self.log.look_for_room().await.is_err() {
-            self.tell_failure().await;
+            // The log has failed for good. openraft learns that from an entry that would change nothing, and stops.
+            let floor = Control::Floor(self.member().records().lowest_offset());
+            let _ = self.raft.client_write_ff(Data::Control(floor), None).await;
         }
     }
 

@@ -21,7 +21,7 @@ use crate::log::member::{Boundary, EntryId};
 #[derive(Clone)]
 pub(super) struct StateMachine {
     log: SharedLog,
-    /// The last entry that openraft has shown to users. The log of a member without others may have shown more.
+    /// The last entry that openraft has shown to users.
     applied: Option<EntryId>,
 }
 

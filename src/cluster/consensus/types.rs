@@ -37,8 +37,6 @@ pub(super) enum Data {
     Frames(Bytes),
     /// An entry without records that openraft knows nothing of.
     Control(Control),
-    /// An entry that the log of this member has already, since there are no others.
-    Written,
     /// What became of an entry when it was stored. To apply it, no more has to be known.
     Stored(Stored),
     /// A batch that can't be read. When openraft starts, it looks at some old entries, but only at their names.
@@ -72,7 +70,6 @@ impl fmt::Display for Data {
             Data::Proposal(batches) => write!(f, "{} proposed batches", batches.len()),
             Data::Frames(frames) => write!(f, "{} bytes of frames", frames.len()),
             Data::Control(control) => write!(f, "{control:?}"),
-            Data::Written => f.write_str("a written entry"),
             Data::Stored(stored) => write!(f, "{stored:?}"),
             Data::Damaged => write!(f, "damaged records"),
         }
@@ -137,7 +134,6 @@ pub(super) fn append(log: &MemberLog, entries: &[EntryOf<Types>]) -> Result<Vec<
             }
             EntryPayload::Normal(Data::Frames(frames)) => Payload::Frames(frames),
             EntryPayload::Normal(Data::Control(control)) => Payload::Control(control.clone()),
-            EntryPayload::Normal(Data::Written) => unreachable!("the log has it already"),
             EntryPayload::Normal(Data::Stored(_) | Data::Damaged) => {
                 unreachable!("only this member's openraft gets to see it")
             }

@@ -4,16 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
-
-use tokio::time::sleep;
 
 use super::super::super::channels::Channels;
 use super::super::super::peer::Peer;
 use super::super::super::thread::TaskThread;
 use super::super::types::Outcome;
-use super::super::{Consensus, Links, Timing, Undecided};
+use super::super::{Consensus, Links, Timing};
 use super::cluster::until;
 use super::device::{Device, FullFor};
 use super::history::batch;
@@ -50,7 +46,7 @@ async fn found_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Consensus {
     let (consensus, _) = start_on(fs, dir).await;
     consensus.found(BTreeMap::from([(7, Peer::default())])).await.expect("a cluster of one");
     // The list of members is an entry, too, and can't be changed before that is committed.
-    until("it leads", || consensus.log.next_alone().map(drop)).await;
+    until("it leads", || consensus.log.committed_alone().map(drop)).await;
     consensus
 }
 
@@ -62,10 +58,6 @@ async fn append(consensus: &Consensus, offsets: Range<u64>) {
         let outcome = proposed.await.expect("a majority");
         assert_eq!(outcome, Outcome::Appended(Offset(offset)));
     }
-}
-
-async fn writes_first(consensus: &Consensus) -> bool {
-    consensus.short_way.state.lock().await.is_open
 }
 
 #[tokio::test]
@@ -96,93 +88,31 @@ async fn a_sole_voter_acknowledges_what_is_on_its_device() {
 }
 
 #[tokio::test]
-async fn a_sole_member_refuses_batches_only_while_its_disk_is_full() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let device = Device::default();
-    let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
-    append(&consensus, 0..3).await;
-    device.fill(FullFor::Records);
-    for _ in 0..3 {
-        let proposed = consensus.propose(vec![Arc::new(batch("x", 10_000, None))]).await;
-        let refused = proposed.expect("a leader").await;
-        assert!(matches!(refused, Err(Undecided::NoRoom(_))), "{refused:?}");
-        // An entry without a record finds room.
-        consensus.raise_floor(Offset(1)).await.expect("a leader");
-        consensus.look_for_room().await;
-        consensus.shortage_of_sole_voter().expect("the disk is still full");
-    }
-    device.go_on();
-    consensus.look_for_room().await;
-    let shortage = consensus.shortage_of_sole_voter();
-    assert!(shortage.is_none(), "{shortage:?}");
-    append(&consensus, 3..100).await;
-    assert!(writes_first(&consensus).await);
-    assert_eq!(consensus.standing().failure, None);
-}
-
-#[tokio::test]
-async fn a_sole_member_says_that_its_index_has_no_room() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let device = Device::default();
-    let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_space() {
     // The first record needs an index, which is made first.
-    device.fill(FullFor::Everything);
-    for _ in 0..3 {
-        let proposed = consensus.propose(vec![Arc::new(batch("x", 1, None))]).await;
-        let refused = proposed.expect("a leader").await;
-        assert!(matches!(refused, Err(Undecided::NoRoom(_))), "{refused:?}");
-        consensus.look_for_room().await;
-        let shortage = consensus.shortage_of_sole_voter().expect("the disk is still full");
-        assert!(shortage.to_string().contains("0.index"), "{shortage}");
+    for (full_for, file) in [(FullFor::Records, "0.store"), (FullFor::Everything, "0.index")] {
+        let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+        let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+        device.fill(full_for);
+        let proposed = consensus.propose(vec![Arc::new(batch("x", 10_000, None))]).await;
+        let shortage = until("it says so", || consensus.shortage_of_sole_voter()).await;
+        assert!(shortage.to_string().contains(file), "{shortage}");
+        consensus.read_index().await.expect("reads still work");
+        device.go_on();
+        assert_eq!(proposed.expect("a leader").await.expect("space"), Outcome::Appended(Offset(0)));
+        assert!(consensus.shortage_of_sole_voter().is_none());
+        assert_eq!(consensus.standing().failure, None);
     }
-    device.go_on();
-    consensus.look_for_room().await;
-    let shortage = consensus.shortage_of_sole_voter();
-    assert!(shortage.is_none(), "{shortage:?}");
-    append(&consensus, 0..10).await;
-    assert_eq!(consensus.standing().failure, None);
 }
 
 #[tokio::test]
 async fn a_sole_member_stops_if_its_disk_turns_out_to_be_full_at_a_sync() {
-    for is_joined in [false, true] {
-        let dir = tempfile::tempdir().expect("a directory");
-        let device = Device::default();
-        let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
-        device.fill(FullFor::Records);
-        let proposed = consensus.propose(vec![Arc::new(batch("x", 10_000, None))]).await;
-        let refused = proposed.expect("a leader").await;
-        assert!(matches!(refused, Err(Undecided::NoRoom(_))), "{refused:?}");
-        if is_joined {
-            let turn = consensus.begin_change().await.expect("no other change");
-            consensus.add_learner(&turn, 8, Peer::default()).await.expect("this needs little room");
-        }
-        device.fill(FullFor::Syncs);
-        consensus.look_for_room().await;
-        until("it says so", || consensus.standing().failure).await;
-    }
-}
-
-#[tokio::test]
-async fn openraft_learns_of_what_a_sole_member_has_written_before_anything_else() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let path = dir.path().join("log");
-    let consensus = found_on(Arc::new(OsFileSystem), &path).await;
-    append(&consensus, 0..200).await;
-    assert!(writes_first(&consensus).await);
-    consensus.raise_floor(Offset(100)).await.expect("a leader");
-    append(&consensus, 200..210).await;
-    let turn = consensus.begin_change().await.expect("no other change");
-    consensus.add_learner(&turn, 8, Peer::default()).await.expect("a new member");
-    append(&consensus, 210..220).await;
-    assert!(!writes_first(&consensus).await, "there are two members");
-    consensus.remove_learner(&turn, 8).await.expect("a member that doesn't vote");
-    append(&consensus, 220..230).await;
-    assert!(writes_first(&consensus).await, "it is the only member again");
-    assert_eq!(consensus.standing().failure, None);
-    assert_eq!(consensus.member().records().lowest_offset(), Offset(100));
-    let last = consensus.member().last().map(|last| last.index);
-    assert_eq!(last, Some(234), "230 batches, 3 lists of members, a blank entry, a lowest offset");
+    let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+    let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+    device.fill(FullFor::Syncs);
+    let proposed = consensus.propose(vec![Arc::new(batch("x", 1, None))]).await;
+    proposed.expect("a leader").await.expect_err("it isn't durable");
+    until("it says so", || consensus.standing().failure).await;
 }
 
 #[tokio::test]
@@ -190,7 +120,6 @@ async fn a_sole_member_that_another_server_deposes_keeps_what_it_has_written() {
     let dir = tempfile::tempdir().expect("a directory");
     let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
-    assert!(writes_first(&consensus).await);
     let request = VoteRequest {
         vote: Some(Ballot { term: 99, id: 9, committed: false }),
         last: Some(EntryId { term: 98, index: 1000 }),
@@ -201,34 +130,6 @@ async fn a_sole_member_that_another_server_deposes_keeps_what_it_has_written() {
     let leads = || consensus.standing().term > 99 && consensus.leader() == Some(7);
     until("it leads again", || leads().then_some(())).await;
     append(&consensus, 20..40).await;
-    assert_eq!(consensus.standing().failure, None);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_come_and_go_while_a_sole_member_appends() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
-    let is_over = Arc::new(AtomicBool::new(false));
-    let (writer, ended) = (consensus.clone(), Arc::clone(&is_over));
-    let appending = consensus.spawn(async move {
-        let mut n_short = 0;
-        let mut next = 0;
-        while !ended.load(Ordering::Relaxed) {
-            append(&writer, next..next + 1).await;
-            (next, n_short) = (next + 1, n_short + u64::from(writes_first(&writer).await));
-            tokio::task::yield_now().await;
-        }
-        (next, n_short)
-    });
-    for _ in 0..50 {
-        let turn = consensus.begin_change().await.expect("no other change");
-        consensus.add_learner(&turn, 8, Peer::default()).await.expect("a new member");
-        consensus.remove_learner(&turn, 8).await.expect("a member that doesn't vote");
-        sleep(Duration::from_millis(5)).await;
-    }
-    is_over.store(true, Ordering::Relaxed);
-    let (n_appended, n_short) = appending.await.expect("all are appended");
-    assert!(n_short > 0 && n_short < n_appended, "{n_short} of {n_appended} the short way");
     assert_eq!(consensus.standing().failure, None);
 }
 
@@ -250,7 +151,7 @@ async fn a_sole_member_forgets_entries_that_it_has_just_written() {
     let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
     let last = consensus.member().last().expect("an entry");
-    consensus.purge(last.index).await.expect("openraft learns of it first");
+    consensus.purge(last.index).await.expect("openraft takes it");
     let is_purged = || consensus.member().boundary().last == Some(last);
     until("the log begins after them", || is_purged().then_some(())).await;
 }
