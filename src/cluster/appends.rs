@@ -16,7 +16,7 @@ use tracing::Span;
 use super::due_verdicts::{DueVerdict, DueVerdicts};
 use super::forward::Forward;
 use super::member::Member;
-use super::proposals::{Verdict, no_leader};
+use super::verdict::{Verdict, no_leader};
 use crate::log::{Appended, Durability};
 use crate::service::{AppendFigures, AppendSpan, Batch, Job, Meter, ServiceError};
 use crate::telemetry::TraceContext;

@@ -9,7 +9,7 @@ use super::appends::LEADER_WAIT;
 use super::channels::Lane;
 use super::consensus::{ChangeError, Changed};
 use super::member::Member;
-use super::node::Shared;
+use super::node_state::Shared;
 use crate::wire::peers::{self, ChangeRequest, Server, change_request::Change};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

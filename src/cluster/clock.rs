@@ -2,8 +2,9 @@
 //! an hour ahead would leave its mark on all records of that hour. So a server whose clock is far from the others' doesn't
 //! lead if another one can.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
+use super::machine::now_us;
 use super::member::Member;
 
 /// How far a clock may differ from those of the others.
@@ -11,12 +12,6 @@ pub(super) const MAX_DIFFERENCE: Duration = Duration::from_secs(10);
 
 /// How long the others may take to elect a leader. After that, this server may be the only one that has the whole log.
 const ELECTION_WAIT: Duration = Duration::from_secs(10);
-
-/// The time of this server's clock, in Unix microseconds.
-pub(super) fn now_us() -> u64 {
-    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
-}
 
 /// Keeps this node out of elections while its clock is wrong.
 #[derive(Debug, Default)]

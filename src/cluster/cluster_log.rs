@@ -15,11 +15,11 @@ use super::consensus::Visible;
 use super::health::{self, Health};
 use super::machine::spawn_blocking;
 use super::member::Member;
-use super::node::Shared;
-use super::proposals::no_leader;
+use super::node_state::Shared;
 use super::reads::Reads;
 use super::retention::LedLog;
-use super::{change_router, damage, disk, figures, refusal, status};
+use super::verdict::no_leader;
+use super::{change_router, disk_monitor, figures, refusal, remote_read, status};
 use crate::log::member::MemberLog;
 use crate::log::{CommittedLog, DEFAULT_MAX_WAITING_BYTES, Durability, LogError, Offset};
 use crate::service::{
@@ -104,7 +104,7 @@ impl ClusterLog {
     /// The system can't start a thread.
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
         let (member, runtime, pause) = (self.member.clone(), Handle::current(), watch.pause);
-        let work = move || disk::check(&member, &watch, &runtime);
+        let work = move || disk_monitor::check(&member, &watch, &runtime);
         self.add_thread(PeriodicThread::start("proglog-disk", pause, work)?);
         Ok(())
     }
@@ -165,7 +165,7 @@ impl ClusterLog {
             ServiceError::Io(error) => self.member.links.damage.note(error),
             _ => return None,
         }
-        damage::read_elsewhere(&self.member, offset).await
+        remote_read::read_elsewhere(&self.member, offset).await
     }
 
     /// Makes sure that this server has all that is committed. One that takes no part any more never gets it.

@@ -7,11 +7,11 @@ use futures_util::future::join_all;
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
-use super::disk;
+use super::disk_monitor;
 use super::machine::spawn_blocking;
 use super::member::Member;
 use super::neighbours::{CallFailure, JUST_MET};
-use super::node::{MEET_INTERVAL, Shared};
+use super::node_state::{MEET_INTERVAL, Shared};
 use crate::wire::peers::{self, Role, Server};
 
 /// Never ends. One that hangs doesn't hold up the others.
@@ -30,7 +30,7 @@ pub(super) async fn keep_in_touch(shared: Arc<Shared>) {
         sleep(MEET_INTERVAL).await;
         while meetings.try_join_next().is_some() {}
 
-        disk::check_majority(member);
+        disk_monitor::check_majority(member);
         // A disk that hangs doesn't hold up the rest.
         if saving.as_ref().is_none_or(JoinHandle::is_finished) {
             let (neighbours, file) = (Arc::clone(&shared.neighbours), shared.neighbours_file());

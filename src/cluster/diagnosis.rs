@@ -12,7 +12,7 @@ use super::clock;
 use super::consensus::Standing;
 use super::member::Member;
 use super::neighbours::Neighbour;
-use super::node::Shared;
+use super::node_state::Shared;
 use super::voters::{MAX_SILENCE, Voters, count_voters, is_available, other_cluster};
 use crate::wire::peers::{self, Server};
 

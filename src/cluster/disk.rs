@@ -6,7 +6,6 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::member::Member;
 use crate::service::{DiskUse, DiskWatch, ServiceError, Watermarks};
 
 /// How full the disk of this server was when it was last measured.
@@ -56,7 +55,7 @@ impl Disk {
     }
 
     /// Takes note of why each voter takes no records, if it doesn't.
-    fn note_voters(&self, refusals: &[Option<ServiceError>]) {
+    pub(super) fn note_voters(&self, refusals: &[Option<ServiceError>]) {
         let n_with_room = refusals.iter().filter(|refusal| refusal.is_none()).count();
         let full = refusals.iter().flatten().next().filter(|_| n_with_room <= refusals.len() / 2);
         let mut state = self.state();
@@ -73,7 +72,7 @@ impl Disk {
     }
 
     /// Measures the disk once.
-    fn measure(&self, watch: &DiskWatch) {
+    pub(super) fn measure(&self, watch: &DiskWatch) {
         // Without a measurement nothing changes.
         if let Ok(usage) = (watch.gauge)() {
             self.note_use(usage, watch.watermarks);
@@ -101,23 +100,6 @@ impl Disk {
             _ => {}
         }
     }
-}
-
-/// Measures the disk of a member once. While it is too full, another member is to lead.
-pub(super) fn check(member: &Member, watch: &DiskWatch, runtime: &tokio::runtime::Handle) {
-    member.disk.measure(watch);
-    if member.disk.refusal().is_some() {
-        runtime.block_on(member.hand_over_to_fit());
-    }
-}
-
-/// Looks whether a majority of the voters has room for records, if this member leads.
-pub(super) fn check_majority(member: &Member) {
-    let is_leader = member.consensus.leader() == Some(member.id());
-    let members = member.consensus.standing().members.into_iter();
-    let voters = members.filter(|other| other.is_voter && is_leader);
-    let refusals: Vec<_> = voters.map(|voter| member.disk_refusal(voter.id)).collect();
-    member.disk.note_voters(&refusals);
 }
 
 #[cfg(test)]

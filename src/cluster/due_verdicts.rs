@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::consensus::Consensus;
-use super::proposals::Verdict;
+use super::verdict::Verdict;
 
 /// How long a client waits for a verdict, before it is told that nobody knows.
 const VERDICT_WAIT: Duration = Duration::from_secs(30);

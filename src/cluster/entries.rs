@@ -8,6 +8,7 @@ use std::future::ready;
 use std::mem;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -16,7 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::consensus::{Consensus, Outcome};
-use super::proposals::{PendingBytes, Verdict, mismatch};
+use super::verdict::{Verdict, mismatch};
 use crate::log::Offset;
 use crate::service::Batch;
 
@@ -40,6 +41,27 @@ pub(super) struct Proposal {
     pub(super) batch: Arc<Batch>,
     pub(super) verdict: oneshot::Sender<Verdict>,
     pub(super) _pending: PendingBytes,
+}
+
+/// Counts the bytes of a batch until its verdict is known.
+#[derive(Debug, Default)]
+pub(super) struct PendingBytes {
+    sum: Arc<AtomicU64>,
+    bytes: u64,
+}
+
+impl PendingBytes {
+    pub(super) fn count(sum: &Arc<AtomicU64>, batch: &Batch) -> PendingBytes {
+        let bytes = batch.size().content_bytes;
+        sum.fetch_add(bytes, Ordering::Relaxed);
+        PendingBytes { sum: Arc::clone(sum), bytes }
+    }
+}
+
+impl Drop for PendingBytes {
+    fn drop(&mut self) {
+        self.sum.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
 }
 
 /// Makes entries of batches, in their order.

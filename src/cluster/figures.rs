@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::health::Health;
 use super::member::Member;
-use super::node::Shared;
+use super::node_state::Shared;
 use super::voters::count_voters;
 use crate::telemetry::{LagFigures, LogFigures, Metrics, PeerFigures, RaftFigures};
 use crate::wire::peers;

@@ -11,7 +11,7 @@ use tonic::Streaming;
 use super::channels::Lane;
 use super::keepalive::{self, is_keepalive};
 use super::member::Member;
-use super::proposals::{Verdict, verdict};
+use super::verdict::{Verdict, verdict};
 use crate::log::Offset;
 use crate::service::Batch;
 use crate::telemetry::TraceContext;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::node::Shared;
+use super::node_state::Shared;
 use super::status;
 
 /// How long something has to be wrong before it is worth a line. An election takes less.

@@ -1,13 +1,12 @@
 //! What a server needs of its machine: files, threads for calls that may wait for a disk, and connections to other servers.
 //! In a simulation all of them are simulated.
 
-#[cfg(feature = "simulation")]
-pub mod simulation;
-
 use std::future::Future;
 use std::io;
+use std::iter::{from_fn, once};
 use std::sync::Arc;
 use std::thread;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -16,15 +15,23 @@ use tokio::task::{self, JoinHandle};
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::Service;
 
+#[cfg(feature = "simulation")]
+use super::simulated_machine;
 use crate::log::fs::{FileSystem, OsFileSystem};
 
 /// The files of this machine.
 pub(super) fn files() -> Arc<dyn FileSystem> {
     #[cfg(feature = "simulation")]
-    if let Some(machine) = simulation::current() {
+    if let Some(machine) = simulated_machine::current() {
         return machine.files;
     }
     Arc::new(OsFileSystem)
+}
+
+/// The time of this server's clock, in Unix microseconds.
+pub(super) fn now_us() -> u64 {
+    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Runs a call that may wait for a disk on one of the runtime's threads for such calls. It goes on if the result is dropped.
@@ -32,7 +39,7 @@ pub(super) fn spawn_blocking<T: Send + 'static>(
     call: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
     #[cfg(feature = "simulation")]
-    if let Some(machine) = simulation::current() {
+    if let Some(machine) = simulated_machine::current() {
         return machine.spawn_blocking(call);
     }
     task::spawn_blocking(call)
@@ -48,13 +55,13 @@ pub(super) fn start_worker<T: Send + 'static>(
     mut work: impl FnMut(Vec<T>) + Send + 'static,
 ) -> io::Result<()> {
     #[cfg(feature = "simulation")]
-    if let Some(machine) = simulation::current() {
+    if let Some(machine) = simulated_machine::current() {
         machine.start_worker(queue, work);
         return Ok(());
     }
     let run = move || {
         while let Some(first) = queue.blocking_recv() {
-            work(with_waiting(first, &mut queue));
+            work(once(first).chain(from_fn(|| queue.try_recv().ok())).collect());
         }
     };
     thread::Builder::new().name(name.to_owned()).spawn(run).map(drop)
@@ -63,18 +70,10 @@ pub(super) fn start_worker<T: Send + 'static>(
 /// Whether the calling thread may wait for another one. A simulation has a single thread, which would wait for itself.
 pub(super) fn may_sleep() -> bool {
     #[cfg(feature = "simulation")]
-    if simulation::current().is_some() {
+    if simulated_machine::current().is_some() {
         return false;
     }
     true
-}
-
-fn with_waiting<T>(first: T, queue: &mut UnboundedReceiver<T>) -> Vec<T> {
-    let mut all = vec![first];
-    while let Ok(next) = queue.try_recv() {
-        all.push(next);
-    }
-    all
 }
 
 /// Connects to another server once the channel is used, and again after the connection broke.
@@ -84,8 +83,8 @@ where
     C::Response: hyper::rt::Read + hyper::rt::Write + Send + Unpin,
 {
     #[cfg(feature = "simulation")]
-    if simulation::current().is_some() {
-        return simulation::connect_lazily(endpoint);
+    if simulated_machine::current().is_some() {
+        return simulated_machine::connect_lazily(endpoint);
     }
     endpoint.connect_with_connector_lazy(connector)
 }
@@ -93,7 +92,7 @@ where
 /// The socket addresses that `HOST:PORT` resolves to now; none if it doesn't.
 pub(super) async fn resolve(address: &str) -> Vec<String> {
     #[cfg(feature = "simulation")]
-    if simulation::current().is_some() {
+    if simulated_machine::current().is_some() {
         return Vec::new();
     }
     let found = tokio::net::lookup_host(address).await.into_iter().flatten();

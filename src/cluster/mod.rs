@@ -37,6 +37,7 @@ mod damage;
 mod diagnosis;
 mod directory;
 mod disk;
+mod disk_monitor;
 mod due_verdicts;
 mod entries;
 mod figures;
@@ -45,6 +46,7 @@ mod founding;
 mod health;
 mod incidents;
 mod keepalive;
+mod lag_monitor;
 mod lags;
 mod leaders;
 mod machine;
@@ -52,6 +54,7 @@ mod majority;
 mod member;
 mod neighbours;
 mod node;
+mod node_state;
 mod offline;
 mod own_vote;
 mod peer;
@@ -62,17 +65,21 @@ mod protocol;
 mod readiness;
 mod reads;
 mod refusal;
+mod remote_read;
 mod retention;
+#[cfg(feature = "simulation")]
+mod simulated_machine;
+#[cfg(feature = "simulation")]
+pub mod simulation;
 mod status;
 mod thread;
 mod trust;
+mod verdict;
 mod voters;
 
 pub use cluster_log::ClusterLog;
 pub use config::{NodeConfig, PeerTls, Seeds};
 pub use consensus::Timing;
-#[cfg(feature = "simulation")]
-pub use machine::simulation;
 pub use node::Node;
 pub use offline::{Membership, StoppedServer};
 pub use peer::{Peer, parse_address, parse_name};

@@ -1,46 +1,24 @@
 //! A server of a cluster, from its start with an empty directory to its end.
 
-use std::error::Error;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::sync::{Mutex, OnceCell};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
-use tonic::Status;
+use tokio::time::sleep;
 
-use super::channels::{Channels, Lane};
-use super::clock::now_us;
 use super::cluster_log::ClusterLog;
 use super::config::{NodeConfig, PeerTls};
-use super::consensus::{Consensus, Links, Standing};
 use super::contact::keep_in_touch;
-use super::directory::{failed, random_id};
-use super::lags;
-use super::machine::{Listener, files, resolve, spawn_blocking};
-use super::majority;
+use super::directory::failed;
+use super::machine::Listener;
 use super::member::Member;
-use super::neighbours::Neighbours;
-use super::own_vote;
-use super::peers_server;
-use super::plan::to_members;
-use super::proposals::{MAX_RECORD_BYTES, Proposals};
-use super::protocol::PROTOCOLS;
+use super::node_state::{MEET_INTERVAL, Shared};
+use super::proposals::MAX_RECORD_BYTES;
 use super::thread::TaskThread;
+use super::{lag_monitor, majority, own_vote, peers_server};
 use crate::log::LogError;
-use crate::log::member::{Boundary, MemberLog};
-use crate::service::ServiceError;
 use crate::telemetry::Metrics;
-use crate::wire::peers::{self, Server};
-
-/// How often the members tell each other how they are.
-pub(super) const MEET_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How long another server may take to say how it is.
-const MEET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often certificates are loaded again if their files have changed.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
@@ -91,7 +69,7 @@ impl Node {
         }
         let member = shared.find_cluster().await?;
         tasks.spawn(keep_in_touch(Arc::clone(&shared)));
-        tasks.spawn(lags::watch(member.clone()));
+        tasks.spawn(lag_monitor::watch(member.clone()));
         tasks.spawn(remove_old_segments(member.clone()));
         tasks.spawn(majority::finish_changes(member.clone()));
         if shared.config.wants_vote {
@@ -113,206 +91,6 @@ impl Node {
     }
 }
 
-/// What a node shares with the calls of others.
-pub(super) struct Shared {
-    pub(super) config: NodeConfig,
-    pub(super) neighbours: Arc<Neighbours>,
-    pub(super) channels: Arc<Channels>,
-    /// Where consensus runs, and the connections to other servers.
-    thread: TaskThread,
-    member: OnceCell<Member>,
-    /// Held while this server decides to which cluster it belongs.
-    deciding: Mutex<()>,
-    removed: AtomicBool,
-    /// What this node keeps when it leads, once that is known.
-    pub(super) retention: OnceLock<peers::Retention>,
-    /// When this node last knew a leader, or was started.
-    pub(super) led_at: std::sync::Mutex<Instant>,
-}
-
-impl Shared {
-    fn new(config: NodeConfig, thread: TaskThread) -> Shared {
-        let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
-        let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
-        let (member, deciding) = (OnceCell::new(), Mutex::default());
-        let (neighbours, removed) = (Arc::default(), AtomicBool::new(false));
-        let (retention, led_at) = (OnceLock::new(), Instant::now().into());
-        Shared {
-            config,
-            neighbours,
-            channels,
-            thread,
-            member,
-            deciding,
-            removed,
-            retention,
-            led_at,
-        }
-    }
-
-    /// This server as a member of its cluster, if it has one.
-    pub(super) fn member(&self) -> Option<&Member> {
-        self.member.get()
-    }
-
-    /// Opens the log if the directory has one that belongs to a member.
-    async fn open_log(&self) -> Result<Option<MemberLog>, LogError> {
-        let (dir, config) = (self.config.dir.clone(), self.config.log.clone());
-        let opened = spawn_blocking(move || MemberLog::open_on(files(), &dir, config)).await;
-        match opened.map_err(|_| LogError::Panicked)? {
-            Err(LogError::NotAMember { .. } | LogError::NoSuchLog { .. }) => Ok(None),
-            opened => opened?.into_intact().map(Some),
-        }
-    }
-
-    /// Makes the directory that of a new member. Returns when that is on the device. Does nothing if it belongs to this
-    /// cluster already.
-    pub(super) async fn belong_to(&self, cluster: u64) -> Result<&Member, LogError> {
-        let _deciding = self.deciding.lock().await;
-        if let Some(member) = self.member() {
-            let dir = self.config.dir.clone();
-            let is_same = member.links.cluster == cluster;
-            return if is_same { Ok(member) } else { Err(LogError::ClusterMember { dir }) };
-        }
-        let (dir, config) = (self.config.dir.clone(), self.config.log.clone());
-        let id = random_id(&dir)?;
-        let (files, boundary) = (files(), Boundary::default());
-        let create = move || MemberLog::create_on(files, &dir, config, (id, cluster), &boundary);
-        let log = spawn_blocking(create).await.map_err(|_| LogError::Panicked)??;
-        self.take_part(log).await
-    }
-
-    /// Starts consensus over the log.
-    async fn take_part(&self, log: MemberLog) -> Result<&Member, LogError> {
-        let identity = log.identity();
-        let id = random_id(&self.config.dir)?;
-        let links = Links {
-            start: peers::Start { number: identity.n_starts, id },
-            cluster: identity.cluster,
-            from: identity.node,
-            channels: Arc::clone(&self.channels),
-            neighbours: Arc::clone(&self.neighbours),
-            damage: Arc::default(),
-            reads: Default::default(),
-            quorum: Default::default(),
-        };
-        let (log, thread) = (Arc::new(log), self.thread.clone());
-        let started = Consensus::start(log, links.clone(), self.config.timing, thread).await;
-        let consensus =
-            started.map_err(|error| failed("take part with", &self.config.dir, error))?;
-        let (disk, max_record_bytes) = (Arc::default(), self.config.log.max_record_bytes);
-        let proposals = Proposals::new(&consensus, max_record_bytes, Arc::clone(&disk));
-        let member = Member { consensus, links, proposals, disk, lags: Arc::default() };
-        Ok(self.member.get_or_init(|| async { member }).await)
-    }
-
-    /// Where this server keeps what it knows of the others.
-    pub(super) fn neighbours_file(&self) -> PathBuf {
-        self.config.dir.join("raft").join("neighbours.json")
-    }
-
-    /// Whether the leader no longer counts this server among the members.
-    pub(super) fn is_removed(&self) -> bool {
-        self.removed.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_removed(&self, is_removed: bool) {
-        self.removed.store(is_removed, Ordering::Relaxed);
-    }
-
-    /// For how long this node has known no leader, to within a second.
-    pub(super) fn leaderless_for(&self) -> Duration {
-        self.led_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
-    }
-
-    /// What this server says of itself.
-    pub(super) fn describe(&self) -> Server {
-        let config = &self.config;
-        let server = Server {
-            name: config.name.clone(),
-            peer_address: config.peer_address.clone(),
-            http_address: config.http_address.clone().unwrap_or_default(),
-            grpc_address: config.grpc_address.clone().unwrap_or_default(),
-            external_grpc_address: config.external_grpc_address.clone().unwrap_or_default(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            founders: to_members(&config.seeds.founders()),
-            time_us: now_us(),
-            lowest_protocol: *PROTOCOLS.start(),
-            highest_protocol: *PROTOCOLS.end(),
-            ..Server::default()
-        };
-        let Some(member) = self.member() else { return server };
-        let standing = member.consensus.standing();
-        let refusal = standing.problem().unwrap_or_default();
-        let Standing { role, term, leader, mut members, .. } = standing;
-        let reports = members.iter().filter_map(|other| self.neighbours.report(other)).collect();
-        // After a move, a node learns the new addresses of all others from any one of them.
-        for other in &mut members {
-            if let Some(address) = self.neighbours.address(other.id) {
-                other.address = address;
-            }
-        }
-        let identity = member.consensus.member().identity();
-        let next_offset = member.consensus.member().records().next_offset().0;
-        let (disk_percent, disk_low_percent) = match member.disk.refusal() {
-            Some(ServiceError::DiskNearlyFull { used_percent, low_percent }) => {
-                (used_percent.into(), low_percent.into())
-            }
-            _ => (0, 0),
-        };
-        Server {
-            cluster: identity.cluster,
-            id: identity.node,
-            start: Some(member.links.start),
-            members,
-            role: role.into(),
-            term,
-            leader: leader.unwrap_or_default(),
-            next_offset,
-            refusal,
-            disk_percent,
-            disk_low_percent,
-            disk_used_percent: member.disk.usage().map(|disk| u32::from(disk.used_percent())),
-            damage: member.links.damage.first().unwrap_or_default(),
-            reports,
-            is_stalled: member.consensus.is_stalled(),
-            retention: self.retention.get().copied(),
-            ..server
-        }
-    }
-
-    /// Introduces this server to the one at `address`, and returns what that one says of itself.
-    pub(super) async fn meet(&self, address: &str) -> Result<Server, Status> {
-        let mut calls = self.channels.to(address, Lane::Pulse)?;
-        let met = timeout(MEET_TIMEOUT, calls.meet(self.describe())).await;
-        let late = |_| Status::deadline_exceeded(format!("no response within {MEET_TIMEOUT:?}"));
-        let server = met.map_err(late)??.into_inner();
-        // A list of addresses may have this node's own.
-        if self.member().is_none_or(|member| member.id() != server.id) {
-            self.neighbours.meet(server.clone());
-        }
-        Ok(server)
-    }
-
-    /// Describes a failed call for people. It names what a host name resolves to, since DNS may be stale.
-    pub(super) async fn explain(&self, address: &str, status: &Status) -> String {
-        let mut cause: &dyn Error = status;
-        while let Some(source) = cause.source() {
-            cause = source;
-        }
-        let cause =
-            if status.source().is_some() { cause.to_string() } else { status.message().to_owned() };
-        // A failure to connect begins with the address.
-        let reason = cause.strip_prefix(address).and_then(|rest| rest.split_once(": "));
-        let cause = reason.map_or(cause.as_str(), |(_, reason)| reason);
-        let resolved = timeout(MEET_TIMEOUT, resolve(address)).await.unwrap_or_default();
-        match resolved.is_empty() || resolved == [address] {
-            true => format!("{address}: {cause}"),
-            false => format!("{address}, resolved to {}: {cause}", resolved.join(" and ")),
-        }
-    }
-}
-
 /// Removes segments once the cluster has agreed to keep none of their records.
 async fn remove_old_segments(member: Member) {
     let mut visible = member.consensus.visible();
@@ -321,33 +99,5 @@ async fn remove_old_segments(member: Member) {
             tracing::warn!(%error, "old segments are still there");
         }
         sleep(MEET_INTERVAL).await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cluster::{Seeds, Timing};
-
-    #[tokio::test]
-    async fn a_server_says_which_protocols_it_understands_before_it_has_a_cluster() {
-        let config = NodeConfig {
-            name: "a".to_owned(),
-            dir: PathBuf::new(),
-            log: crate::log::LogConfig::default(),
-            seeds: Seeds::Join(Vec::new()),
-            wants_vote: false,
-            peer_address: String::new(),
-            http_address: None,
-            grpc_address: None,
-            external_grpc_address: None,
-            timing: Timing::default(),
-            tls: None,
-            progress: crate::service::ProgressNote::default(),
-            watermarks: None,
-        };
-        let thread = TaskThread::start("test").expect("a thread");
-        let server = Shared::new(config, thread).describe();
-        assert_eq!((server.lowest_protocol, server.highest_protocol), (1, 1));
     }
 }

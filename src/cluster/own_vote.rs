@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::change_router;
 use super::member::Member;
-use super::node::Shared;
+use super::node_state::Shared;
 use crate::wire::peers::{self, change_request::Change};
 
 /// The pause between two requests. The log may be long, and others may join at the same time.

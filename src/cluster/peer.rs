@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::wire::peers::Member;
+
 /// A server of a cluster, as the others know it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Peer {
@@ -59,6 +61,21 @@ pub fn parse_address(address: &str) -> Result<String, String> {
         ));
     }
     Ok(address.to_owned())
+}
+
+pub(super) fn to_peers(members: &[Member]) -> Vec<Peer> {
+    let peer =
+        |member: &Member| Peer { name: member.name.clone(), address: member.address.clone() };
+    members.iter().map(peer).collect()
+}
+
+pub(super) fn to_members(peers: &[Peer]) -> Vec<Member> {
+    let member = |peer: &Peer| Member {
+        name: peer.name.clone(),
+        address: peer.address.clone(),
+        ..Member::default()
+    };
+    peers.iter().map(member).collect()
 }
 
 #[cfg(test)]

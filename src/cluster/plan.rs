@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::config::Seeds;
-use super::peer::Peer;
+use super::peer::{Peer, to_peers};
 use super::protocol::{TOO_DIFFERENT, is_common};
-use crate::wire::peers::{Member, Server};
+use crate::wire::peers::Server;
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,23 +120,9 @@ fn list(peers: &[Peer]) -> String {
     peers.iter().map(Peer::to_string).collect::<Vec<_>>().join(",")
 }
 
-pub(super) fn to_peers(members: &[Member]) -> Vec<Peer> {
-    let peer =
-        |member: &Member| Peer { name: member.name.clone(), address: member.address.clone() };
-    members.iter().map(peer).collect()
-}
-
-pub(super) fn to_members(peers: &[Peer]) -> Vec<Member> {
-    let member = |peer: &Peer| Member {
-        name: peer.name.clone(),
-        address: peer.address.clone(),
-        ..Member::default()
-    };
-    peers.iter().map(member).collect()
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::peer::to_members;
     use super::*;
 
     fn peers(names: &str) -> Vec<Peer> {

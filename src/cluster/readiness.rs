@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::proposals::no_leader;
+use super::verdict::no_leader;
 use crate::log::LogError;
 use crate::service::ServiceError;
 

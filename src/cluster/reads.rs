@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::channels::Lane;
 use super::member::Member;
-use super::proposals::no_leader;
+use super::verdict::no_leader;
 use crate::log::LogError;
 use crate::service::ServiceError;
 

@@ -6,8 +6,8 @@ use tokio::time::sleep;
 
 use super::consensus::Consensus;
 use super::member::Member;
-use super::node::Shared;
-use super::proposals::no_leader;
+use super::node_state::Shared;
+use super::verdict::no_leader;
 use super::voters::other_cluster;
 use crate::log::LogError;
 use crate::service::ServiceError;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::consensus::Standing;
 use super::diagnosis::Diagnosis;
 use super::lags;
-use super::node::Shared;
+use super::node_state::Shared;
 use crate::log::Offset;
 use crate::service::{ClusterInfo, ServerInfo, ServerRole};
 use crate::wire::peers::{self, Server};

@@ -20,7 +20,7 @@ pub(super) struct TaskThread {
 impl TaskThread {
     pub(super) fn start(name: &str) -> io::Result<TaskThread> {
         #[cfg(feature = "simulation")]
-        if super::simulation::current().is_some() {
+        if super::simulated_machine::current().is_some() {
             // A simulation has one thread.
             let (end, _) = oneshot::channel();
             return Ok(TaskThread { runtime: Handle::current(), _end: Arc::new(end) });

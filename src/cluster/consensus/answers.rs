@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::future::ready;
+use std::ops::Range;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
@@ -76,6 +77,22 @@ impl Consensus {
         })?;
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         installed.map(|response| messages::from_vote(&response.vote)).map_err(stopped)
+    }
+
+    /// Committed entries for a member that can't read its own.
+    pub(in crate::cluster) async fn committed_entries(
+        &self,
+        range: Range<u64>,
+    ) -> Result<peers::Entries, Status> {
+        let end = self.member().committed().map_or(0, |committed| committed.index + 1);
+        let range = range.start..range.end.min(end);
+        if range.is_empty() {
+            return Err(Status::not_found("these entries aren't there yet"));
+        }
+        let read = self.log.read(range).await;
+        let entries = read.map_err(|error| Status::data_loss(error.to_string()))?;
+        let entries = entries.into_iter().map(messages::from_entry).collect::<Result<_, _>>()?;
+        Ok(peers::Entries { entries })
     }
 
     pub(in crate::cluster) async fn take_over(

@@ -11,8 +11,8 @@ use openraft::{ChangeMembers, Instant, RaftMetrics};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 
+use super::handle::{Consensus, DECISION_WAIT};
 use super::types::Types;
-use super::{Consensus, DECISION_WAIT};
 use crate::cluster::peer::Peer;
 
 /// What a person is told whose request reached a server that has failed.

@@ -12,10 +12,10 @@ use tonic::Status;
 
 use super::super::channels::Lane;
 use super::super::peer::Peer;
+use super::messages;
 use super::network::{ENTRIES_TIMEOUT, Links, in_time};
 use super::types::Types;
-use super::{Consensus, messages};
-use crate::wire::peers::{Entries, EntriesRequest};
+use crate::wire::peers::EntriesRequest;
 
 /// How long to wait before all members are asked again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -47,23 +47,5 @@ impl Links {
             true => Ok(entries),
             false => Err(Status::data_loss("these aren't the entries that were asked for")),
         }
-    }
-}
-
-impl Consensus {
-    /// Committed entries for a member that can't read its own.
-    pub(in crate::cluster) async fn committed_entries(
-        &self,
-        range: Range<u64>,
-    ) -> Result<Entries, Status> {
-        let end = self.member().committed().map_or(0, |committed| committed.index + 1);
-        let range = range.start..range.end.min(end);
-        if range.is_empty() {
-            return Err(Status::not_found("these entries aren't there yet"));
-        }
-        let read = self.log.read(range).await;
-        let entries = read.map_err(|error| Status::data_loss(error.to_string()))?;
-        let entries = entries.into_iter().map(messages::from_entry).collect::<Result<_, _>>()?;
-        Ok(Entries { entries })
     }
 }

@@ -12,6 +12,7 @@ mod copies;
 mod disk_threads;
 mod disk_waits;
 mod entries_call;
+mod handle;
 mod log_reader;
 mod log_store;
 mod member_list;
@@ -23,6 +24,7 @@ mod options;
 mod pending_reads;
 mod progress;
 mod room;
+mod rpc;
 mod shared_log;
 mod standing;
 mod state_machine;
@@ -30,231 +32,14 @@ mod state_machine;
 pub(super) mod tests;
 mod types;
 mod unanswered;
-
-use std::collections::BTreeMap;
-use std::future::Future;
-use std::io;
-use std::sync::Arc;
-use std::time::Duration;
-
-use openraft::errors::{ClientWriteError, Fatal, RaftError};
-use openraft::impls::ProgressResponder;
-use openraft::raft::ReadPolicy;
-use openraft::{Raft, RaftMetrics};
-use tokio::sync::{Mutex, watch};
-use tokio::task::JoinHandle;
-use tokio::time::timeout;
+mod write_retry;
 
 pub(super) use self::changes::{ChangeError, Changed, Turn};
-use self::check_quorum::CheckQuorum;
-use self::log_store::LogStore;
+pub(super) use self::handle::{Consensus, Undecided};
 pub(super) use self::member_list::{list_of_one, read_list};
 pub(super) use self::network::Links;
 pub use self::options::Timing;
-use self::options::options;
-use self::pending_reads::PendingReads;
 pub(super) use self::progress::Leadership;
-use self::shared_log::SharedLog;
 pub(super) use self::shared_log::Visible;
 pub(super) use self::standing::Standing;
-use self::state_machine::StateMachine;
 pub(super) use self::types::Outcome;
-use self::types::{Data, Types, cause_of};
-use super::machine::spawn_blocking;
-use super::neighbours::Neighbours;
-use super::peer::Peer;
-use super::thread::TaskThread;
-use crate::log::member::{Control, MemberLog};
-use crate::log::{LogError, Offset};
-use crate::service::Batch;
-
-/// How long to wait for a majority to decide about the members or the lowest offset. It may never be there.
-const DECISION_WAIT: Duration = Duration::from_secs(10);
-
-/// Why a proposal has no outcome.
-#[derive(Clone, Debug)]
-pub(super) enum Undecided {
-    /// It is in no log, since this server doesn't lead.
-    NotLeading,
-    /// It may be committed, now or later.
-    Unknown,
-}
-
-/// A member of a cluster that runs. Cheap to clone.
-#[derive(Clone)]
-pub(super) struct Consensus {
-    raft: Raft<Types, StateMachine>,
-    log: SharedLog,
-    neighbours: Arc<Neighbours>,
-    /// How long a leader may be without an answer of a majority, and how long it may say nothing to this member.
-    patience: Duration,
-    thread: TaskThread,
-    quorum: CheckQuorum,
-    reads: PendingReads,
-    /// Held during a change of the members.
-    changing: Arc<Mutex<()>>,
-}
-
-impl Consensus {
-    /// Starts the member to which the log belongs. Its tasks run on `thread`.
-    pub(super) async fn start(
-        member: Arc<MemberLog>,
-        links: Links,
-        timing: Timing,
-        thread: TaskThread,
-    ) -> io::Result<Consensus> {
-        let config = options(timing).validate().map_err(io::Error::other)?;
-        let log = SharedLog::new(member);
-        let store = LogStore::new(log.clone(), Some(links.clone()))?;
-        let machine = StateMachine::new(log.clone());
-        let (neighbours, reads) = (Arc::clone(&links.neighbours), links.reads.clone());
-        let quorum = links.quorum.clone();
-        let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
-        // openraft starts its tasks where it is started itself.
-        let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
-        let (raft, patience) = (raft.map_err(stopped)?, 2 * timing.election);
-        log.follow(raft.server_metrics());
-        quorum.watch(raft.metrics(), patience);
-        let consensus = Consensus {
-            raft,
-            log,
-            neighbours,
-            patience,
-            thread,
-            quorum,
-            reads,
-            changing: Arc::default(),
-        };
-        // Once openraft answers, its metrics have the members.
-        consensus.raft.is_initialized().await.map_err(stopped)?;
-        consensus.lead_if_alone().await;
-        Ok(consensus)
-    }
-
-    /// Runs a task on the thread of this member's consensus. It must never block. The
-    /// task isn't interrupted for others while it has something to do.
-    pub(super) fn spawn<T: Send + 'static>(
-        &self,
-        task: impl Future<Output = T> + Send + 'static,
-    ) -> JoinHandle<T> {
-        self.thread.spawn(tokio::task::unconstrained(task))
-    }
-
-    /// Doesn't let the only voter wait for others.
-    async fn lead_if_alone(&self) {
-        if self.log.is_sole_voter() {
-            let _ = self.raft.trigger().elect(false).await;
-        }
-    }
-
-    /// Begins a cluster with these voters. All other members must have promised to belong to it. Does nothing if it has
-    /// begun already.
-    pub(super) async fn found(&self, voters: BTreeMap<u64, Peer>) -> io::Result<()> {
-        match self.raft.initialize(voters).await {
-            Ok(()) | Err(RaftError::APIError(_)) => Ok(()),
-            Err(RaftError::Fatal(error)) => Err(stopped(error)),
-        }
-    }
-
-    pub(super) fn member(&self) -> &Arc<MemberLog> {
-        &self.log.member
-    }
-
-    /// How far users see the log, and notices of each change.
-    pub(super) fn visible(&self) -> watch::Receiver<Visible> {
-        self.log.visible()
-    }
-
-    /// The number of this member.
-    pub(super) fn id(&self) -> u64 {
-        *self.raft.node_id()
-    }
-
-    /// Hands over batches that become one entry, and returns the future of its outcome. Entries are appended in the order of
-    /// the calls.
-    pub(super) async fn propose(
-        &self,
-        batches: Vec<Arc<Batch>>,
-    ) -> Result<impl Future<Output = Result<Outcome, Undecided>> + Send + use<>, Undecided> {
-        self.write(Data::Proposal(batches)).await
-    }
-
-    /// Removes what lies below an offset, on all members.
-    pub(super) async fn raise_floor(&self, floor: Offset) -> Result<(), Undecided> {
-        let decided = async { self.write(Data::Control(Control::Floor(floor))).await?.await };
-        timeout(DECISION_WAIT, decided).await.map_err(|_| Undecided::Unknown)?.map(drop)
-    }
-
-    async fn write(
-        &self,
-        data: Data,
-    ) -> Result<impl Future<Output = Result<Outcome, Undecided>> + Send + use<>, Undecided> {
-        let (proposer, outcome) = ProgressResponder::complete_only();
-        let taken = self.raft.client_write_ff(data, Some(proposer)).await;
-        taken.map_err(|_| Undecided::NotLeading)?;
-        Ok(async move {
-            match outcome.await {
-                Ok(Ok(written)) => Ok(written.data),
-                Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(Undecided::NotLeading),
-                Ok(Err(_)) | Err(_) => Err(Undecided::Unknown),
-            }
-        })
-    }
-
-    /// The index up to which entries were committed when this was called. Only the leader knows it, after a majority has
-    /// confirmed that it leads.
-    pub(super) async fn read_index(&self) -> Result<u64, Undecided> {
-        if let Some(index) = self.log.committed_alone() {
-            return Ok(index);
-        }
-        let _pending = self.reads.begin();
-        let asked = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-        asked.map(|read| read.read_log_id().index()).map_err(|_| Undecided::NotLeading)
-    }
-
-    /// Lets the log of this member begin after a committed entry. openraft keeps what it still has to send to others.
-    pub(super) async fn purge(&self, index: u64) -> io::Result<()> {
-        let is_applied = |metrics: &RaftMetrics<Types>| {
-            metrics.last_applied.is_some_and(|applied| applied.index >= index)
-        };
-        let applied =
-            self.raft.wait(Some(DECISION_WAIT)).metrics(is_applied, "the entry is applied").await;
-        applied.map_err(io::Error::other)?;
-        let trigger = self.raft.trigger();
-        trigger.snapshot().await.map_err(stopped)?;
-        let is_built = |metrics: &RaftMetrics<Types>| {
-            metrics.snapshot.is_some_and(|boundary| boundary.index >= index)
-        };
-        let built =
-            self.raft.wait(Some(DECISION_WAIT)).metrics(is_built, "the boundary is known").await;
-        built.map_err(io::Error::other)?;
-        self.log.plan_purge(index);
-        trigger.purge_log(index).await.map_err(stopped)
-    }
-
-    /// Stops to take part, and closes the log.
-    pub(super) async fn close(&self) -> Result<(), LogError> {
-        self.log.room.give_up();
-        if let Err(error) = self.raft.shutdown().await {
-            tracing::error!(%error, "consensus ended badly");
-        }
-        let member = Arc::clone(&self.log.member);
-        match spawn_blocking(move || member.close()).await {
-            Ok(closed) => closed,
-            Err(_) => Err(LogError::Panicked),
-        }
-    }
-
-    /// Stops to take part, and leaves the log as it is.
-    pub(super) fn abort(&self) {
-        self.log.room.give_up();
-        let raft = self.raft.clone();
-        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(async move { raft.shutdown().await });
-        }
-    }
-}
-
-fn stopped(error: Fatal<Types>) -> io::Error {
-    io::Error::other(cause_of(&error))
-}

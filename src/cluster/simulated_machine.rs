@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::fmt;
 use std::io;
+use std::iter::{from_fn, once};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,11 +17,8 @@ use tokio::time::sleep;
 use tonic::codegen::http::Uri;
 use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
-use turmoil::net::{TcpListener, TcpStream};
+use turmoil::net::TcpStream;
 
-use super::super::{Node, NodeConfig};
-use super::{Listener, with_waiting};
-use crate::log::LogError;
 use crate::log::fs::FileSystem;
 
 thread_local! {
@@ -75,7 +73,7 @@ impl Machine {
         tokio::spawn(async move {
             while let Some(first) = queue.recv().await {
                 sleep((self.wait)()).await;
-                work(with_waiting(first, &mut queue));
+                work(once(first).chain(from_fn(|| queue.try_recv().ok())).collect());
             }
         });
     }
@@ -87,20 +85,4 @@ pub(super) fn connect_lazily(endpoint: &Endpoint) -> Channel {
         let stream = TcpStream::connect((host, address.port_u16().unwrap_or_default())).await?;
         Ok::<_, io::Error>(TokioIo::new(stream))
     }))
-}
-
-/// Starts a server on the current machine, as [`Node::start`] does it elsewhere.
-///
-/// # Errors
-/// Those of [`Node::start`].
-pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Node, LogError> {
-    Node::start_on(listener, config, None).await
-}
-
-impl Listener for TcpListener {
-    type Stream = TcpStream;
-
-    async fn accept(&self) -> io::Result<TcpStream> {
-        TcpListener::accept(self).await.map(|(stream, _)| stream)
-    }
 }
