@@ -9,17 +9,18 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::appends::{Courier, LEADER_WAIT};
-use super::channels::Lane;
-use super::consensus::Visible;
-use super::health::{self, Health};
-use super::machine::spawn_blocking;
-use super::member::Member;
-use super::node_state::Shared;
-use super::reads::Reads;
-use super::retention::LedLog;
-use super::verdict::no_leader;
-use super::{change_router, disk_monitor, figures, refusal, remote_read, status};
+use super::health::monitor::{self, Health};
+use super::health::{disk_monitor, metrics, rejection, status};
+use super::member::append_result::no_leader;
+use super::member::local_member::Member;
+use super::member::node_state::Shared;
+use super::peers::channels::Lane;
+use super::raft::Visible;
+use super::requests::append_router::{Courier, LEADER_WAIT};
+use super::requests::read_index::Reads;
+use super::requests::retention::LedLog;
+use super::requests::{change_router, remote_read};
+use super::runtime::machine::spawn_blocking;
 use crate::log::member::MemberLog;
 use crate::log::{CommittedLog, DEFAULT_MAX_WAITING_BYTES, Durability, LogError, Offset};
 use crate::service::{
@@ -68,13 +69,13 @@ impl ClusterLog {
         let courier = member.consensus.spawn(courier);
         let health = watch::Sender::new(Health::unavailable(no_leader()));
         let upkeep = [
-            tokio::spawn(health::monitor(Arc::clone(&shared), member.clone(), health.clone())),
-            tokio::spawn(refusal::look_for_room(member.consensus.clone())),
+            tokio::spawn(monitor::monitor(Arc::clone(&shared), member.clone(), health.clone())),
+            tokio::spawn(rejection::look_for_room(member.consensus.clone())),
             tokio::spawn(save_committed(Arc::clone(member.consensus.member()))),
         ];
         if let Some(metrics) = metrics {
-            figures::watch_log(metrics, &member, health.subscribe());
-            figures::watch(metrics, &shared, health.subscribe());
+            metrics::watch_log(metrics, &member, health.subscribe());
+            metrics::watch(metrics, &shared, health.subscribe());
         }
         let reads = Reads::new(member.clone());
         let courier = Mutex::new(Some(courier));
@@ -175,7 +176,7 @@ impl ClusterLog {
         }
         let refusal = self.health.borrow().refusal.clone();
         match refusal {
-            Some(refusal) if refusal::is_final(&refusal) => Err(refusal),
+            Some(refusal) if rejection::is_final(&refusal) => Err(refusal),
             Some(refusal @ ServiceError::DiskFull(_)) if self.member.consensus.waits_for_room() => {
                 Err(refusal)
             }
@@ -284,7 +285,7 @@ impl CommitLog for ClusterLog {
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
         let mut visible = self.member.consensus.visible();
         let mut health = self.health.subscribe();
-        let is_final = |health: &Health| health.refusal.as_ref().is_some_and(refusal::is_final);
+        let is_final = |health: &Health| health.refusal.as_ref().is_some_and(rejection::is_final);
         tokio::select! {
             reached = visible.wait_for(|visible| visible.next_offset > offset) => {
                 reached.map(drop).map_err(|_| ServiceError::Closed)
@@ -358,7 +359,7 @@ impl CommitLog for ClusterLog {
     }
 
     async fn change_cluster(&self, change: ClusterChange) -> Result<(), String> {
-        if let Some(refusal) = self.info().refusal.filter(refusal::is_final) {
+        if let Some(refusal) = self.info().refusal.filter(rejection::is_final) {
             return Err(refusal.to_string());
         }
         change_router::route(&self.shared, &self.member, change.into()).await

@@ -7,16 +7,19 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use super::bootstrap::auto_promote;
 use super::cluster_log::ClusterLog;
-use super::config::{NodeConfig, PeerTls};
-use super::contact::keep_in_touch;
-use super::directory::failed;
-use super::machine::Listener;
-use super::member::Member;
-use super::node_state::{MEET_INTERVAL, Shared};
-use super::proposals::MAX_RECORD_BYTES;
-use super::thread::TaskThread;
-use super::{lag_monitor, majority, own_vote, peers_server};
+use super::health::gossip::keep_in_touch;
+use super::health::lag_monitor;
+use super::member::config::{NodeConfig, PeerTls};
+use super::member::local_member::Member;
+use super::member::node_state::{MEET_INTERVAL, Shared};
+use super::member::proposals::MAX_RECORD_BYTES;
+use super::member::voter_changes;
+use super::peers_server;
+use super::runtime::directory::failed;
+use super::runtime::machine::Listener;
+use super::runtime::thread::TaskThread;
 use crate::log::LogError;
 use crate::telemetry::Metrics;
 
@@ -71,9 +74,9 @@ impl Node {
         tasks.spawn(keep_in_touch(Arc::clone(&shared)));
         tasks.spawn(lag_monitor::watch(member.clone()));
         tasks.spawn(remove_old_segments(member.clone()));
-        tasks.spawn(majority::finish_changes(member.clone()));
+        tasks.spawn(voter_changes::finish_changes(member.clone()));
         if shared.config.wants_vote {
-            tasks.spawn(own_vote::get(Arc::clone(&shared), member.clone()));
+            tasks.spawn(auto_promote::get(Arc::clone(&shared), member.clone()));
         }
         let log = ClusterLog::new(Arc::clone(&shared), member, max_record_bytes, metrics.as_ref());
         Ok(Node { log: Arc::new(log), _tasks: tasks })

@@ -18,16 +18,18 @@ use tonic::{Request, Response, Status, Streaming};
 use tower::ServiceExt;
 use tracing::Instrument;
 
-use super::channels::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES};
-use super::consensus::ChangeError;
-use super::due_verdicts::DueVerdict;
-use super::keepalive;
-use super::machine::{Listener, spawn_blocking};
-use super::member::Member;
-use super::node_state::Shared;
-use super::peer::Peer;
-use super::protocol::{TOO_DIFFERENT, is_common};
-use super::verdict::Verdict;
+use super::member::append_result::Verdict;
+use super::member::local_member::Member;
+use super::member::node_state::Shared;
+use super::peers::channels::{
+    KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES,
+};
+use super::peers::keepalive;
+use super::peers::peer::Peer;
+use super::peers::protocol::{TOO_DIFFERENT, is_common};
+use super::raft::ChangeError;
+use super::requests::in_flight::DueVerdict;
+use super::runtime::machine::{Listener, spawn_blocking};
 use crate::log::Offset;
 use crate::security::tls::Alpn;
 use crate::service::{Batch, NewRecord, Record};

@@ -4,10 +4,10 @@ use std::io;
 
 use turmoil::net::{TcpListener, TcpStream};
 
-use super::config::NodeConfig;
-use super::machine::Listener;
+use super::member::config::NodeConfig;
 use super::node::Node;
-pub use super::simulated_machine::Machine;
+use super::runtime::machine::Listener;
+pub use super::runtime::simulated_machine::Machine;
 use crate::log::LogError;
 
 /// Starts a server on the current machine, as [`Node::start`] does it elsewhere.

@@ -133,10 +133,10 @@ pub(crate) fn dependencies(manifest: &str) -> Vec<String> {
     names.filter(|name| !name.is_empty()).map(|name| name.replace('-', "_")).collect()
 }
 
-/// Crates beyond those that `log` is allowed, `anyhow` outside of `cli`, and `openraft` outside of consensus.
+/// Crates beyond those that `log` is allowed, `anyhow` outside of `cli`, and `openraft` outside of `cluster::raft`.
 pub(crate) fn foreign_crates(source: &Source, dependencies: &[String]) -> Vec<String> {
     let layer = source.module().first().copied().unwrap_or("main");
-    let is_consensus = source.module().starts_with(&["cluster", "consensus"]);
+    let is_consensus = source.module().starts_with(&["cluster", "raft"]);
     let forbidden = |name: &str| match layer {
         "log" => !CRATES_OF_LOG.contains(&name),
         _ if name == "openraft" => !is_consensus,
@@ -255,7 +255,7 @@ fn foreign_crates_are_found() {
     let dependencies = ["openraft".to_owned()];
     let check = |path, text| foreign_crates(&Source::new(path, text), &dependencies).len();
     assert_eq!(check("cluster/node.rs", "use openraft::Raft;"), 1);
-    assert_eq!(check("cluster/consensus/types.rs", "use openraft::Raft;"), 0);
+    assert_eq!(check("cluster/raft/types.rs", "use openraft::Raft;"), 0);
 }
 
 #[test]

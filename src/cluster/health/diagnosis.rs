@@ -1,0 +1,317 @@
+//! What is wrong with a node or with the cluster, and what to do about it.
+//!
+//! Invariant: no advice deletes data or leads to a second cluster.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytesize::ByteSize;
+use jiff::SignedDuration;
+
+use super::voters::{MAX_SILENCE, Voters, count_voters, is_available, other_cluster};
+use crate::cluster::member::clock;
+use crate::cluster::member::local_member::Member;
+use crate::cluster::member::node_state::Shared;
+use crate::cluster::peers::peer_table::Neighbour;
+use crate::cluster::raft::Standing;
+use crate::wire::peers::{self, Server};
+
+const HALF_DONE: &str = "a membership change is half done: until the leader finishes it, a quorum of the old voters is \
+                         needed, and one of the new ones";
+
+const STALLED: &str = "the leader commits nothing, since no quorum stores its entries: see the problems of the nodes, and \
+                       start those that are missing";
+
+/// How many election timeouts may pass before an election is said to fail.
+const ELECTION_TIMEOUTS: u32 = 6;
+
+/// The cluster at one moment.
+pub(crate) struct Diagnosis<'a> {
+    shared: &'a Shared,
+    member: &'a Member,
+    standing: &'a Standing,
+    me: &'a Server,
+    voters: Voters,
+}
+
+impl<'a> Diagnosis<'a> {
+    pub(crate) fn new(
+        shared: &'a Shared,
+        member: &'a Member,
+        standing: &'a Standing,
+        me: &'a Server,
+    ) -> Diagnosis<'a> {
+        Diagnosis { shared, member, standing, me, voters: count_voters(member, &standing.members) }
+    }
+
+    fn neighbour(&self, id: u64) -> Neighbour {
+        self.shared.neighbours.get(id).unwrap_or_default()
+    }
+
+    /// What a node last said of itself, and how long ago.
+    pub(crate) fn last_report(&self, id: u64) -> (Server, Option<Duration>) {
+        if id == self.me.id {
+            return (self.me.clone(), Some(Duration::ZERO));
+        }
+        let met = self.neighbour(id).met;
+        met.map_or_else(Default::default, |(server, at)| (server, Some(at.elapsed())))
+    }
+
+    /// The most important problem of a node. `clock_ms` is how far its clock is ahead.
+    pub(crate) fn of_node(&self, node: &peers::Member, clock_ms: Option<i64>) -> Option<String> {
+        let (neighbour, (server, silence)) = (self.neighbour(node.id), self.last_report(node.id));
+        let is_back = |other: &peers::Member| other.name == node.name && !other.is_voter;
+        if node.is_voter
+            && self.standing.members.iter().any(is_back)
+            && !is_available(self.member, node.id)
+        {
+            return Some(format!(
+                "it came back with an empty directory; unless it has --vote, run `proglog cluster replace {}`",
+                node.name
+            ));
+        }
+        if let Some(reason) = neighbour.distrust() {
+            return Some(format!("{reason}; {}", self.replacement(node)));
+        }
+        self.unreachable(node, &neighbour, silence)
+            .or_else(|| self.own_problem(node, &server))
+            .or_else(|| neighbour.refusal().map(str::to_owned))
+            .or_else(|| {
+                slow_round_trip(neighbour.round_trip()?, self.shared.config.timing.heartbeat)
+            })
+            .or_else(|| wrong_clock(clock_ms?, &self.me.name))
+            .or_else(|| self.reported_by_leader(node))
+    }
+
+    /// What a node says is wrong with itself.
+    fn own_problem(&self, node: &peers::Member, server: &Server) -> Option<String> {
+        if server.disk_percent > 0 {
+            let percent = server.disk_percent;
+            return Some(format!(
+                "its disk is {percent} % full, so it takes no more records: free some space"
+            ));
+        }
+        if !server.refusal.is_empty() {
+            return Some(format!("it is unavailable: {}", server.refusal));
+        }
+        let damage = Some(&server.damage).filter(|damage| !damage.is_empty())?;
+        Some(format!("{damage}; {}", self.replacement(node)))
+    }
+
+    /// How to replace a node, if the others can do without it.
+    fn replacement(&self, node: &peers::Member) -> String {
+        let is_intact = |other: &&peers::Member| {
+            other.is_voter
+                && other.id != node.id
+                && is_available(self.member, other.id)
+                && self.last_report(other.id).0.damage.is_empty()
+        };
+        let name = &node.name;
+        match self.standing.members.iter().filter(is_intact).count() >= self.voters.quorum() {
+            true => format!(
+                "replace it: stop it, move its directory aside, start it with --join, and unless it has --vote, run \
+                 `proglog cluster replace {name}`"
+            ),
+            // A fenced node is cut off, so it can't tell.
+            false if self.shared.neighbours.is_distrusted(self.me.id) => {
+                "`proglog cluster status` at another node says whether to replace it".to_owned()
+            }
+            false => "keep its directory, since too few other voters are intact to do without it"
+                .to_owned(),
+        }
+    }
+
+    fn unreachable(
+        &self,
+        node: &peers::Member,
+        neighbour: &Neighbour,
+        silence: Option<Duration>,
+    ) -> Option<String> {
+        let is_heard = silence.is_some_and(|silence| silence <= MAX_SILENCE);
+        let problem = match neighbour.outage() {
+            Some((failure, _)) if failure.is_other_cluster => return Some(failure.error.clone()),
+            // Its last call has to be well after the first failure, or it may just have stopped.
+            Some((failure, lasted))
+                if is_heard && silence.is_some_and(|silence| silence < lasted / 2) =>
+            {
+                return Some(format!(
+                    "it runs, but {} can't reach it ({}): check that address, the firewall and the --peer-tls flags",
+                    self.me.name, failure.error
+                ));
+            }
+            Some((failure, lasted)) => {
+                format!("no response for {} s ({})", lasted.as_secs(), failure.error)
+            }
+            None if is_heard => return None,
+            None => silence.map_or("no response yet".to_owned(), |silence| {
+                format!("no response for {} s", silence.as_secs())
+            }),
+        };
+        let problem = format!("{problem}: see whether it runs and can be reached");
+        // Only a quorum can remove a node.
+        Some(match self.standing.leader.is_some() && silence.is_some() {
+            true => {
+                format!("{problem}; if it never comes back, `proglog cluster remove {}`", node.name)
+            }
+            false => problem,
+        })
+    }
+
+    /// A node that the leader can't reach gets no records, although this one may reach it.
+    fn reported_by_leader(&self, node: &peers::Member) -> Option<String> {
+        let servers = self.shared.neighbours.met(MAX_SILENCE);
+        let leader = servers
+            .iter()
+            .find(|server| server.cluster == self.me.cluster && server.leader == server.id)?;
+        let report = leader
+            .reports
+            .iter()
+            .find(|report| report.id == node.id && !report.error.is_empty())?;
+        Some(format!("the leader, {}, can't reach it ({})", leader.name, report.error))
+    }
+
+    /// The problems of the cluster as a whole.
+    pub(crate) fn of_cluster(&self) -> Vec<String> {
+        let name = &self.me.name;
+        // What such a node knows of the others is out of date.
+        if self.shared.is_removed() {
+            return vec![format!(
+                "{name} was removed from this cluster: ask another node; to bring it back, start it with an empty directory"
+            )];
+        }
+        if self.shared.neighbours.is_distrusted(self.me.id) {
+            return vec![format!("{name} is fenced, and gets no more records: ask another node")];
+        }
+        if let Some(found) = other_cluster(self.member, self.standing) {
+            return vec![format!(
+                "{found}. If that one was recovered from this one, stop {name}, move its directory aside, and start it \
+                 with --join; otherwise correct the address"
+            )];
+        }
+        let election_time = ELECTION_TIMEOUTS * self.shared.config.timing.election;
+        let leader = match self.standing.leader {
+            Some(_) if self.member.is_leader_stalled() => Leader::Stalled,
+            Some(_) => Leader::Working,
+            None if self.shared.leaderless_for() < election_time => Leader::BeingElected,
+            None => Leader::Missing(self.shared.leaderless_for()),
+        };
+        let half_done = self.member.consensus.half_done_change().map(|_| HALF_DONE.to_owned());
+        [availability(self.voters, leader), half_done, self.different_retention()]
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    /// The leader's limits count, so a failover could remove records that were meant to stay.
+    fn different_retention(&self) -> Option<String> {
+        let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for node in &self.standing.members {
+            if let Some(retention) = self.last_report(node.id).0.retention {
+                names.entry(retention_flags(retention)).or_default().push(&node.name);
+            }
+        }
+        let groups = names.iter().map(|(flags, names)| format!("{}: {flags}", names.join(", ")));
+        let groups = groups.collect::<Vec<_>>().join("; ");
+        (names.len() > 1).then(|| {
+            format!("retention differs ({groups}), so a failover may remove records: give all nodes the same flags")
+        })
+    }
+}
+
+fn retention_flags(peers::Retention { max_age_ms, max_bytes }: peers::Retention) -> String {
+    let age = |ms| SignedDuration::from_millis(i64::try_from(ms).unwrap_or(i64::MAX));
+    let age = max_age_ms.map(|ms| format!("--retain-age {:#}", age(ms)));
+    let bytes = max_bytes.map(|bytes| format!("--retain-bytes {bytes} = {}", ByteSize(bytes)));
+    let flags = [age, bytes].into_iter().flatten().reduce(|age, bytes| format!("{age} {bytes}"));
+    flags.unwrap_or_else(|| "no limit".to_owned())
+}
+
+/// A heartbeat times out after one interval, and without heartbeats there is no quorum.
+fn slow_round_trip(round_trip: Duration, heartbeat: Duration) -> Option<String> {
+    (round_trip > heartbeat * 4 / 5).then(|| {
+        format!(
+            "a round trip to it takes {} ms, which is too long for --election-timeout: use {}s or more on all nodes",
+            round_trip.as_millis(),
+            (6 * round_trip).as_secs() + 1
+        )
+    })
+}
+
+fn wrong_clock(clock_ms: i64, seen_by: &str) -> Option<String> {
+    let difference = Duration::from_millis(clock_ms.unsigned_abs());
+    (difference > clock::MAX_DIFFERENCE).then(|| {
+        format!(
+            "its clock and that of {seen_by} differ by {} s: correct them",
+            difference.as_secs()
+        )
+    })
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Leader {
+    Working,
+    Stalled,
+    BeingElected,
+    Missing(Duration),
+}
+
+fn availability(voters: Voters, leader: Leader) -> Option<String> {
+    let (Voters { n_all, n_available }, quorum) = (voters, voters.quorum());
+    let available = format!("{n_available} of {n_all} voters are available");
+    Some(match leader {
+        _ if n_all == 1 && n_available == 0 => {
+            "nothing can be appended until the only voter is available again".to_owned()
+        }
+        _ if !voters.have_quorum() => format!(
+            "{available}, and a quorum is {quorum}: start the others, or ask them whether they run without this node; \
+             only if their disks are lost, see `proglog cluster recover --help`"
+        ),
+        Leader::Stalled => STALLED.to_owned(),
+        Leader::BeingElected => "there is no leader now; an election is in progress".to_owned(),
+        Leader::Missing(since) => format!(
+            "no leader has reached this node for {} s, although {available}: see the status at the other nodes",
+            since.as_secs()
+        ),
+        Leader::Working if n_available == quorum && n_available < n_all => {
+            format!("{available}: if one more fails, nothing can be appended")
+        }
+        Leader::Working => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clock_may_differ_by_some_seconds() {
+        for (clock_ms, is_wrong) in [(20_000, true), (-20_000, true), (9000, false)] {
+            assert_eq!(wrong_clock(clock_ms, "a").is_some(), is_wrong, "{clock_ms}");
+        }
+    }
+
+    #[test]
+    fn the_advised_election_timeout_fits_the_round_trip() {
+        let [round_trip, heartbeat] = [700, 375].map(Duration::from_millis);
+        assert!(slow_round_trip(round_trip, heartbeat).expect("too slow").contains("use 5s"));
+        assert_eq!(slow_round_trip(round_trip, Duration::from_secs(5) / 4), None);
+    }
+
+    #[test]
+    fn the_cluster_says_how_many_nodes_it_may_lose() {
+        for (n_all, n_available, leader, said) in [
+            (3, 3, Leader::Working, None),
+            (1, 1, Leader::Working, None),
+            (1, 0, Leader::Working, Some("until the only voter is available again")),
+            (3, 2, Leader::Working, Some("if one more fails")),
+            (3, 2, Leader::Stalled, Some("commits nothing")),
+            (3, 1, Leader::BeingElected, Some("1 of 3 voters are available, and a quorum is 2")),
+            (3, 3, Leader::BeingElected, Some("no leader now")),
+            (3, 3, Leader::Missing(Duration::from_secs(60)), Some("for 60 s")),
+        ] {
+            let problem = availability(Voters { n_all, n_available }, leader);
+            assert_eq!(problem.is_some(), said.is_some(), "{problem:?}");
+            assert!(problem.unwrap_or_default().contains(said.unwrap_or_default()), "{said:?}");
+        }
+    }
+}

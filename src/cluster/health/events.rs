@@ -1,0 +1,159 @@
+//! Writes to the server's log what a person on call has to know of the cluster: each change once.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::status;
+use crate::cluster::member::node_state::Shared;
+
+/// How long something has to be wrong before it is worth a line. An election takes less.
+const MIN_AGE: Duration = Duration::from_secs(3);
+
+/// The subject of what is wrong with no server alone.
+const WHOLE: &str = "the cluster";
+
+/// Something that is wrong now.
+struct Finding {
+    /// Another server, or the cluster.
+    subject: String,
+    text: String,
+    /// Whether a line was written where it was found.
+    is_logged: bool,
+}
+
+/// What is wrong with the cluster and with the other servers, and the subjects of which something could be wrong. What is
+/// wrong with this one is logged where it happens. So is the loss of trust in another one, unless that was before this one
+/// was started.
+fn find_problems(shared: &Shared, is_first: bool) -> (Vec<Finding>, Vec<String>) {
+    let cluster = status::describe(shared);
+    let names = cluster.servers.iter().map(|server| server.name.clone());
+    let subjects = names.chain([WHOLE.to_owned()]).collect();
+    let members = shared.member().map(|member| member.consensus.standing().members);
+    let members = members.unwrap_or_default();
+    let has_lost_trust = |name: &str| {
+        let mut namesakes = members.iter().filter(|member| member.name == name);
+        namesakes.any(|member| shared.neighbours.is_distrusted(member.id))
+    };
+    let others = cluster.servers.into_iter().filter(|server| server.name != cluster.seen_by);
+    let others = others.filter_map(|server| {
+        let text = format!("{}: {}", server.name, server.problem?);
+        let is_logged = !is_first && has_lost_trust(&server.name);
+        Some(Finding { subject: server.name, text, is_logged })
+    });
+    let whole = cluster.problems.into_iter().map(|text| Finding {
+        subject: WHOLE.to_owned(),
+        text,
+        is_logged: false,
+    });
+    let mut findings: Vec<Finding> = others.chain(whole).collect();
+    // A server that came back without its disk is there twice.
+    findings.dedup_by(|one, other| one.subject == other.subject);
+    (findings, subjects)
+}
+
+/// A line for the log.
+#[derive(Debug, PartialEq, Eq)]
+enum Line {
+    Wrong(String),
+    Over(String),
+}
+
+/// What was wrong at the last check, by its subject.
+#[derive(Debug, Default)]
+pub(crate) struct Incidents {
+    open: BTreeMap<String, Incident>,
+    has_checked: bool,
+}
+
+#[derive(Debug)]
+struct Incident {
+    /// Its text without numbers and without the error in parentheses, since those may change all the time.
+    kind: String,
+    since: Instant,
+    is_logged: bool,
+}
+
+impl Incidents {
+    /// Logs what has begun or ended since the last check.
+    pub(crate) fn check(&mut self, shared: &Shared) {
+        let (found, subjects) = find_problems(shared, !self.has_checked);
+        self.has_checked = true;
+        for line in self.update(found, &subjects, Instant::now()) {
+            match line {
+                Line::Wrong(text) => tracing::warn!("{text}"),
+                Line::Over(text) => tracing::info!("{text}"),
+            }
+        }
+    }
+
+    /// Takes note of what is wrong now, and returns what is worth a line. A server that isn't among the `subjects` any more was
+    /// removed: it isn't well.
+    fn update(&mut self, found: Vec<Finding>, subjects: &[String], now: Instant) -> Vec<Line> {
+        let mut lines = Vec::new();
+        self.open.retain(|subject, incident| {
+            let lasts = found.iter().any(|finding| finding.subject == *subject);
+            if !lasts && incident.is_logged && subjects.contains(subject) {
+                lines.push(Line::Over(format!("{subject} is well again")));
+            }
+            lasts
+        });
+        for Finding { subject, text, is_logged } in found {
+            let kind: String = text
+                .chars()
+                .take_while(|letter| *letter != '(')
+                .filter(|letter| !letter.is_ascii_digit())
+                .collect();
+            let new = || Incident { kind: kind.clone(), since: now, is_logged };
+            let incident = self.open.entry(subject).or_insert_with(new);
+            if incident.kind != kind {
+                // It has lasted under another name, so this one needs no time to prove itself.
+                (incident.kind, incident.is_logged) = (kind, is_logged);
+            }
+            if !incident.is_logged && now - incident.since >= MIN_AGE {
+                incident.is_logged = true;
+                lines.push(Line::Wrong(text));
+            }
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_change_is_logged_once() {
+        let begun = Instant::now();
+        let mut incidents = Incidents::default();
+        let mut lines = |second: u64, found: &[(&str, &str)]| {
+            let finding = |(subject, text): &(&str, &str)| Finding {
+                subject: (*subject).to_owned(),
+                text: (*text).to_owned(),
+                is_logged: text.contains("shut out"),
+            };
+            let found = found.iter().map(finding).collect();
+            let subjects = if second < 20 { &["the cluster", "c"][..] } else { &["the cluster"] };
+            let subjects: Vec<String> = subjects.iter().map(ToString::to_string).collect();
+            incidents.update(found, &subjects, begun + Duration::from_secs(second))
+        };
+        let wrong = |text: &str| vec![Line::Wrong(text.to_owned())];
+        let nothing: Vec<Line> = Vec::new();
+        // An election.
+        assert_eq!(lines(0, &[("the cluster", "no leader")]), nothing);
+        assert_eq!(lines(1, &[]), nothing);
+        assert_eq!(lines(2, &[("c", "silent for 5 s")]), nothing);
+        assert_eq!(lines(5, &[("c", "silent for 8 s")]), wrong("silent for 8 s"));
+        assert_eq!(lines(6, &[("c", "silent for 9 s")]), nothing);
+        assert_eq!(lines(7, &[("c", "its disk is full")]), wrong("its disk is full"));
+        assert_eq!(lines(8, &[("c", "shut out")]), nothing);
+        assert_eq!(lines(9, &[]), [Line::Over("c is well again".to_owned())]);
+        assert_eq!(lines(10, &[]), nothing);
+        // It is silent for good, and is removed.
+        assert_eq!(lines(11, &[("c", "silent for 5 s")]), nothing);
+        assert_eq!(lines(14, &[("c", "silent for 8 s")]), wrong("silent for 8 s"));
+        assert_eq!(lines(20, &[]), nothing);
+    }
+}

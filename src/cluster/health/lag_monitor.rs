@@ -1,0 +1,45 @@
+//! Measures the replication lag of each peer once a second. That reads the log and may block, so status and metrics use the
+//! last result.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::cluster::member::local_member::Member;
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::log::LogError;
+use crate::log::member::Lag;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Measures the lags. Never ends.
+pub(crate) async fn watch(member: Member) {
+    loop {
+        let measured = member.clone();
+        // It fails only if it panics. Then the last result stays.
+        if let Ok(lags) = spawn_blocking(move || measure(&measured)).await {
+            member.lags.set(lags);
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+fn measure(member: &Member) -> BTreeMap<u64, Lag> {
+    let confirmed = member.consensus.confirmed_ends();
+    let members = member.consensus.standing().members.into_iter();
+    let others = members.map(|other| other.id).filter(|id| *id != member.id());
+    let lag = |id| Some((id, lag(member, id, confirmed.get(&id).copied().flatten()).ok()??));
+    others.filter_map(lag).collect()
+}
+
+/// What a member lacks that has confirmed the entries before `end`. If this one doesn't lead, or the other one has confirmed
+/// none yet, what it says of itself counts.
+fn lag(member: &Member, id: u64, end: Option<u64>) -> Result<Option<Lag>, LogError> {
+    let log = member.consensus.member();
+    let next_offset = match end {
+        Some(end) => Some(log.start_of(end)?),
+        None => member.links.neighbours.next_offset(id),
+    };
+    next_offset.map(|next_offset| log.lag_from(next_offset)).transpose()
+}

@@ -1,0 +1,145 @@
+//! Whether clients should ask another server, as `/readyz` and the health service tell load balancers.
+//!
+//! A server is ready if it belongs to the cluster, follows a leader, and has what was committed some seconds ago. The few
+//! seconds of an election don't count, since requests wait for longer.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::cluster::member::append_result::no_leader;
+use crate::log::LogError;
+use crate::service::ServiceError;
+
+/// How long a server may know no leader, and how far it may be behind: half of the time that requests wait.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+
+/// How many entries a server has, and how many are committed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Progress {
+    pub(crate) has: u64,
+    pub(crate) committed: u64,
+}
+
+/// What is known from earlier checks.
+#[derive(Debug)]
+pub(crate) struct Readiness {
+    /// When there was a leader last. `None` before there was one.
+    led_at: Option<Instant>,
+    is_behind: bool,
+    /// What was committed at some moment. How long the server takes to get it is how far it is behind.
+    goal: (u64, Instant),
+}
+
+impl Readiness {
+    pub(crate) fn new(now: Instant) -> Readiness {
+        Readiness { led_at: None, is_behind: true, goal: (0, now) }
+    }
+
+    /// Why the server isn't ready, if it isn't.
+    pub(crate) fn check(
+        &mut self,
+        refusal: Option<ServiceError>,
+        progress: Progress,
+        now: Instant,
+    ) -> Option<ServiceError> {
+        match refusal {
+            None => {
+                if self.led_at.replace(now).is_none() {
+                    // The leader has only just been heard, and what it has committed may not be known yet.
+                    (self.is_behind, self.goal) = (true, (0, now));
+                    return Some(catching_up());
+                }
+            }
+            Some(ServiceError::Failed(LogError::NoLeader)) => {
+                if self.led_at.is_none_or(|at| now - at > MAX_WAIT) {
+                    self.led_at = None;
+                    return Some(no_leader());
+                }
+            }
+            refusal => return refusal,
+        }
+        self.note(progress, now);
+        self.is_behind.then(catching_up)
+    }
+
+    fn note(&mut self, Progress { has, committed }: Progress, now: Instant) {
+        let (goal, since) = self.goal;
+        let is_late = now - since > MAX_WAIT;
+        // A new leader knows of no committed entry before it has committed one of its own.
+        if has >= committed && committed > 0 {
+            self.is_behind = false;
+        } else if has < goal {
+            self.is_behind |= is_late;
+            return;
+        } else if goal > 0 {
+            self.is_behind = is_late;
+        }
+        self.goal = (committed, now);
+    }
+}
+
+fn catching_up() -> ServiceError {
+    ServiceError::Failed(LogError::CatchingUp)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Checks once a second, and returns the codes.
+    fn codes(checks: &[(Option<ServiceError>, u64, u64)]) -> Vec<&'static str> {
+        let begun = Instant::now();
+        let mut readiness = Readiness::new(begun);
+        let nothing = Progress { has: 0, committed: 0 };
+        let first = readiness.check(None, nothing, begun).expect("a leader isn't enough");
+        assert_eq!(first.code(), "catching_up");
+        let checks = checks.iter().zip(0..);
+        let check =
+            |((refusal, has, committed), second): (&(Option<ServiceError>, u64, u64), u64)| {
+                let progress = Progress { has: *has, committed: *committed };
+                let now = begun + Duration::from_secs(second);
+                let unready = readiness.check(refusal.clone(), progress, now);
+                unready.map_or("ready", |reason| reason.code())
+            };
+        checks.map(check).collect()
+    }
+
+    #[test]
+    fn a_server_is_ready_once_it_has_what_was_committed() {
+        let checks = [(None, 3, 90), (None, 50, 95), (None, 95, 95)];
+        assert_eq!(codes(&checks), ["catching_up", "catching_up", "ready"]);
+    }
+
+    #[test]
+    fn a_server_that_follows_closely_is_ready_under_load() {
+        let checks: Vec<_> =
+            (0..20).map(|second| (None, 100 * second, 100 * second + 50)).collect();
+        let codes = codes(&checks);
+        assert_eq!(codes[0], "catching_up");
+        assert!(codes[1..].iter().all(|code| *code == "ready"), "{codes:?}");
+    }
+
+    #[test]
+    fn a_server_that_stands_still_or_is_too_slow_is_not_ready() {
+        let still = (1..10).map(|second| (None, 7, 7 + second));
+        let codes_of_still = codes(&[(None, 7, 7)].into_iter().chain(still).collect::<Vec<_>>());
+        assert_eq!(codes_of_still[6], "ready");
+        assert_eq!(codes_of_still[7..], ["catching_up"; 3]);
+        // It gets a tenth of what is committed.
+        let slow = (1..60).map(|second| (None, 10 * second, 100 * second));
+        let codes_of_slow = codes(&[(None, 1, 1)].into_iter().chain(slow).collect::<Vec<_>>());
+        assert!(codes_of_slow[20..].iter().all(|code| *code == "catching_up"), "{codes_of_slow:?}");
+    }
+
+    #[test]
+    fn an_election_leaves_a_server_ready_and_a_lost_majority_does_not() {
+        let mut checks = vec![(None, 7, 7)];
+        checks.extend(vec![(Some(no_leader()), 7, 7); 4]);
+        checks.push((None, 7, 8));
+        checks.extend(vec![(Some(no_leader()), 8, 8); 7]);
+        let codes = codes(&checks);
+        assert!(codes[..11].iter().all(|code| *code == "ready"), "{codes:?}");
+        assert_eq!(codes[11..], ["no_leader"; 2]);
+    }
+}

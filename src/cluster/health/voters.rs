@@ -1,0 +1,52 @@
+//! Counts the voters that are available, as this node sees them.
+
+use std::time::Duration;
+
+use crate::cluster::member::local_member::Member;
+use crate::cluster::raft::Standing;
+use crate::wire::peers;
+
+/// How long a node may be silent before it counts as unavailable.
+pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Voters {
+    pub(crate) n_all: usize,
+    /// One whose disk has failed may still respond, but isn't available.
+    pub(crate) n_available: usize,
+}
+
+impl Voters {
+    pub(crate) const fn quorum(self) -> usize {
+        self.n_all / 2 + 1
+    }
+
+    pub(crate) const fn have_quorum(self) -> bool {
+        self.n_available >= self.quorum()
+    }
+}
+
+pub(crate) fn is_available(member: &Member, id: u64) -> bool {
+    match id == member.id() {
+        true => member.consensus.standing().problem().is_none(),
+        false => member.links.neighbours.takes_part(id, MAX_SILENCE),
+    }
+}
+
+pub(crate) fn count_voters(member: &Member, members: &[peers::Member]) -> Voters {
+    let voters = || members.iter().filter(|other| other.is_voter);
+    let n_available = voters().filter(|other| is_available(member, other.id)).count();
+    Voters { n_all: voters().count(), n_available }
+}
+
+/// If this node has no quorum, and finds a node of another cluster in place of a member: says which.
+pub(crate) fn other_cluster(member: &Member, standing: &Standing) -> Option<String> {
+    if count_voters(member, &standing.members).have_quorum() {
+        return None;
+    }
+    standing.members.iter().find_map(|other| {
+        let neighbour = member.links.neighbours.get(other.id)?;
+        let (failure, _) = neighbour.outage()?;
+        failure.is_other_cluster.then(|| failure.error.clone())
+    })
+}

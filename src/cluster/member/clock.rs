@@ -1,0 +1,84 @@
+//! Clocks that are wrong. The leader stamps all records, and none may be older than the one before it: a leader whose clock is
+//! an hour ahead would leave its mark on all records of that hour. So a server whose clock is far from the others' doesn't
+//! lead if another one can.
+
+use std::time::Duration;
+
+use super::local_member::Member;
+use crate::cluster::runtime::machine::now_us;
+
+/// How far a clock may differ from those of the others.
+pub(crate) const MAX_DIFFERENCE: Duration = Duration::from_secs(10);
+
+/// How long the others may take to elect a leader. After that, this server may be the only one that has the whole log.
+const ELECTION_WAIT: Duration = Duration::from_secs(10);
+
+/// Keeps this node out of elections while its clock is wrong.
+#[derive(Debug, Default)]
+pub(crate) struct ClockCheck {
+    was_wrong: bool,
+}
+
+impl ClockCheck {
+    /// Returns whether the clock is wrong.
+    pub(crate) fn check(&mut self, member: &Member, leaderless_for: Duration) -> bool {
+        let is_wrong = member.has_wrong_clock(member.id());
+        if is_wrong && !self.was_wrong {
+            tracing::warn!("the clock differs from those of the other nodes: this one won't lead");
+        }
+        self.was_wrong = is_wrong;
+        member.consensus.stand_for_election(!is_wrong || leaderless_for > ELECTION_WAIT);
+        is_wrong
+    }
+}
+
+impl Member {
+    /// Whether the clock of a member differs from most others, as far as they have just told their time.
+    pub(crate) fn has_wrong_clock(&self, id: u64) -> bool {
+        let members = self.consensus.standing().members.into_iter();
+        let clocks = members.filter_map(|other| match other.id == self.id() {
+            true => Some((other.id, now_us())),
+            false => Some((other.id, self.links.neighbours.time_us(other.id)?)),
+        });
+        is_wrong(id, &clocks.collect::<Vec<_>>())
+    }
+}
+
+/// Whether the clock of `id` is far from the median. If there are two in the middle, one of them is enough to be right.
+fn is_wrong(id: u64, clocks: &[(u64, u64)]) -> bool {
+    let Some((_, clock)) = clocks.iter().find(|(other, _)| *other == id) else { return false };
+    let mut all: Vec<u64> = clocks.iter().map(|(_, clock)| *clock).collect();
+    all.sort_unstable();
+    let is_far = |middle: u64| Duration::from_micros(middle.abs_diff(*clock)) > MAX_DIFFERENCE;
+    is_far(all[(all.len() - 1) / 2]) && is_far(all[all.len() / 2])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The servers with wrong clocks. Each is named by its place.
+    fn wrong(seconds: &[u64]) -> Vec<u64> {
+        let clocks: Vec<(u64, u64)> =
+            (0..).zip(seconds.iter().map(|second| second * 1_000_000)).collect();
+        (0..seconds.len() as u64).filter(|id| is_wrong(*id, &clocks)).collect()
+    }
+
+    #[test]
+    fn who_is_far_from_most_others_has_a_wrong_clock() {
+        let cases: [(&[u64], &[u64]); 7] = [
+            (&[100, 101, 3700], &[2]),
+            (&[100, 3700, 3701], &[0]),
+            (&[100, 105, 109], &[]),
+            // Nobody can tell who is right.
+            (&[100, 3700], &[]),
+            (&[100, 100, 3700, 3700], &[]),
+            (&[100], &[]),
+            // There is always one that may lead.
+            (&[100, 200, 300], &[0, 2]),
+        ];
+        for (seconds, expected) in cases {
+            assert_eq!(wrong(seconds), expected, "{seconds:?}");
+        }
+    }
+}

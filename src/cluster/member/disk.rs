@@ -1,0 +1,170 @@
+//! A disk that is nearly full: its server doesn't lead, and takes records only as long as there is some room to spare. So
+//! its storage never fails for want of space, votes can still be written, and the others go on.
+//!
+//! If a majority has such disks, the leader takes no more records. The room to spare then holds those that were under way,
+//! so that all servers learn which old records may be removed.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crate::service::{DiskUse, DiskWatch, ServiceError, Watermarks};
+
+/// How full the disk of this server was when it was last measured.
+#[derive(Debug, Default)]
+pub(crate) struct Disk(Mutex<DiskState>);
+
+#[derive(Debug, Default)]
+struct DiskState {
+    usage: Option<DiskUse>,
+    /// Why this server isn't to take records, if it isn't.
+    refusal: Option<ServiceError>,
+    /// How many bytes of the leader's records it takes all the same, until the disk is measured again.
+    spare_bytes: u64,
+    /// Why a majority isn't to take records, if it isn't.
+    majority_refusal: Option<ServiceError>,
+}
+
+impl Disk {
+    fn state(&self) -> MutexGuard<'_, DiskState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn usage(&self) -> Option<DiskUse> {
+        self.state().usage
+    }
+
+    pub(crate) fn refusal(&self) -> Option<ServiceError> {
+        self.state().refusal.clone()
+    }
+
+    /// Why this server would take no records as the leader.
+    pub(crate) fn refusal_as_leader(&self) -> Option<ServiceError> {
+        let state = self.state();
+        state.refusal.clone().or_else(|| state.majority_refusal.clone())
+    }
+
+    /// Takes room for records of the leader.
+    ///
+    /// # Errors
+    /// There is none to spare.
+    pub(crate) fn take_room(&self, bytes: u64) -> Result<(), ServiceError> {
+        let mut state = self.state();
+        let Some(refusal) = &state.refusal else { return Ok(()) };
+        let left = state.spare_bytes.checked_sub(bytes).ok_or_else(|| refusal.clone())?;
+        state.spare_bytes = left;
+        Ok(())
+    }
+
+    /// Takes note of why each voter takes no records, if it doesn't.
+    pub(crate) fn note_voters(&self, refusals: &[Option<ServiceError>]) {
+        let n_with_room = refusals.iter().filter(|refusal| refusal.is_none()).count();
+        let full = refusals.iter().flatten().next().filter(|_| n_with_room <= refusals.len() / 2);
+        let mut state = self.state();
+        match (&state.majority_refusal, full) {
+            (None, Some(_)) => {
+                tracing::warn!("most servers have nearly full disks: no more records are taken");
+            }
+            (Some(_), None) => {
+                tracing::info!("most servers have room on their disks: records are taken again");
+            }
+            _ => {}
+        }
+        state.majority_refusal = full.cloned();
+    }
+
+    /// Measures the disk once.
+    pub(crate) fn measure(&self, watch: &DiskWatch) {
+        // Without a measurement nothing changes.
+        if let Ok(usage) = (watch.gauge)() {
+            self.note_use(usage, watch.watermarks);
+        }
+    }
+
+    /// Takes note of a measurement.
+    pub(crate) fn note_use(&self, usage: DiskUse, watermarks: Option<Watermarks>) {
+        let mut state = self.state();
+        let was_over = state.refusal.is_some();
+        let over = watermarks.filter(|watermarks| watermarks.is_over(was_over, usage));
+        state.usage = Some(usage);
+        state.refusal = over.map(|watermarks| watermarks.refusal(usage));
+        state.spare_bytes = over.map_or(0, |watermarks| watermarks.spare_bytes(usage));
+        let used_percent = usage.used_percent();
+        match (was_over, state.refusal.is_some()) {
+            (false, true) => tracing::warn!(
+                used_percent,
+                "the disk is {used_percent} % full: no more records are taken"
+            ),
+            (true, false) => tracing::info!(
+                used_percent,
+                "the disk is {used_percent} % full: records are taken again"
+            ),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn records_are_refused_between_the_watermarks_until_there_is_room() {
+        let percent = Arc::new(AtomicU64::new(0));
+        let gauge = Arc::clone(&percent);
+        let watch = DiskWatch {
+            gauge: Box::new(move || {
+                let used_bytes = gauge.load(Ordering::Relaxed);
+                let available_bytes = 100 - used_bytes;
+                Ok(DiskUse { used_bytes, available_bytes, size_bytes: 100 })
+            }),
+            watermarks: Watermarks::new(95, 90).ok(),
+            pause: Duration::from_secs(1),
+        };
+        let disk = Disk::default();
+        for (used, is_refused) in [(94, false), (95, true), (91, true), (89, false)] {
+            percent.store(used, Ordering::Relaxed);
+            disk.measure(&watch);
+            assert_eq!(disk.refusal().is_some(), is_refused, "{used}");
+        }
+    }
+
+    #[test]
+    fn a_nearly_full_disk_has_room_for_what_is_under_way() {
+        let watch = |used_bytes| DiskWatch {
+            gauge: Box::new(move || {
+                let available_bytes = 1000 - used_bytes;
+                Ok(DiskUse { used_bytes, available_bytes, size_bytes: 1000 })
+            }),
+            watermarks: Watermarks::new(90, 80).ok(),
+            pause: Duration::from_secs(1),
+        };
+        let disk = Disk::default();
+        disk.measure(&watch(500));
+        disk.take_room(10_000).expect("nothing is counted yet");
+        disk.measure(&watch(900));
+        disk.take_room(30).expect("some room");
+        let refused = disk.take_room(30).expect_err("it is used up");
+        assert_eq!(refused.code(), "disk_nearly_full");
+        disk.take_room(0).expect("entries without records");
+    }
+
+    #[test]
+    fn the_leader_needs_a_majority_with_room() {
+        let full = Some(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 });
+        let disk = Disk::default();
+        for (refusals, is_refused) in [
+            (vec![None, None, full.clone()], false),
+            (vec![None, full.clone(), full.clone()], true),
+            (vec![None, None, full.clone(), full.clone()], true),
+            (vec![None], false),
+            (vec![], false),
+        ] {
+            disk.note_voters(&refusals);
+            assert_eq!(disk.refusal_as_leader().is_some(), is_refused, "{refusals:?}");
+            assert!(disk.refusal().is_none());
+        }
+    }
+}

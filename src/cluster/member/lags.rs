@@ -1,0 +1,26 @@
+//! The replication lag of each peer, as it was last measured.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use crate::cluster::runtime::machine::now_us;
+use crate::log::member::Lag;
+
+/// The last results, by the numbers of the members.
+#[derive(Debug, Default)]
+pub(crate) struct Lags(Mutex<BTreeMap<u64, Lag>>);
+
+impl Lags {
+    pub(crate) fn get(&self, id: u64) -> Option<Lag> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&id).copied()
+    }
+
+    pub(crate) fn set(&self, lags: BTreeMap<u64, Lag>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = lags;
+    }
+}
+
+/// For how long a member has lacked the oldest record that it lacks, in milliseconds.
+pub(crate) fn age_ms(lag: Lag) -> Option<u64> {
+    Some(now_us().saturating_sub(lag.oldest_us?) / 1000)
+}

@@ -1,0 +1,268 @@
+//! A server that belongs to a cluster: its consensus, and its ways to the other members.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout;
+use tonic::Status;
+
+use super::append_result::no_leader;
+use super::disk::Disk;
+use super::lags::Lags;
+use super::proposals::Proposals;
+use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::peer::Peer;
+use crate::cluster::raft::{ChangeError, Changed, Consensus, Links, Standing};
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::log::{LogError, Offset};
+use crate::service::{ClusterChange, ServiceError};
+use crate::wire::channel::Channel;
+use crate::wire::peers::peers_client::PeersClient;
+use crate::wire::peers::{self, change_request::Change};
+
+/// How long a leader that stops waits until another one leads.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(3);
+
+impl From<ClusterChange> for Change {
+    fn from(change: ClusterChange) -> Change {
+        match change {
+            ClusterChange::Add(name) => Change::Add(name),
+            ClusterChange::Remove(name) => Change::Remove(name),
+            ClusterChange::Replace(name) => Change::Replace(name),
+            ClusterChange::Lead(name) => Change::Lead(name.unwrap_or_default()),
+        }
+    }
+}
+
+/// What all parts of a member share. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Member {
+    pub(crate) consensus: Consensus,
+    pub(crate) links: Links,
+    pub(crate) proposals: Proposals,
+    pub(crate) disk: Arc<Disk>,
+    pub(crate) lags: Arc<Lags>,
+}
+
+impl Member {
+    pub(crate) const fn id(&self) -> u64 {
+        self.links.from
+    }
+
+    /// Where this node calls another member.
+    pub(crate) fn address_of(&self, id: u64) -> String {
+        let agreed = || self.consensus.peer(id).unwrap_or_default().address;
+        self.links.neighbours.address(id).unwrap_or_else(agreed)
+    }
+
+    /// The methods of another member.
+    pub(crate) fn calls(&self, id: u64, lane: Lane) -> Result<PeersClient<Channel>, Status> {
+        let peer = self.consensus.peer(id).unwrap_or_default();
+        self.links.to(id, &peer, lane)
+    }
+
+    /// Removes the segments of this leader that lie wholly below `offset`, and the same records from all members. Returns
+    /// the new lowest offset.
+    pub(crate) async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
+        let records = self.consensus.member().records();
+        let lowest = records.lowest_offset();
+        let segments = records.segments();
+        let kept = segments.iter().rev().find(|segment| segment.base_offset <= offset);
+        let Some(floor) = kept.map(|segment| segment.base_offset).filter(|floor| *floor > lowest)
+        else {
+            return Ok(lowest);
+        };
+        self.consensus.raise_floor(floor).await.map_err(|_| no_leader())?;
+        Ok(floor)
+    }
+
+    /// Removes segments of which no record is kept any more.
+    pub(crate) async fn remove_old_segments(&self) -> Result<(), LogError> {
+        let member = Arc::clone(self.consensus.member());
+        let last = spawn_blocking(move || {
+            let floor = member.records().lowest_offset();
+            if floor <= member.boundary().next_offset {
+                return Ok(None);
+            }
+            // A segment begins with a batch, so this is the last record of one.
+            member.entry_of(Offset(floor.0 - 1)).map(Some)
+        });
+        let Some(last) = last.await.map_err(|_| LogError::Panicked)?? else { return Ok(()) };
+        if let Err(error) = self.consensus.purge(last.index).await {
+            tracing::warn!(%error, "old segments are still there");
+        }
+        Ok(())
+    }
+
+    /// Sends the log to a new server. One of the same name that doesn't vote has lost its disk, and is forgotten.
+    pub(crate) async fn take_in(&self, id: u64, peer: Peer) -> Changed {
+        let turn = self.consensus.begin_change().await?;
+        let members = self.consensus.standing().members.into_iter();
+        let namesakes: Vec<_> =
+            members.filter(|other| other.name == peer.name && other.id != id).collect();
+        let runs = |other: &peers::Member| {
+            other.id == self.id() || self.links.neighbours.has_just_met(other.id)
+        };
+        if namesakes.iter().any(runs) {
+            return Err(format!(
+                "another server called {} runs: each one needs a name of its own",
+                peer.name
+            )
+            .into());
+        }
+        for lost in namesakes.iter().filter(|other| !other.is_voter) {
+            self.consensus.remove_learner(&turn, lost.id).await?;
+        }
+        self.consensus.add_learner(&turn, id, peer).await
+    }
+
+    /// Changes who votes or leads, as this leader.
+    pub(crate) async fn change(&self, change: Change) -> Changed {
+        // A new server may take long to get the log. Other changes don't wait for that.
+        if let Change::Add(name) | Change::Replace(name) = &change
+            && self.find(name, true).is_some() == matches!(change, Change::Replace(_))
+            && let Some(new) = self.find(name, false)
+        {
+            self.expect_whole_log(new, name).await?;
+        }
+        let turn = self.consensus.begin_change().await?;
+        match change {
+            Change::Add(name) if self.find(&name, true).is_some() => {
+                Err(ChangeError::Rejected(match self.find(&name, false) {
+                    Some(_) => format!(
+                        "{name} had a vote before it lost its disk: `proglog cluster replace {name}` gives it back"
+                    ),
+                    None => format!("{name} has a vote already"),
+                }))
+            }
+            Change::Add(name) => {
+                let new = self.find(&name, false).ok_or_else(|| {
+                    format!("no new server is called {name}: start it with --join first")
+                })?;
+                self.change_voters(&turn, Some(new), None).await
+            }
+            Change::Remove(name) => match (self.find(&name, true), self.find(&name, false)) {
+                (Some(voter), _) => self.change_voters(&turn, None, Some(voter)).await,
+                (None, Some(learner)) => self.consensus.remove_learner(&turn, learner).await,
+                (None, None) => Err(format!("no server is called {name}").into()),
+            },
+            Change::Replace(name) => {
+                let old =
+                    self.find(&name, true).ok_or_else(|| format!("no voter is called {name}"))?;
+                let new = self.find(&name, false).ok_or_else(|| {
+                    format!("{name} hasn't come back with an empty directory: start it first")
+                })?;
+                self.change_voters(&turn, Some(new), Some(old)).await
+            }
+            Change::Lead(name) if name.is_empty() => {
+                let next = self.successor().ok_or("no other voter answers")?;
+                let name = self.consensus.peer(next).unwrap_or_default().name;
+                self.expect_whole_log(next, &name).await?;
+                self.consensus.hand_over(next).await
+            }
+            Change::Lead(name) => {
+                let next =
+                    self.find(&name, true).ok_or_else(|| format!("no voter is called {name}"))?;
+                if next == self.id() {
+                    return Ok(());
+                }
+                // Until the others elect one by themselves, nobody would lead.
+                if !self.consensus.is_answered_by(next) {
+                    return Err(format!("{name} doesn't answer: start it first").into());
+                }
+                self.expect_whole_log(next, &name).await?;
+                self.consensus.hand_over(next).await
+            }
+        }
+    }
+
+    /// The number of the member with this name that has a vote, or of the one that has none.
+    fn find(&self, name: &str, is_voter: bool) -> Option<u64> {
+        let members = self.consensus.standing().members;
+        let found = members.iter().find(|other| other.name == name && other.is_voter == is_voter);
+        found.map(|member| member.id)
+    }
+
+    fn successor(&self) -> Option<u64> {
+        let members = self.consensus.standing().members.into_iter().map(|member| member.id);
+        let fit: BTreeSet<u64> = members.filter(|id| self.is_fit(*id)).collect();
+        self.consensus.successor(|id| fit.contains(&id))
+    }
+
+    /// Whether a member may lead, as far as its disk and its clock are concerned.
+    fn is_fit(&self, id: u64) -> bool {
+        let met = self.links.neighbours.get(id).and_then(|neighbour| neighbour.met);
+        let takes_part = met.is_none_or(|(server, _)| server.refusal.is_empty());
+        takes_part && self.disk_refusal(id).is_none() && !self.has_wrong_clock(id)
+    }
+
+    /// Whether the leader that this node follows, or is, has no quorum that commits its entries.
+    pub(crate) fn is_leader_stalled(&self) -> bool {
+        let Standing { leader, term, .. } = self.consensus.standing();
+        match leader {
+            Some(leader) if leader != self.id() => {
+                let met = self.links.neighbours.get(leader).and_then(|neighbour| neighbour.met);
+                met.is_some_and(|(server, _)| server.is_stalled && server.term == term)
+            }
+            _ => self.consensus.is_stalled(),
+        }
+    }
+
+    /// Why a member takes no records because of its disk, as it last said.
+    pub(crate) fn disk_refusal(&self, id: u64) -> Option<ServiceError> {
+        if id == self.id() {
+            return self.disk.refusal();
+        }
+        let (server, _) = self.links.neighbours.get(id)?.met?;
+        let percent = |percent| u8::try_from(percent).unwrap_or(100);
+        (server.disk_percent > 0).then(|| ServiceError::DiskNearlyFull {
+            used_percent: percent(server.disk_percent),
+            low_percent: percent(server.disk_low_percent),
+        })
+    }
+
+    /// Lets another member lead that is fit for it, if this one leads and there is one.
+    pub(crate) async fn hand_over_to_fit(&self) {
+        if self.successor().is_some_and(|successor| self.is_fit(successor)) {
+            self.hand_over().await;
+        }
+    }
+
+    /// Lets another member lead, if this one does and there is another one.
+    pub(crate) async fn hand_over(&self) {
+        if self.consensus.leader() != Some(self.id()) {
+            return;
+        }
+        let Some(successor) = self.successor() else { return };
+        if let Err(error) = self.consensus.hand_over(successor).await {
+            tracing::warn!(%error, "leadership wasn't handed on");
+            return;
+        }
+        let mut changes = self.consensus.changes();
+        let handed_over = async {
+            while self.consensus.leader().is_none_or(|leader| leader == self.id()) {
+                changes.next().await;
+            }
+        };
+        if timeout(HAND_OVER_TIMEOUT, handed_over).await.is_err() {
+            tracing::warn!("no other server has taken over; the others will elect one");
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::cluster::raft::tests::alone;
+
+    /// A member that knows no leader.
+    pub(crate) async fn leaderless(dir: &Path) -> Member {
+        let (consensus, links) = alone::start(dir).await;
+        let disk = Arc::default();
+        let proposals = Proposals::new(&consensus, 1000, Arc::clone(&disk));
+        Member { consensus, links, proposals, disk, lags: Arc::default() }
+    }
+}

@@ -1,0 +1,261 @@
+//! The state of a node, from before it belongs to a cluster, and how it describes itself to its peers.
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::{Mutex, OnceCell};
+use tokio::time::{Instant, timeout};
+use tonic::Status;
+
+use super::config::NodeConfig;
+use super::local_member::Member;
+use super::proposals::Proposals;
+use crate::cluster::peers::channels::{Channels, Lane};
+use crate::cluster::peers::peer::to_members;
+use crate::cluster::peers::peer_table::Neighbours;
+use crate::cluster::peers::protocol::PROTOCOLS;
+use crate::cluster::raft::{Consensus, Links, Standing};
+use crate::cluster::runtime::directory::{failed, random_id};
+use crate::cluster::runtime::machine::{files, now_us, resolve, spawn_blocking};
+use crate::cluster::runtime::thread::TaskThread;
+use crate::log::LogError;
+use crate::log::member::{Boundary, MemberLog};
+use crate::service::ServiceError;
+use crate::wire::peers::{self, Server};
+
+/// How often the members tell each other how they are.
+pub(crate) const MEET_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long another server may take to say how it is.
+const MEET_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What a node shares with the calls of others.
+pub(crate) struct Shared {
+    pub(crate) config: NodeConfig,
+    pub(crate) neighbours: Arc<Neighbours>,
+    pub(crate) channels: Arc<Channels>,
+    /// Where consensus runs, and the connections to other servers.
+    pub(crate) thread: TaskThread,
+    member: OnceCell<Member>,
+    /// Held while this server decides to which cluster it belongs.
+    deciding: Mutex<()>,
+    removed: AtomicBool,
+    /// What this node keeps when it leads, once that is known.
+    pub(crate) retention: OnceLock<peers::Retention>,
+    /// When this node last knew a leader, or was started.
+    pub(crate) led_at: std::sync::Mutex<Instant>,
+}
+
+impl Shared {
+    pub(crate) fn new(config: NodeConfig, thread: TaskThread) -> Shared {
+        let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
+        let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
+        let (member, deciding) = (OnceCell::new(), Mutex::default());
+        let (neighbours, removed) = (Arc::default(), AtomicBool::new(false));
+        let (retention, led_at) = (OnceLock::new(), Instant::now().into());
+        Shared {
+            config,
+            neighbours,
+            channels,
+            thread,
+            member,
+            deciding,
+            removed,
+            retention,
+            led_at,
+        }
+    }
+
+    /// This server as a member of its cluster, if it has one.
+    pub(crate) fn member(&self) -> Option<&Member> {
+        self.member.get()
+    }
+
+    /// Opens the log if the directory has one that belongs to a member.
+    pub(crate) async fn open_log(&self) -> Result<Option<MemberLog>, LogError> {
+        let (dir, config) = (self.config.dir.clone(), self.config.log.clone());
+        let opened = spawn_blocking(move || MemberLog::open_on(files(), &dir, config)).await;
+        match opened.map_err(|_| LogError::Panicked)? {
+            Err(LogError::NotAMember { .. } | LogError::NoSuchLog { .. }) => Ok(None),
+            opened => opened?.into_intact().map(Some),
+        }
+    }
+
+    /// Makes the directory that of a new member. Returns when that is on the device. Does nothing if it belongs to this
+    /// cluster already.
+    pub(crate) async fn belong_to(&self, cluster: u64) -> Result<&Member, LogError> {
+        let _deciding = self.deciding.lock().await;
+        if let Some(member) = self.member() {
+            let dir = self.config.dir.clone();
+            let is_same = member.links.cluster == cluster;
+            return if is_same { Ok(member) } else { Err(LogError::ClusterMember { dir }) };
+        }
+        let (dir, config) = (self.config.dir.clone(), self.config.log.clone());
+        let id = random_id(&dir)?;
+        let (files, boundary) = (files(), Boundary::default());
+        let create = move || MemberLog::create_on(files, &dir, config, (id, cluster), &boundary);
+        let log = spawn_blocking(create).await.map_err(|_| LogError::Panicked)??;
+        self.take_part(log).await
+    }
+
+    /// Starts consensus over the log.
+    pub(crate) async fn take_part(&self, log: MemberLog) -> Result<&Member, LogError> {
+        let identity = log.identity();
+        let id = random_id(&self.config.dir)?;
+        let links = Links {
+            start: peers::Start { number: identity.n_starts, id },
+            cluster: identity.cluster,
+            from: identity.node,
+            channels: Arc::clone(&self.channels),
+            neighbours: Arc::clone(&self.neighbours),
+            damage: Arc::default(),
+            reads: Default::default(),
+            quorum: Default::default(),
+        };
+        let (log, thread) = (Arc::new(log), self.thread.clone());
+        let started = Consensus::start(log, links.clone(), self.config.timing, thread).await;
+        let consensus =
+            started.map_err(|error| failed("take part with", &self.config.dir, error))?;
+        let (disk, max_record_bytes) = (Arc::default(), self.config.log.max_record_bytes);
+        let proposals = Proposals::new(&consensus, max_record_bytes, Arc::clone(&disk));
+        let member = Member { consensus, links, proposals, disk, lags: Arc::default() };
+        Ok(self.member.get_or_init(|| async { member }).await)
+    }
+
+    /// Where this server keeps what it knows of the others.
+    pub(crate) fn neighbours_file(&self) -> PathBuf {
+        self.config.dir.join("raft").join("neighbours.json")
+    }
+
+    /// Whether the leader no longer counts this server among the members.
+    pub(crate) fn is_removed(&self) -> bool {
+        self.removed.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_removed(&self, is_removed: bool) {
+        self.removed.store(is_removed, Ordering::Relaxed);
+    }
+
+    /// For how long this node has known no leader, to within a second.
+    pub(crate) fn leaderless_for(&self) -> Duration {
+        self.led_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+    }
+
+    /// What this server says of itself.
+    pub(crate) fn describe(&self) -> Server {
+        let config = &self.config;
+        let server = Server {
+            name: config.name.clone(),
+            peer_address: config.peer_address.clone(),
+            http_address: config.http_address.clone().unwrap_or_default(),
+            grpc_address: config.grpc_address.clone().unwrap_or_default(),
+            external_grpc_address: config.external_grpc_address.clone().unwrap_or_default(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            founders: to_members(&config.seeds.founders()),
+            time_us: now_us(),
+            lowest_protocol: *PROTOCOLS.start(),
+            highest_protocol: *PROTOCOLS.end(),
+            ..Server::default()
+        };
+        let Some(member) = self.member() else { return server };
+        let standing = member.consensus.standing();
+        let refusal = standing.problem().unwrap_or_default();
+        let Standing { role, term, leader, mut members, .. } = standing;
+        let reports = members.iter().filter_map(|other| self.neighbours.report(other)).collect();
+        // After a move, a node learns the new addresses of all others from any one of them.
+        for other in &mut members {
+            if let Some(address) = self.neighbours.address(other.id) {
+                other.address = address;
+            }
+        }
+        let identity = member.consensus.member().identity();
+        let next_offset = member.consensus.member().records().next_offset().0;
+        let (disk_percent, disk_low_percent) = match member.disk.refusal() {
+            Some(ServiceError::DiskNearlyFull { used_percent, low_percent }) => {
+                (used_percent.into(), low_percent.into())
+            }
+            _ => (0, 0),
+        };
+        Server {
+            cluster: identity.cluster,
+            id: identity.node,
+            start: Some(member.links.start),
+            members,
+            role: role.into(),
+            term,
+            leader: leader.unwrap_or_default(),
+            next_offset,
+            refusal,
+            disk_percent,
+            disk_low_percent,
+            disk_used_percent: member.disk.usage().map(|disk| u32::from(disk.used_percent())),
+            damage: member.links.damage.first().unwrap_or_default(),
+            reports,
+            is_stalled: member.consensus.is_stalled(),
+            retention: self.retention.get().copied(),
+            ..server
+        }
+    }
+
+    /// Introduces this server to the one at `address`, and returns what that one says of itself.
+    pub(crate) async fn meet(&self, address: &str) -> Result<Server, Status> {
+        let mut calls = self.channels.to(address, Lane::Pulse)?;
+        let met = timeout(MEET_TIMEOUT, calls.meet(self.describe())).await;
+        let late = |_| Status::deadline_exceeded(format!("no response within {MEET_TIMEOUT:?}"));
+        let server = met.map_err(late)??.into_inner();
+        // A list of addresses may have this node's own.
+        if self.member().is_none_or(|member| member.id() != server.id) {
+            self.neighbours.meet(server.clone());
+        }
+        Ok(server)
+    }
+
+    /// Describes a failed call for people. It names what a host name resolves to, since DNS may be stale.
+    pub(crate) async fn explain(&self, address: &str, status: &Status) -> String {
+        let mut cause: &dyn Error = status;
+        while let Some(source) = cause.source() {
+            cause = source;
+        }
+        let cause =
+            if status.source().is_some() { cause.to_string() } else { status.message().to_owned() };
+        // A failure to connect begins with the address.
+        let reason = cause.strip_prefix(address).and_then(|rest| rest.split_once(": "));
+        let cause = reason.map_or(cause.as_str(), |(_, reason)| reason);
+        let resolved = timeout(MEET_TIMEOUT, resolve(address)).await.unwrap_or_default();
+        match resolved.is_empty() || resolved == [address] {
+            true => format!("{address}: {cause}"),
+            false => format!("{address}, resolved to {}: {cause}", resolved.join(" and ")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{Seeds, Timing};
+
+    #[tokio::test]
+    async fn a_server_says_which_protocols_it_understands_before_it_has_a_cluster() {
+        let config = NodeConfig {
+            name: "a".to_owned(),
+            dir: PathBuf::new(),
+            log: crate::log::LogConfig::default(),
+            seeds: Seeds::Join(Vec::new()),
+            wants_vote: false,
+            peer_address: String::new(),
+            http_address: None,
+            grpc_address: None,
+            external_grpc_address: None,
+            timing: Timing::default(),
+            tls: None,
+            progress: crate::service::ProgressNote::default(),
+            watermarks: None,
+        };
+        let thread = TaskThread::start("test").expect("a thread");
+        let server = Shared::new(config, thread).describe();
+        assert_eq!((server.lowest_protocol, server.highest_protocol), (1, 1));
+    }
+}

@@ -1,0 +1,86 @@
+//! Batches that the leader has to decide about, from its own clients and from those of other servers.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use tokio::sync::{mpsc, oneshot};
+
+use super::append_result::Verdict;
+use super::batcher::{Entries, PendingBytes, Proposal};
+use super::disk::Disk;
+use crate::cluster::raft::Consensus;
+use crate::log::TYPE_LOST;
+use crate::service::{Batch, ServiceError};
+
+/// The most bytes that the records of a batch may take together. A batch is one message to each of the other nodes, and
+/// those of every version accept twice as much.
+const MAX_BATCH_BYTES: u64 = 16 << 20;
+
+/// What each record adds to its batch for its frame.
+const FRAME_BYTES: u64 = 64;
+
+/// The longest record that nodes of every version accept.
+pub(crate) const MAX_RECORD_BYTES: u64 = 8 << 20;
+
+/// The batches of a leader.
+#[derive(Clone)]
+pub(crate) struct Proposals {
+    max_record_bytes: u64,
+    disk: Arc<Disk>,
+    waiting: mpsc::UnboundedSender<Proposal>,
+    pending_bytes: Arc<AtomicU64>,
+}
+
+impl Proposals {
+    pub(crate) fn new(consensus: &Consensus, max_record_bytes: u64, disk: Arc<Disk>) -> Proposals {
+        let (waiting, proposals) = mpsc::unbounded_channel();
+        consensus.spawn(Entries::new(consensus.clone()).run(proposals));
+        Proposals { max_record_bytes, disk, waiting, pending_bytes: Arc::default() }
+    }
+
+    /// The bytes of values, keys and headers in all batches whose verdict isn't known yet.
+    pub(crate) fn pending_bytes(&self) -> u64 {
+        self.pending_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Proposes a batch. Batches are appended in the order of the calls. The future of the verdict needs no polling for that.
+    pub(crate) fn submit(&self, batch: Arc<Batch>) -> impl Future<Output = Verdict> + Send + use<> {
+        let (verdict, decided) = oneshot::channel();
+        let proposed = self.check(&batch).map(|()| {
+            let pending = PendingBytes::count(&self.pending_bytes, &batch);
+            // If there is nobody who takes it, the verdict is dropped with it.
+            let _ = self.waiting.send(Proposal { batch, verdict, _pending: pending });
+        });
+        async move {
+            match proposed {
+                Ok(()) => decided.await.unwrap_or(Verdict::Unknown),
+                Err(refusal) => Verdict::Refused(refusal),
+            }
+        }
+    }
+
+    /// Refuses what the log itself would refuse: there, it would be a failure of the leader.
+    fn check(&self, batch: &Batch) -> Result<(), ServiceError> {
+        if batch.records.is_empty() {
+            return Err(ServiceError::EmptyBatch);
+        }
+        if let Some(refusal) = self.disk.refusal_as_leader() {
+            return Err(refusal);
+        }
+        for record in &batch.records {
+            let bytes = record.content_bytes();
+            if bytes > self.max_record_bytes {
+                return Err(ServiceError::RecordTooLarge { bytes, max: self.max_record_bytes });
+            }
+            if record.record_type == TYPE_LOST {
+                return Err(ServiceError::ReservedType { record_type: record.record_type });
+            }
+        }
+        let bytes = batch.size().content_bytes + FRAME_BYTES * batch.records.len() as u64;
+        if bytes > MAX_BATCH_BYTES {
+            return Err(ServiceError::BatchTooLarge { bytes, max: MAX_BATCH_BYTES });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,124 @@
+//! Connections to the other servers of a cluster.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use hyper::Uri;
+use hyper_util::rt::TokioIo;
+use tokio::runtime::Handle;
+use tonic::Status;
+use tonic::transport::Endpoint;
+use tower::service_fn;
+
+use crate::cluster::runtime::machine::connect_lazily;
+use crate::net::{self, Transport};
+use crate::security::tls::{self, ClientTls, TlsConnector};
+use crate::wire::channel::Channel;
+use crate::wire::coalesce::Coalescer;
+use crate::wire::peers::peers_client::PeersClient;
+
+/// How long connecting to one address may take, the handshake included.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How often a connection is tried that says nothing, and how long the answer may take.
+pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The bytes that may be under way on a connection, and for one call of it.
+pub(crate) const WINDOW_BYTES: u32 = 8 << 20;
+
+/// The longest message. The longest batch takes about half of it.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 32 << 20;
+
+/// What a connection is for. Each server has one connection for each, so that heartbeats never wait for records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Lane {
+    /// Heartbeats, votes, and what servers tell each other about themselves.
+    Pulse,
+    /// The entries of the log.
+    Entries,
+    /// Requests of clients for the leader.
+    Clients,
+}
+
+/// The connections, which are made when they are needed, and again after they broke.
+#[derive(Debug)]
+pub(crate) struct Channels {
+    tls: Option<Arc<ClientTls>>,
+    /// Where they run, whoever needs them.
+    runtime: Handle,
+    open: Mutex<HashMap<(String, Lane), Channel>>,
+}
+
+impl Channels {
+    pub(crate) fn new(tls: Option<Arc<ClientTls>>, runtime: Handle) -> Channels {
+        Channels { tls, runtime, open: Mutex::default() }
+    }
+
+    /// The methods of the server at `address`.
+    pub(crate) fn to(&self, address: &str, lane: Lane) -> Result<PeersClient<Channel>, Status> {
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let channel = match open.get(&(address.to_owned(), lane)) {
+            Some(channel) => channel.clone(),
+            None => {
+                let channel = self.connect(address)?;
+                open.insert((address.to_owned(), lane), channel.clone());
+                channel
+            }
+        };
+        Ok(PeersClient::new(channel)
+            .max_decoding_message_size(MAX_MESSAGE_BYTES)
+            .max_encoding_message_size(MAX_MESSAGE_BYTES))
+    }
+
+    fn connect(&self, address: &str) -> Result<Channel, Status> {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        let endpoint = Endpoint::from_shared(format!("{scheme}://{address}"))
+            .map_err(|error| Status::invalid_argument(format!("{address}: {error}")))?
+            .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+            .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
+            .keep_alive_while_idle(true)
+            .initial_stream_window_size(WINDOW_BYTES)
+            .initial_connection_window_size(WINDOW_BYTES);
+        let tls = self.tls.as_ref().map(|tls| tls.connector(CONNECT_TIMEOUT));
+        let coalescer = Coalescer::default();
+        let connections = coalescer.clone();
+        let connector = service_fn(move |peer: Uri| {
+            let (opened, coalescer) = (open(peer, tls.clone()), connections.clone());
+            async move { Ok(TokioIo::new(coalescer.client(opened.await?))) }
+        });
+        let _entered = self.runtime.enter();
+        Ok(Channel::new(connect_lazily(&endpoint, connector), coalescer))
+    }
+}
+
+/// Connects to a peer. The error becomes the message of the call's status, and names the resolved addresses.
+async fn open(peer: Uri, tls: Option<TlsConnector>) -> Result<Box<dyn Transport>, String> {
+    let (host, port) = (peer.host().unwrap_or_default(), peer.port_u16().unwrap_or_default());
+    let tls = tls.as_ref();
+    let attempt = |address| net::within(CONNECT_TIMEOUT, tls::open(address, host, tls));
+    net::connect(host, port, attempt).await.map_err(|failed| failed.describe(host, port))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::peers::Server;
+
+    #[tokio::test]
+    async fn an_error_names_the_address_that_was_resolved() {
+        // Bound, so that nobody else gets the port, but not listening.
+        let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
+        closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+        let resolved = closed.local_addr().expect("an address");
+        let name = format!("localhost:{}", resolved.port());
+        let channels = Channels::new(None, Handle::current());
+        let mut calls = channels.to(&name, Lane::Pulse).expect("an address");
+        let status = calls.meet(Server::default()).await.expect_err("nobody listens");
+        assert_eq!(status.code(), tonic::Code::Unavailable);
+        for part in [format!("{name} ("), resolved.to_string(), "Connection refused".to_owned()] {
+            assert!(status.message().contains(&part), "{status}");
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The handle of a running Raft node: start, proposals, read index, log compaction, shutdown.
+
+use std::collections::BTreeMap;
+use std::future::Future;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::errors::{ClientWriteError, Fatal, RaftError};
+use openraft::impls::ProgressResponder;
+use openraft::raft::ReadPolicy;
+use openraft::{Raft, RaftMetrics};
+use tokio::sync::{Mutex, watch};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::network::check_quorum::CheckQuorum;
+use super::network::links::Links;
+use super::network::pending_reads::PendingReads;
+use super::options::{Timing, options};
+use super::storage::log_store::LogStore;
+use super::storage::shared_log::{SharedLog, Visible};
+use super::storage::state_machine::StateMachine;
+use super::types::{Data, Outcome, Types, cause_of};
+use crate::cluster::peers::peer::Peer;
+use crate::cluster::peers::peer_table::Neighbours;
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::cluster::runtime::thread::TaskThread;
+use crate::log::member::{Control, MemberLog};
+use crate::log::{LogError, Offset};
+use crate::service::Batch;
+
+/// How long to wait for a majority to decide about the members or the lowest offset. It may never be there.
+pub(crate) const DECISION_WAIT: Duration = Duration::from_secs(10);
+
+/// Why a proposal has no outcome.
+#[derive(Clone, Debug)]
+pub(crate) enum Undecided {
+    /// It is in no log, since this server doesn't lead.
+    NotLeading,
+    /// It may be committed, now or later.
+    Unknown,
+}
+
+/// A member of a cluster that runs. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Consensus {
+    pub(crate) raft: Raft<Types, StateMachine>,
+    pub(crate) log: SharedLog,
+    pub(crate) neighbours: Arc<Neighbours>,
+    /// How long a leader may be without an answer of a majority, and how long it may say nothing to this member.
+    pub(crate) patience: Duration,
+    thread: TaskThread,
+    pub(crate) quorum: CheckQuorum,
+    reads: PendingReads,
+    /// Held during a change of the members.
+    pub(crate) changing: Arc<Mutex<()>>,
+}
+
+impl Consensus {
+    /// Starts the member to which the log belongs. Its tasks run on `thread`.
+    pub(crate) async fn start(
+        member: Arc<MemberLog>,
+        links: Links,
+        timing: Timing,
+        thread: TaskThread,
+    ) -> io::Result<Consensus> {
+        let config = options(timing).validate().map_err(io::Error::other)?;
+        let log = SharedLog::new(member);
+        let store = LogStore::new(log.clone(), Some(links.clone()))?;
+        let machine = StateMachine::new(log.clone());
+        let (neighbours, reads) = (Arc::clone(&links.neighbours), links.reads.clone());
+        let quorum = links.quorum.clone();
+        let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
+        // openraft starts its tasks where it is started itself.
+        let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
+        let (raft, patience) = (raft.map_err(stopped)?, 2 * timing.election);
+        log.follow(raft.server_metrics());
+        quorum.watch(raft.metrics(), patience);
+        let consensus = Consensus {
+            raft,
+            log,
+            neighbours,
+            patience,
+            thread,
+            quorum,
+            reads,
+            changing: Arc::default(),
+        };
+        // Once openraft answers, its metrics have the members.
+        consensus.raft.is_initialized().await.map_err(stopped)?;
+        consensus.lead_if_alone().await;
+        Ok(consensus)
+    }
+
+    /// Runs a task on the thread of this member's consensus. It must never block. The
+    /// task isn't interrupted for others while it has something to do.
+    pub(crate) fn spawn<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> JoinHandle<T> {
+        self.thread.spawn(tokio::task::unconstrained(task))
+    }
+
+    /// Doesn't let the only voter wait for others.
+    async fn lead_if_alone(&self) {
+        if self.log.is_sole_voter() {
+            let _ = self.raft.trigger().elect(false).await;
+        }
+    }
+
+    /// Begins a cluster with these voters. All other members must have promised to belong to it. Does nothing if it has
+    /// begun already.
+    pub(crate) async fn found(&self, voters: BTreeMap<u64, Peer>) -> io::Result<()> {
+        match self.raft.initialize(voters).await {
+            Ok(()) | Err(RaftError::APIError(_)) => Ok(()),
+            Err(RaftError::Fatal(error)) => Err(stopped(error)),
+        }
+    }
+
+    pub(crate) fn member(&self) -> &Arc<MemberLog> {
+        &self.log.member
+    }
+
+    /// How far users see the log, and notices of each change.
+    pub(crate) fn visible(&self) -> watch::Receiver<Visible> {
+        self.log.visible()
+    }
+
+    /// The number of this member.
+    pub(crate) fn id(&self) -> u64 {
+        *self.raft.node_id()
+    }
+
+    /// Hands over batches that become one entry, and returns the future of its outcome. Entries are appended in the order of
+    /// the calls.
+    pub(crate) async fn propose(
+        &self,
+        batches: Vec<Arc<Batch>>,
+    ) -> Result<impl Future<Output = Result<Outcome, Undecided>> + Send + use<>, Undecided> {
+        self.write(Data::Proposal(batches)).await
+    }
+
+    /// Removes what lies below an offset, on all members.
+    pub(crate) async fn raise_floor(&self, floor: Offset) -> Result<(), Undecided> {
+        let decided = async { self.write(Data::Control(Control::Floor(floor))).await?.await };
+        timeout(DECISION_WAIT, decided).await.map_err(|_| Undecided::Unknown)?.map(drop)
+    }
+
+    async fn write(
+        &self,
+        data: Data,
+    ) -> Result<impl Future<Output = Result<Outcome, Undecided>> + Send + use<>, Undecided> {
+        let (proposer, outcome) = ProgressResponder::complete_only();
+        let taken = self.raft.client_write_ff(data, Some(proposer)).await;
+        taken.map_err(|_| Undecided::NotLeading)?;
+        Ok(async move {
+            match outcome.await {
+                Ok(Ok(written)) => Ok(written.data),
+                Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(Undecided::NotLeading),
+                Ok(Err(_)) | Err(_) => Err(Undecided::Unknown),
+            }
+        })
+    }
+
+    /// The index up to which entries were committed when this was called. Only the leader knows it, after a majority has
+    /// confirmed that it leads.
+    pub(crate) async fn read_index(&self) -> Result<u64, Undecided> {
+        if let Some(index) = self.log.committed_alone() {
+            return Ok(index);
+        }
+        let _pending = self.reads.begin();
+        let asked = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
+        asked.map(|read| read.read_log_id().index()).map_err(|_| Undecided::NotLeading)
+    }
+
+    /// Lets the log of this member begin after a committed entry. openraft keeps what it still has to send to others.
+    pub(crate) async fn purge(&self, index: u64) -> io::Result<()> {
+        let is_applied = |metrics: &RaftMetrics<Types>| {
+            metrics.last_applied.is_some_and(|applied| applied.index >= index)
+        };
+        let applied =
+            self.raft.wait(Some(DECISION_WAIT)).metrics(is_applied, "the entry is applied").await;
+        applied.map_err(io::Error::other)?;
+        let trigger = self.raft.trigger();
+        trigger.snapshot().await.map_err(stopped)?;
+        let is_built = |metrics: &RaftMetrics<Types>| {
+            metrics.snapshot.is_some_and(|boundary| boundary.index >= index)
+        };
+        let built =
+            self.raft.wait(Some(DECISION_WAIT)).metrics(is_built, "the boundary is known").await;
+        built.map_err(io::Error::other)?;
+        self.log.plan_purge(index);
+        trigger.purge_log(index).await.map_err(stopped)
+    }
+
+    /// Stops to take part, and closes the log.
+    pub(crate) async fn close(&self) -> Result<(), LogError> {
+        self.log.room.give_up();
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::error!(%error, "consensus ended badly");
+        }
+        let member = Arc::clone(&self.log.member);
+        match spawn_blocking(move || member.close()).await {
+            Ok(closed) => closed,
+            Err(_) => Err(LogError::Panicked),
+        }
+    }
+
+    /// Stops to take part, and leaves the log as it is.
+    pub(crate) fn abort(&self) {
+        self.log.room.give_up();
+        let raft = self.raft.clone();
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(async move { raft.shutdown().await });
+        }
+    }
+}
+
+fn stopped(error: Fatal<Types>) -> io::Error {
+    io::Error::other(cause_of(&error))
+}

@@ -1,0 +1,110 @@
+//! What a member answers to the others. Each question may change its term or its log.
+
+use std::fmt::Display;
+use std::future::ready;
+use std::ops::Range;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+
+use futures_util::{Stream, StreamExt};
+use tokio::sync::mpsc;
+use tonic::Status;
+
+use super::types::cause_of;
+use super::{Consensus, messages};
+use crate::wire::peers;
+
+/// How many answers may wait to be sent.
+const MAX_ANSWERS: usize = 16;
+
+impl Consensus {
+    pub(crate) async fn append_entries(
+        &self,
+        request: peers::AppendEntriesRequest,
+    ) -> Result<peers::AppendEntriesResponse, Status> {
+        let appended = self.raft.append_entries(messages::to_append(request)?).await;
+        appended.map(messages::from_appended).map_err(stopped)
+    }
+
+    /// The same for a stream of messages. The answers end with the first message that can't be taken, and say why.
+    pub(crate) fn append_all(
+        &self,
+        requests: impl Stream<Item = Result<peers::AppendEntriesRequest, Status>> + Send + 'static,
+    ) -> mpsc::Receiver<Result<peers::AppendEntriesResponse, Status>> {
+        let refusal = Arc::new(OnceLock::new());
+        let refused = Arc::clone(&refusal);
+        let requests = requests.scan(refused, |refused, request| {
+            let request = request.and_then(messages::to_append);
+            ready(request.map_err(|status| refused.set(status)).ok())
+        });
+        let ((sender, answers), raft) = (mpsc::channel(MAX_ANSWERS), self.raft.clone());
+        self.spawn(async move {
+            let mut appended = pin!(raft.stream_append(requests));
+            while let Some(answer) = appended.next().await {
+                let answer = answer.map(|answer| messages::from_appended(answer.into()));
+                if sender.send(answer.map_err(stopped)).await.is_err() {
+                    return;
+                }
+            }
+            if let Some(status) = refusal.get() {
+                let _ = sender.send(Err(status.clone())).await;
+            }
+        });
+        answers
+    }
+
+    pub(crate) async fn vote(
+        &self,
+        request: peers::VoteRequest,
+    ) -> Result<peers::VoteResponse, Status> {
+        let is_trial = request.is_trial;
+        let request = messages::to_vote_request(request)?;
+        let voted = if is_trial {
+            self.raft.pre_vote(request).await
+        } else {
+            self.raft.vote(request).await
+        };
+        voted.map(messages::from_vote_response).map_err(stopped)
+    }
+
+    pub(crate) async fn install_boundary(
+        &self,
+        request: peers::InstallBoundaryRequest,
+    ) -> Result<peers::Ballot, Status> {
+        let vote = messages::to_vote(request.vote)?;
+        let snapshot = messages::snapshot(messages::to_boundary(request)).map_err(|error| {
+            Status::invalid_argument(format!("the boundary can't be installed: {error}"))
+        })?;
+        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
+        installed.map(|response| messages::from_vote(&response.vote)).map_err(stopped)
+    }
+
+    /// Committed entries for a member that can't read its own.
+    pub(crate) async fn committed_entries(
+        &self,
+        range: Range<u64>,
+    ) -> Result<peers::Entries, Status> {
+        let end = self.member().committed().map_or(0, |committed| committed.index + 1);
+        let range = range.start..range.end.min(end);
+        if range.is_empty() {
+            return Err(Status::not_found("these entries aren't there yet"));
+        }
+        let read = self.log.read(range).await;
+        let entries = read.map_err(|error| Status::data_loss(error.to_string()))?;
+        let entries = entries.into_iter().map(messages::from_entry).collect::<Result<_, _>>()?;
+        Ok(peers::Entries { entries })
+    }
+
+    pub(crate) async fn take_over(
+        &self,
+        request: peers::TakeOverRequest,
+    ) -> Result<peers::TakeOverResponse, Status> {
+        let request = messages::to_take_over(request)?;
+        let accepted = self.raft.handle_transfer_leader(request).await.map_err(stopped)?.is_ok();
+        Ok(peers::TakeOverResponse { accepted })
+    }
+}
+
+fn stopped(error: impl Display) -> Status {
+    Status::unavailable(cause_of(&error))
+}

@@ -1,0 +1,93 @@
+//! How the members of a cluster are written into a log, in bytes of our own: they outlive any version of openraft.
+//!
+//! A version byte; the number of voter sets, and for each its size and its members; the number of members, and for each
+//! its number, its name and its address, each after its length. While the voters change there are two sets, and a
+//! majority of each has to agree. Members that are in no set are learners. Numbers are little-endian: 8 bytes for a
+//! member, 4 for everything else.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+
+use openraft::Membership;
+
+use crate::cluster::peers::peer::Peer;
+
+const VERSION: u8 = 1;
+
+pub(crate) fn encode(members: &Membership<u64, Peer>) -> Vec<u8> {
+    let mut bytes = vec![VERSION];
+    let put_count = |bytes: &mut Vec<u8>, count: usize| {
+        let count = u32::try_from(count).expect("fewer than four billion");
+        bytes.extend(count.to_le_bytes());
+    };
+    put_count(&mut bytes, members.get_joint_config().len());
+    for voters in members.get_joint_config() {
+        put_count(&mut bytes, voters.len());
+        bytes.extend(voters.iter().flat_map(|voter| voter.to_le_bytes()));
+    }
+    put_count(&mut bytes, members.nodes().count());
+    for (member, Peer { name, address }) in members.nodes() {
+        bytes.extend(member.to_le_bytes());
+        for text in [name, address] {
+            put_count(&mut bytes, text.len());
+            bytes.extend(text.as_bytes());
+        }
+    }
+    bytes
+}
+
+pub(crate) fn decode(mut bytes: &[u8]) -> io::Result<Membership<u64, Peer>> {
+    let decoded = decode_next(&mut bytes).filter(|_| bytes.is_empty());
+    let invalid = || io::Error::new(ErrorKind::InvalidData, "a list of members that can't be read");
+    let (voters, members) = decoded.ok_or_else(invalid)?;
+    Membership::new(voters, members).map_err(io::Error::other)
+}
+
+type Decoded = (Vec<BTreeSet<u64>>, BTreeMap<u64, Peer>);
+
+fn decode_next(bytes: &mut &[u8]) -> Option<Decoded> {
+    let [VERSION] = take(bytes)? else { return None };
+    let mut voters = Vec::new();
+    for _ in 0..take_count(bytes)? {
+        let n_voters = take_count(bytes)?;
+        let set = (0..n_voters).map(|_| take(bytes).map(u64::from_le_bytes));
+        voters.push(set.collect::<Option<_>>()?);
+    }
+    let mut members = BTreeMap::new();
+    for _ in 0..take_count(bytes)? {
+        let member = u64::from_le_bytes(take(bytes)?);
+        let (name, address) = (take_text(bytes)?, take_text(bytes)?);
+        members.insert(member, Peer { name, address });
+    }
+    Some((voters, members))
+}
+
+fn take_text(bytes: &mut &[u8]) -> Option<String> {
+    let n_bytes = take_count(bytes)? as usize;
+    let (text, rest) = bytes.split_at_checked(n_bytes)?;
+    *bytes = rest;
+    String::from_utf8(text.to_vec()).ok()
+}
+
+fn take_count(bytes: &mut &[u8]) -> Option<u32> {
+    take(bytes).map(u32::from_le_bytes)
+}
+
+fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
+    let (taken, rest) = bytes.split_first_chunk()?;
+    *bytes = rest;
+    Some(*taken)
+}
+
+#[test]
+fn members_are_read_as_they_were_written_and_no_cut_list_is_read() {
+    let voters = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
+    let peer = |member| Peer { name: format!("{member}"), address: format!("host-{member}:8401") };
+    let peers: BTreeMap<u64, Peer> = (1..=4).map(|member| (member, peer(member))).collect();
+    let members = Membership::new(voters, peers).expect("members");
+    let bytes = encode(&members);
+    assert_eq!(decode(&bytes).expect("the same members"), members);
+    for n_bytes in 0..bytes.len() {
+        decode(&bytes[..n_bytes]).expect_err("a part of the list");
+    }
+}

@@ -1,0 +1,231 @@
+//! Raft's requests and answers, as the messages that servers send to each other.
+
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+};
+use openraft::storage::{Snapshot, SnapshotMeta};
+use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotOf, VoteOf};
+use openraft::{Entry, EntryPayload, StoredMembership};
+use tonic::Status;
+
+use super::membership_codec;
+use super::types::{Data, Types, entry_id, log_id, log_vote, raft_control, raft_vote};
+use crate::log::Offset;
+use crate::log::member::{Boundary, Control, EntryId, Vote};
+use crate::wire::peers::{self, Done, Route, append_entries_response, entry};
+
+fn missing(part: &str) -> Status {
+    Status::invalid_argument(format!("the message has no {part}"))
+}
+
+pub(crate) fn from_id(id: LogIdOf<Types>) -> peers::EntryId {
+    let EntryId { index, term } = entry_id(id);
+    peers::EntryId { index, term }
+}
+
+fn to_entry_id(id: peers::EntryId) -> EntryId {
+    EntryId { index: id.index, term: id.term }
+}
+
+pub(crate) fn to_id(id: peers::EntryId) -> LogIdOf<Types> {
+    log_id(to_entry_id(id))
+}
+
+pub(crate) fn from_vote(vote: &VoteOf<Types>) -> peers::Ballot {
+    let Vote { term, node, committed } = log_vote(vote);
+    peers::Ballot { term, id: node.unwrap_or_default(), committed }
+}
+
+pub(crate) fn to_vote(ballot: Option<peers::Ballot>) -> Result<VoteOf<Types>, Status> {
+    let peers::Ballot { term, id, committed } = ballot.ok_or_else(|| missing("vote"))?;
+    raft_vote(Vote { term, node: Some(id), committed }).ok_or_else(|| missing("vote"))
+}
+
+pub(crate) fn from_entry(entry: EntryOf<Types>) -> Result<peers::Entry, Status> {
+    let payload = match entry.payload {
+        EntryPayload::Blank => None,
+        EntryPayload::Membership(members) => {
+            Some(entry::Payload::Membership(membership_codec::encode(&members).into()))
+        }
+        EntryPayload::Normal(Data::Frames(frames)) => Some(entry::Payload::Frames(frames)),
+        EntryPayload::Normal(Data::Control(Control::Floor(floor))) => {
+            Some(entry::Payload::Floor(floor.0))
+        }
+        EntryPayload::Normal(Data::Control(Control::Void { expected, next })) => {
+            Some(entry::Payload::Void(peers::Void { expected: expected.0, next: next.0 }))
+        }
+        EntryPayload::Normal(data) => {
+            return Err(Status::internal(format!("an entry that is never sent: {data}")));
+        }
+    };
+    Ok(peers::Entry { id: Some(from_id(entry.log_id)), payload })
+}
+
+pub(crate) fn to_entry(entry: peers::Entry) -> Result<EntryOf<Types>, Status> {
+    let control = match entry.payload {
+        Some(entry::Payload::Frames(frames)) => Err(frames),
+        None => Ok(Control::Blank),
+        Some(entry::Payload::Membership(members)) => Ok(Control::Membership(members.into())),
+        Some(entry::Payload::Floor(floor)) => Ok(Control::Floor(Offset(floor))),
+        Some(entry::Payload::Void(void)) => {
+            Ok(Control::Void { expected: Offset(void.expected), next: Offset(void.next) })
+        }
+    };
+    let payload = match control {
+        Ok(control) => {
+            raft_control(control).map_err(|error| Status::invalid_argument(error.to_string()))?
+        }
+        Err(frames) => EntryPayload::Normal(Data::Frames(frames)),
+    };
+    Ok(Entry { log_id: to_id(entry.id.ok_or_else(|| missing("id"))?), payload })
+}
+
+pub(crate) fn from_append(
+    request: AppendEntriesRequest<Types>,
+    route: Route,
+) -> Result<peers::AppendEntriesRequest, Status> {
+    Ok(peers::AppendEntriesRequest {
+        route: Some(route),
+        vote: Some(from_vote(&request.vote)),
+        previous: request.prev_log_id.map(from_id),
+        entries: request.entries.into_iter().map(from_entry).collect::<Result<_, _>>()?,
+        committed: request.leader_commit.map(from_id),
+    })
+}
+
+pub(crate) fn to_append(
+    request: peers::AppendEntriesRequest,
+) -> Result<AppendEntriesRequest<Types>, Status> {
+    Ok(AppendEntriesRequest {
+        vote: to_vote(request.vote)?,
+        prev_log_id: request.previous.map(to_id),
+        entries: request.entries.into_iter().map(to_entry).collect::<Result<_, _>>()?,
+        leader_commit: request.committed.map(to_id),
+    })
+}
+
+pub(crate) fn from_appended(
+    response: AppendEntriesResponse<Types>,
+) -> peers::AppendEntriesResponse {
+    use append_entries_response::Outcome;
+    let outcome = match response {
+        AppendEntriesResponse::Success => Some(Outcome::Appended(Done {})),
+        AppendEntriesResponse::PartialSuccess(last) => {
+            last.map(|last| Outcome::AppendedTo(from_id(last)))
+        }
+        AppendEntriesResponse::Conflict => Some(Outcome::Conflict(Done {})),
+        AppendEntriesResponse::HigherVote(vote) => Some(Outcome::HigherVote(from_vote(&vote))),
+    };
+    peers::AppendEntriesResponse { outcome, start: None }
+}
+
+pub(crate) fn to_appended(
+    response: peers::AppendEntriesResponse,
+) -> Result<AppendEntriesResponse<Types>, Status> {
+    use append_entries_response::Outcome;
+    Ok(match response.outcome {
+        Some(Outcome::Appended(Done {})) => AppendEntriesResponse::Success,
+        Some(Outcome::AppendedTo(last)) => AppendEntriesResponse::PartialSuccess(Some(to_id(last))),
+        None => AppendEntriesResponse::PartialSuccess(None),
+        Some(Outcome::Conflict(Done {})) => AppendEntriesResponse::Conflict,
+        Some(Outcome::HigherVote(vote)) => AppendEntriesResponse::HigherVote(to_vote(Some(vote))?),
+    })
+}
+
+pub(crate) fn from_vote_request(
+    request: VoteRequest<Types>,
+    is_trial: bool,
+    route: Route,
+) -> peers::VoteRequest {
+    peers::VoteRequest {
+        route: Some(route),
+        vote: Some(from_vote(&request.vote)),
+        last: request.last_log_id.map(from_id),
+        is_handed_over: request.leadership_transfer,
+        is_trial,
+    }
+}
+
+pub(crate) fn to_vote_request(request: peers::VoteRequest) -> Result<VoteRequest<Types>, Status> {
+    let mut vote = VoteRequest::new(to_vote(request.vote)?, request.last.map(to_id));
+    vote.leadership_transfer = request.is_handed_over;
+    Ok(vote)
+}
+
+pub(crate) fn from_vote_response(response: VoteResponse<Types>) -> peers::VoteResponse {
+    peers::VoteResponse {
+        vote: Some(from_vote(&response.vote)),
+        granted: response.vote_granted,
+        last: response.last_log_id.map(from_id),
+        start: None,
+    }
+}
+
+pub(crate) fn to_vote_response(
+    response: peers::VoteResponse,
+) -> Result<VoteResponse<Types>, Status> {
+    let last = response.last.map(to_id);
+    Ok(VoteResponse::new(to_vote(response.vote)?, last, response.granted))
+}
+
+pub(crate) fn from_boundary(
+    vote: &VoteOf<Types>,
+    boundary: Boundary,
+    route: Route,
+) -> peers::InstallBoundaryRequest {
+    let from_entry_id = |EntryId { index, term }| peers::EntryId { index, term };
+    let (membership_id, membership) = boundary.membership.unzip();
+    peers::InstallBoundaryRequest {
+        route: Some(route),
+        vote: Some(from_vote(vote)),
+        last: boundary.last.map(from_entry_id),
+        next_offset: boundary.next_offset.0,
+        membership_id: membership_id.map(from_entry_id),
+        membership: membership.unwrap_or_default().into(),
+        floor: boundary.floor.0,
+    }
+}
+
+pub(crate) fn to_boundary(request: peers::InstallBoundaryRequest) -> Boundary {
+    let membership = request.membership_id.map(|id| (to_entry_id(id), request.membership.to_vec()));
+    Boundary {
+        last: request.last.map(to_entry_id),
+        next_offset: Offset(request.next_offset),
+        membership,
+        floor: Offset(request.floor),
+    }
+}
+
+/// A boundary as openraft knows it: a snapshot without data.
+pub(crate) fn snapshot(boundary: Boundary) -> std::io::Result<SnapshotOf<Types, Boundary>> {
+    let last_membership = match &boundary.membership {
+        Some((id, members)) => {
+            StoredMembership::new(Some(log_id(*id)), membership_codec::decode(members)?)
+        }
+        None => StoredMembership::default(),
+    };
+    let meta = SnapshotMeta { last_log_id: boundary.last.map(log_id), last_membership };
+    Ok(Snapshot { meta, snapshot: boundary })
+}
+
+pub(crate) fn from_take_over(
+    request: &TransferLeaderRequest<Types>,
+    route: Route,
+) -> peers::TakeOverRequest {
+    peers::TakeOverRequest {
+        route: Some(route),
+        vote: Some(from_vote(request.from_leader())),
+        last: request.last_log_id().copied().map(from_id),
+        successor: *request.to_node_id(),
+    }
+}
+
+pub(crate) fn to_take_over(
+    request: peers::TakeOverRequest,
+) -> Result<TransferLeaderRequest<Types>, Status> {
+    Ok(TransferLeaderRequest::new(
+        to_vote(request.vote)?,
+        request.successor,
+        request.last.map(to_id),
+    ))
+}

@@ -1,0 +1,93 @@
+//! Check quorum: a leader that no quorum responds to stops its heartbeats for a while. Followers that still hear it would
+//! otherwise reject every vote request, and no other leader could be elected.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::type_config::alias::WatchReceiverOf;
+use openraft::{Instant as _, RaftMetrics};
+use tokio::time::Instant;
+
+use crate::cluster::raft::types::Types;
+
+/// Watches whether a quorum responds to this leader. Clones share their state.
+#[derive(Clone, Default)]
+pub(crate) struct CheckQuorum(Arc<OnceLock<Watched>>);
+
+struct Watched {
+    metrics: WatchReceiverOf<Types, RaftMetrics<Types>>,
+    /// How long a leader may go without a response from a quorum.
+    timeout: Duration,
+    term: Unchanged<u64>,
+    /// The commit index, while entries wait behind it.
+    commit: Unchanged<Option<(u64, Option<u64>)>>,
+}
+
+impl CheckQuorum {
+    pub(crate) fn watch(
+        &self,
+        metrics: WatchReceiverOf<Types, RaftMetrics<Types>>,
+        timeout: Duration,
+    ) {
+        let (term, commit) = (Unchanged::default(), Unchanged::default());
+        let _ = self.0.set(Watched { metrics, timeout, term, commit });
+    }
+
+    /// For how long past the timeout no quorum has responded, if none has.
+    pub(crate) fn overdue(&self, metrics: &RaftMetrics<Types>) -> Option<Duration> {
+        let watched = self.0.get().filter(|_| has_other_voters(metrics))?;
+        let silence = match &metrics.last_quorum_acked {
+            Some(acked) => acked.elapsed(),
+            None => watched.term.elapsed(metrics.current_term),
+        };
+        silence.checked_sub(watched.timeout)
+    }
+
+    /// Whether to send heartbeats now. Without a quorum they pause for long enough to let an election finish, and then
+    /// probe for as long.
+    pub(crate) fn sends_heartbeats(&self) -> bool {
+        let Some(watched) = self.0.get() else { return true };
+        let period = (2 * watched.timeout).as_nanos().max(1);
+        let overdue = self.overdue(&watched.metrics.borrow_watched());
+        overdue.is_none_or(|overdue| overdue.as_nanos() / period % 2 == 1)
+    }
+
+    /// For how long this leader has had entries to commit without committing any. A quorum may respond to heartbeats and
+    /// still store nothing, such as when it needs an entry that is damaged everywhere.
+    pub(crate) fn commit_stall(&self) -> Duration {
+        let Some(watched) = self.0.get() else { return Duration::ZERO };
+        let metrics = watched.metrics.borrow_watched();
+        let committed = metrics.cluster_committed.map(|id| id.index);
+        let is_waiting = metrics.state.is_leader()
+            && has_other_voters(&metrics)
+            && metrics.last_log_index > committed;
+        let elapsed =
+            watched.commit.elapsed(is_waiting.then_some((metrics.current_term, committed)));
+        if is_waiting { elapsed } else { Duration::ZERO }
+    }
+}
+
+impl fmt::Debug for CheckQuorum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CheckQuorum").finish_non_exhaustive()
+    }
+}
+
+fn has_other_voters(metrics: &RaftMetrics<Types>) -> bool {
+    metrics.membership_config.membership().voter_ids().count() > 1
+}
+
+/// The last value that was seen, and when it was first seen.
+#[derive(Default)]
+struct Unchanged<T>(Mutex<Option<(T, Instant)>>);
+
+impl<T: PartialEq> Unchanged<T> {
+    /// For how long all calls have passed this value.
+    fn elapsed(&self, value: T) -> Duration {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        seen.take_if(|(last, _)| *last != value);
+        seen.get_or_insert_with(|| (value, Instant::now())).1.elapsed()
+    }
+}

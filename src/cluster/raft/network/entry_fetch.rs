@@ -1,0 +1,51 @@
+//! Entries that are damaged in this member's log, as the other members have them.
+//!
+//! A leader sends old entries to members that lag. openraft ends the leader if it can't read one, so the read waits until
+//! another member has sent a copy. Committed entries are the same everywhere.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use openraft::type_config::alias::EntryOf;
+use tokio::time::sleep;
+use tonic::Status;
+
+use super::links::{ENTRIES_TIMEOUT, Links, in_time};
+use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::peer::Peer;
+use crate::cluster::raft::messages;
+use crate::cluster::raft::types::Types;
+use crate::wire::peers::EntriesRequest;
+
+/// How long to wait before all members are asked again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+impl Links {
+    /// Entries from the start of the range on, at least one.
+    pub(crate) async fn copies(&self, range: Range<u64>) -> Vec<EntryOf<Types>> {
+        loop {
+            for id in self.neighbours.ids() {
+                match self.copies_of(id, &range).await {
+                    Ok(entries) if !entries.is_empty() => return entries,
+                    Ok(_) => {}
+                    Err(error) => tracing::debug!(%error, "no copy of entry {}", range.start),
+                }
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn copies_of(&self, id: u64, range: &Range<u64>) -> Result<Vec<EntryOf<Types>>, Status> {
+        let mut calls = self.to(id, &Peer::default(), Lane::Entries)?;
+        let request =
+            EntriesRequest { route: Some(self.route(id)), start: range.start, end: range.end };
+        let answer = in_time(ENTRIES_TIMEOUT, calls.get_entries(request)).await?;
+        let entries: Vec<_> =
+            answer.entries.into_iter().map(messages::to_entry).collect::<Result<_, _>>()?;
+        let indexes = entries.iter().map(|entry| entry.log_id.index);
+        match indexes.eq((range.start..range.end).take(entries.len())) {
+            true => Ok(entries),
+            false => Err(Status::data_loss("these aren't the entries that were asked for")),
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! The messages with entries that another member hasn't answered yet.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use openraft::EntryPayload;
+use openraft::raft::AppendEntriesRequest;
+use openraft::type_config::alias::{EntryOf, LogIdOf};
+use tokio::time::Instant;
+
+use crate::cluster::raft::types::{Data, Types};
+
+/// No more is sent while this many messages, or this many bytes of records, wait for their answers.
+const MAX_MESSAGES: usize = 16;
+const MAX_BYTES: usize = 16 << 20;
+
+/// Which entries a message has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SentRange {
+    pub(crate) previous: Option<LogIdOf<Types>>,
+    /// The last entry, or the previous one if there is none.
+    pub(crate) last: Option<LogIdOf<Types>>,
+    committed: Option<u64>,
+    n_bytes: usize,
+}
+
+impl SentRange {
+    pub(crate) fn of(request: &AppendEntriesRequest<Types>) -> SentRange {
+        let previous = request.prev_log_id;
+        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
+        let committed = request.leader_commit.map(|id| id.index);
+        SentRange { previous, last, committed, n_bytes: request.entries.iter().map(n_bytes).sum() }
+    }
+
+    /// The last committed entry that whoever has taken the message has.
+    pub(crate) fn committed(&self) -> Option<u64> {
+        self.last.map(|last| last.index).min(self.committed)
+    }
+}
+
+/// The bytes of the records in an entry that is sent.
+pub(crate) fn n_bytes(entry: &EntryOf<Types>) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(Data::Frames(frames)) => frames.len(),
+        _ => 0,
+    }
+}
+
+/// What was sent and not answered, in order.
+#[derive(Debug)]
+pub(crate) struct Unanswered {
+    messages: VecDeque<SentRange>,
+    n_bytes: usize,
+    /// When the last answer came, or the first message was sent after it.
+    since: Instant,
+}
+
+impl Unanswered {
+    pub(crate) fn new() -> Unanswered {
+        Unanswered { messages: VecDeque::new(), n_bytes: 0, since: Instant::now() }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.messages.is_empty()
+    }
+
+    pub(crate) fn has_room(&self) -> bool {
+        self.messages.len() < MAX_MESSAGES && self.n_bytes < MAX_BYTES
+    }
+
+    pub(crate) fn add(&mut self, sent: SentRange) {
+        if self.is_empty() {
+            self.since = Instant::now();
+        }
+        self.n_bytes += sent.n_bytes;
+        self.messages.push_back(sent);
+    }
+
+    /// Notes that the peer is alive, though it may still be receiving the first message.
+    pub(crate) fn note_keepalive(&mut self) {
+        self.since = Instant::now();
+    }
+
+    /// Removes the message that an answer is for.
+    pub(crate) fn take(&mut self) -> Option<SentRange> {
+        let sent = self.messages.pop_front()?;
+        (self.n_bytes, self.since) = (self.n_bytes - sent.n_bytes, Instant::now());
+        Some(sent)
+    }
+
+    /// Whether the next message ends with this entry. Then openraft takes an answer to the one before for an answer to both,
+    /// and believes that this member still led when the second one was sent. No read may rely on that.
+    pub(crate) fn ends_with(&self, last: Option<LogIdOf<Types>>) -> bool {
+        self.messages.front().is_some_and(|next| next.last == last)
+    }
+
+    /// For how long no answer has come that is due.
+    pub(crate) fn silence(&self) -> Duration {
+        if self.is_empty() { Duration::ZERO } else { self.since.elapsed() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::raft::types::log_id;
+    use crate::log::member::EntryId;
+
+    fn sent(indexes: (u64, u64), n_bytes: usize) -> SentRange {
+        let id = |index| Some(log_id(EntryId { index, term: 1 }));
+        SentRange { previous: id(indexes.0), last: id(indexes.1), committed: Some(3), n_bytes }
+    }
+
+    #[test]
+    fn an_answer_does_not_count_for_a_later_message_with_the_same_end() {
+        let mut unanswered = Unanswered::new();
+        // The second one only says what is committed.
+        for indexes in [(1, 5), (5, 5), (5, 6)] {
+            unanswered.add(sent(indexes, 0));
+        }
+        let mut is_covered = || {
+            let last = unanswered.take().expect("a message").last;
+            unanswered.ends_with(last)
+        };
+        assert_eq!([is_covered(), is_covered(), is_covered()], [true, false, false]);
+    }
+
+    #[test]
+    fn there_is_room_for_a_few_messages_of_some_bytes() {
+        let mut unanswered = Unanswered::new();
+        unanswered.add(sent((1, 2), 2 * MAX_BYTES));
+        assert!(!unanswered.has_room());
+        unanswered.take().expect("a message");
+        assert!(unanswered.has_room() && unanswered.silence() == Duration::ZERO);
+        (0..MAX_MESSAGES).for_each(|_| unanswered.add(sent((2, 3), 1)));
+        assert!(!unanswered.has_room());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_answer_is_late_once_nothing_has_come_for_so_long() {
+        let mut unanswered = Unanswered::new();
+        tokio::time::advance(Duration::from_secs(9)).await;
+        unanswered.add(sent((1, 2), 0));
+        unanswered.add(sent((2, 3), 0));
+        tokio::time::advance(Duration::from_secs(3)).await;
+        assert_eq!(unanswered.silence(), Duration::from_secs(3));
+        unanswered.take().expect("a message");
+        assert_eq!(unanswered.silence(), Duration::ZERO);
+    }
+}

@@ -1,0 +1,152 @@
+//! The links from this node to its peers: routing, and the fencing checks on their responses.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::errors::{RPCError, Unreachable};
+use openraft::network::RPCOption;
+use openraft::raft::{AppendEntriesResponse, VoteRequest, VoteResponse};
+use tokio::time::timeout;
+use tonic::{Response, Status};
+
+use super::check_quorum::CheckQuorum;
+use super::in_flight::SentRange;
+use super::pending_reads::PendingReads;
+use crate::cluster::peers::channels::{Channels, Lane};
+use crate::cluster::peers::damage::Damage;
+use crate::cluster::peers::peer::Peer;
+use crate::cluster::peers::peer_table::Neighbours;
+use crate::cluster::peers::protocol::PROTOCOLS;
+use crate::cluster::raft::messages;
+use crate::cluster::raft::types::Types;
+use crate::wire::channel::Channel;
+use crate::wire::peers::peers_client::PeersClient;
+use crate::wire::peers::{self, Route, Start};
+
+/// How long another server may take to write a message with entries to its device.
+pub(crate) const ENTRIES_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The ways from this member to all others.
+#[derive(Clone, Debug)]
+pub(crate) struct Links {
+    pub(crate) cluster: u64,
+    pub(crate) from: u64,
+    pub(crate) start: Start,
+    pub(crate) channels: Arc<Channels>,
+    pub(crate) neighbours: Arc<Neighbours>,
+    pub(crate) damage: Arc<Damage>,
+    pub(crate) reads: PendingReads,
+    pub(crate) quorum: CheckQuorum,
+}
+
+impl Links {
+    /// The methods of another member. Its own word about its address counts more than the list of members.
+    pub(crate) fn to(
+        &self,
+        id: u64,
+        peer: &Peer,
+        lane: Lane,
+    ) -> Result<PeersClient<Channel>, Status> {
+        if let Some(reason) = self.neighbours.refusal_between(id, self.from) {
+            return Err(Status::failed_precondition(reason));
+        }
+        let address = self.neighbours.address(id);
+        self.channels.to(address.as_ref().unwrap_or(&peer.address), lane)
+    }
+
+    pub(crate) fn route(&self, to: u64) -> Route {
+        Route {
+            cluster: self.cluster,
+            from: self.from,
+            to,
+            start: Some(self.start),
+            lowest_protocol: *PROTOCOLS.start(),
+            highest_protocol: *PROTOCOLS.end(),
+        }
+    }
+}
+
+/// The way to one member.
+#[derive(Debug)]
+pub(crate) struct Link {
+    pub(crate) links: Links,
+    pub(crate) to: u64,
+    pub(crate) peer: Peer,
+    /// What `stream_append` carries: entries or heartbeats.
+    pub(crate) lane: Lane,
+}
+
+impl Link {
+    pub(crate) fn calls(&self, lane: Lane) -> Result<PeersClient<Channel>, Unreachable<Types>> {
+        self.links.to(self.to, &self.peer, lane).map_err(unreachable)
+    }
+
+    /// Whether a read waits for the word of a majority.
+    pub(crate) fn is_read_pending(&self) -> bool {
+        !self.links.reads.is_empty()
+    }
+
+    pub(crate) fn route(&self) -> Route {
+        self.links.route(self.to)
+    }
+
+    pub(crate) async fn ask(
+        &self,
+        request: VoteRequest<Types>,
+        is_trial: bool,
+        option: &RPCOption,
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        let mut calls = self.calls(Lane::Pulse)?;
+        let request = messages::from_vote_request(request, is_trial, self.route());
+        let response =
+            in_time(option.hard_ttl(), calls.vote(request)).await.map_err(unreachable)?;
+        self.check_start(response.start)?;
+        Ok(messages::to_vote_response(response).map_err(unreachable)?)
+    }
+
+    /// Takes note of the answer to entries.
+    pub(crate) fn appended(
+        &self,
+        response: peers::AppendEntriesResponse,
+        sent: &SentRange,
+    ) -> Result<AppendEntriesResponse<Types>, Unreachable<Types>> {
+        self.check_start(response.start)?;
+        let response = messages::to_appended(response).map_err(unreachable)?;
+        let neighbours = &self.links.neighbours;
+        neighbours.hear(self.to);
+        match (&response, sent.previous, sent.committed()) {
+            (AppendEntriesResponse::Success, _, Some(acknowledged)) => {
+                neighbours.acknowledge(self.to, acknowledged + 1);
+            }
+            (AppendEntriesResponse::Conflict, Some(previous), _)
+                if neighbours.miss(self.to, previous.index) =>
+            {
+                return Err(Unreachable::from_string("it has lost entries"));
+            }
+            _ => {}
+        }
+        Ok(response)
+    }
+
+    /// Ignores the word of a server whose disk may have forgotten an earlier one.
+    fn check_start(&self, start: Option<Start>) -> Result<(), Unreachable<Types>> {
+        match self.links.neighbours.recognize(self.to, start) {
+            true => Ok(()),
+            false => Err(Unreachable::from_string("its disk is old, or it was started again")),
+        }
+    }
+}
+
+pub(crate) fn unreachable(status: Status) -> Unreachable<Types> {
+    Unreachable::from_string(status.message())
+}
+
+pub(crate) async fn in_time<T>(
+    within: Duration,
+    call: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<T, Status> {
+    let answered = timeout(within, call).await;
+    let late = || Status::deadline_exceeded(format!("no answer within {within:?}"));
+    answered.map_err(|_| late())?.map(Response::into_inner)
+}

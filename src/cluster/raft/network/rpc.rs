@@ -1,0 +1,124 @@
+//! The RPCs that openraft sends: heartbeats, replication, votes, snapshots and leadership transfers.
+
+use std::future::Future;
+
+use futures_util::{Stream, stream};
+use openraft::base::{BoxFuture, BoxStream};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+};
+use openraft::type_config::alias::{SnapshotOf, VoteOf};
+
+use super::in_flight::SentRange;
+use super::links::{ENTRIES_TIMEOUT, Link, Links, in_time, unreachable};
+use super::replication_stream::EntriesCall;
+use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::peer::Peer;
+use crate::cluster::raft::messages;
+use crate::cluster::raft::types::Types;
+use crate::log::member::Boundary;
+
+type Appended = Result<StreamAppendResult<Types>, RPCError<Types>>;
+
+impl RaftNetworkFactory<Types> for Links {
+    type Network = Link;
+
+    async fn new_client(&mut self, to: u64, peer: &Peer) -> Link {
+        Link { links: self.clone(), to, peer: peer.clone(), lane: Lane::Entries }
+    }
+
+    async fn new_heartbeat_client(&mut self, to: u64, peer: &Peer) -> Link {
+        Link { lane: Lane::Pulse, ..self.new_client(to, peer).await }
+    }
+}
+
+impl RaftNetworkV2<Types> for Link {
+    type SnapshotData = Boundary;
+
+    /// For heartbeats.
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<Types>,
+        option: RPCOption,
+    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        if !self.links.quorum.sends_heartbeats() {
+            return Err(Unreachable::from_string("no quorum responds, so heartbeats pause").into());
+        }
+        let (mut calls, sent) = (self.calls(Lane::Pulse)?, SentRange::of(&request));
+        let request = messages::from_append(request, self.route()).map_err(unreachable)?;
+        let answered = in_time(option.hard_ttl(), calls.append_entries(request)).await;
+        Ok(self.appended(answered.map_err(unreachable)?, &sent)?)
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        requests: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Appended>, RPCError<Types>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+    {
+        if self.lane == Lane::Pulse {
+            return stream_append_sequential(self, requests, option);
+        }
+        Box::pin(async {
+            let call = EntriesCall::open(self, requests).await?;
+            let answers = stream::unfold(call, async |call| {
+                let mut call = call?;
+                let answer = call.next().await?;
+                // Nothing that was sent after a refused message counts.
+                let goes_on = matches!(answer, Ok(Ok(_)));
+                Some((answer, Some(call).filter(|_| goes_on)))
+            });
+            let answers: BoxStream<'s, Appended> = Box::pin(answers);
+            Ok(answers)
+        })
+    }
+
+    async fn vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        self.ask(request, false, &option).await
+    }
+
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        self.ask(request, true, &option).await
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: VoteOf<Types>,
+        snapshot: SnapshotOf<Types, Boundary>,
+        _: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        let mut calls = self.calls(Lane::Entries)?;
+        let request = messages::from_boundary(&vote, snapshot.snapshot, self.route());
+        let ballot = in_time(ENTRIES_TIMEOUT, calls.install_boundary(request)).await;
+        let vote = ballot.and_then(|ballot| messages::to_vote(Some(ballot)));
+        Ok(SnapshotResponse::new(vote.map_err(unreachable)?))
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<Types>,
+        option: RPCOption,
+    ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
+        let mut calls = self.calls(Lane::Pulse)?;
+        let message = messages::from_take_over(&request, self.route());
+        let answer = in_time(option.hard_ttl(), calls.take_over(message)).await;
+        if answer.map_err(unreachable)?.accepted {
+            return Ok(Ok(()));
+        }
+        Err(Unreachable::from_string("the server can't take over now").into())
+    }
+}

@@ -1,0 +1,68 @@
+//! Who leads, and how far the members are, as one of them sees it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{Instant as _, ServerState};
+use tokio::time::Instant;
+
+use super::Consensus;
+
+/// A leader, and the term in which it was elected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Leadership {
+    pub(crate) leader: u64,
+    pub(crate) term: u64,
+}
+
+impl Consensus {
+    /// The last leader that this member has followed, or was. It may be gone by now.
+    pub(crate) fn leadership(&self) -> Option<Leadership> {
+        let metrics = self.raft.metrics();
+        let vote = metrics.borrow_watched().vote;
+        let leadership = Leadership { leader: vote.leader_id.voted_for, term: vote.leader_id.term };
+        vote.committed.then_some(leadership)
+    }
+
+    /// One more than the index of the last entry that is committed, as the leader last said. This member may not have it
+    /// yet.
+    pub(crate) fn committed_end(&self) -> u64 {
+        let metrics = self.raft.metrics();
+        let committed = metrics.borrow_watched().cluster_committed;
+        committed.map_or(0, |committed| committed.index + 1)
+    }
+
+    /// One more than the index of the last entry that each other member has confirmed to this leader; `None` if it hasn't
+    /// confirmed any. Empty if this member doesn't lead.
+    pub(crate) fn confirmed_ends(&self) -> BTreeMap<u64, Option<u64>> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let others = metrics.replication.iter().flatten();
+        let others = others.filter(|(id, _)| **id != metrics.id);
+        let ends = others.map(|(id, confirmed)| (*id, confirmed.map(|last| last.index + 1)));
+        match metrics.state {
+            ServerState::Leader => ends.collect(),
+            _ => BTreeMap::new(),
+        }
+    }
+
+    /// Asks all members for an answer now. The next heartbeat may be seconds away.
+    pub(crate) async fn ask_for_answers(&self) {
+        // It fails only if this member takes no part any more, and then it doesn't lead.
+        let _ = self.raft.trigger().heartbeat().await;
+    }
+
+    /// The members that have answered this leader since `begun`, and have confirmed all entries before `end`; itself
+    /// included.
+    pub(crate) fn ready_members(&self, begun: Instant, end: u64) -> BTreeSet<u64> {
+        let confirmed = self.confirmed_ends().into_iter().filter(|(_, has)| *has >= Some(end));
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let answers = |id: &u64| {
+            let answered = metrics.heartbeat.as_ref().and_then(|answers| answers.get(id)?.as_ref());
+            answered.is_some_and(|answered| answered.elapsed() < begun.elapsed())
+        };
+        let others = confirmed.map(|(id, _)| id).filter(answers);
+        others.chain([metrics.id]).collect()
+    }
+}

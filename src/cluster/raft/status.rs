@@ -1,0 +1,184 @@
+//! How a member sees its cluster: who leads, who belongs to it, and what is wrong with itself.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
+use openraft::type_config::alias::WatchReceiverOf;
+use tokio::time::timeout;
+
+use super::Consensus;
+use super::types::{Data, Types, cause_of};
+use crate::cluster::peers::peer::Peer;
+use crate::log::LogError;
+use crate::log::member::Control;
+use crate::wire::peers::{Member, Role};
+
+/// How often to look for a leader. One that a majority answers again brings no notice.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How long a write may take at least before the disk is said to hang.
+const MIN_HANG: Duration = Duration::from_secs(3);
+
+/// How long a commit may take at least before the leader is said to have no quorum.
+const MIN_COMMIT_STALL: Duration = Duration::from_secs(5);
+
+/// Why a member takes no part that has met a defect of its own.
+const PANICKED: &str = "it has met a defect of its own, which its log describes: start it again";
+
+/// The cluster as a member sees it.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Standing {
+    pub(crate) role: Role,
+    pub(crate) term: u64,
+    pub(crate) leader: Option<u64>,
+    pub(crate) members: Vec<Member>,
+    /// Why the member takes no part any more, if it has failed.
+    pub(crate) failure: Option<String>,
+    /// For how long its disk has hung, if it does.
+    pub(crate) disk_wait: Option<Duration>,
+    /// What its disk has no room for.
+    pub(crate) shortage: Option<String>,
+}
+
+impl Standing {
+    /// Why the member takes no part now, if it doesn't.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let hangs =
+            |wait: Duration| format!("its disk hasn't finished a write for {} s", wait.as_secs());
+        let wait = || self.disk_wait.map(hangs);
+        self.failure.clone().or_else(|| self.shortage.clone()).or_else(wait)
+    }
+}
+
+/// Tells when the standing of a member may have changed. Each loop needs one of its own: a new one begins with a notice.
+pub(crate) struct Changes(WatchReceiverOf<Types, RaftServerMetrics<Types>>);
+
+impl Changes {
+    pub(crate) async fn next(&mut self) {
+        // The sender is gone once openraft has stopped, and then nothing changes any more.
+        if self.0.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+impl Consensus {
+    pub(crate) fn standing(&self) -> Standing {
+        let leader = self.leader();
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let membership = metrics.membership_config.membership();
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        let member = |(id, peer): (&u64, &Peer)| Member {
+            id: *id,
+            name: peer.name.clone(),
+            address: peer.address.clone(),
+            is_voter: voters.contains(id),
+            cluster: 0,
+        };
+        let role = match metrics.state {
+            ServerState::Learner => Role::Learner,
+            ServerState::Follower => Role::Follower,
+            ServerState::Candidate => Role::Candidate,
+            ServerState::Leader => Role::Leader,
+            ServerState::Shutdown => Role::Unspecified,
+        };
+        let ended = metrics.running_state.as_ref().err().map(cause_of);
+        let ended = ended.or_else(|| self.has_panicked().then(|| PANICKED.to_owned()));
+        let cause = |error| self.member().refusal().map_or(error, |cause| cause.to_string());
+        let fenced = || self.neighbours.refusal(metrics.id).map(str::to_owned);
+        Standing {
+            role,
+            term: metrics.current_term,
+            leader,
+            members: membership.nodes().map(member).collect(),
+            failure: ended.map(cause).or_else(fenced),
+            disk_wait: self.disk_wait(),
+            shortage: self.log.room.shortage().map(|shortage| shortage.to_string()),
+        }
+    }
+
+    /// Whether its consensus waits for room on the disk, so that [`Consensus::read_index`] gets no answer.
+    pub(crate) fn waits_for_room(&self) -> bool {
+        self.log.room.is_awaited() && self.log.committed_alone().is_none()
+    }
+
+    /// For how long the disk of this member has hung, if it does.
+    fn disk_wait(&self) -> Option<Duration> {
+        self.log.waits.longest().filter(|wait| *wait > self.patience.max(MIN_HANG))
+    }
+
+    /// [`Standing::disk_wait`], if another member can do what this one doesn't, or if the disk is full, which can last. Otherwise
+    /// a sole voter has clients wait, as a server without a cluster does.
+    pub(crate) fn useless_for(&self) -> Option<Duration> {
+        let sends_away = |_: &_| !self.log.is_sole_voter() || self.log.room.shortage().is_some();
+        self.disk_wait().filter(sends_away)
+    }
+
+    /// Looks whether a full disk has room again.
+    pub(crate) async fn look_for_room(&self) {
+        if self.log.look_for_room().await.is_err() {
+            // The log has failed for good. openraft learns that from an entry that would change nothing, and stops.
+            let floor = Control::Floor(self.member().records().lowest_offset());
+            let _ = self.raft.client_write_ff(Data::Control(floor), None).await;
+        }
+    }
+
+    /// What this member lacks room for, if it's the only voter: no other member takes that either.
+    pub(crate) fn shortage_of_sole_voter(&self) -> Option<LogError> {
+        self.log.room.shortage().filter(|_| self.log.is_sole_voter())
+    }
+
+    /// Whether openraft has ended without a word.
+    fn has_panicked(&self) -> bool {
+        let mut metrics = self.raft.server_metrics();
+        metrics.borrow_and_update();
+        // Only openraft itself has the sender.
+        matches!(metrics.changed().now_or_never(), Some(Err(_)))
+    }
+
+    /// The leader that this member follows, or is. One that no majority answers leads nobody, and neither does one that says
+    /// nothing: openraft names it until another one is elected.
+    pub(crate) fn leader(&self) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let leader = metrics.current_leader.filter(|leader| match metrics.state {
+            ServerState::Leader => self.quorum.overdue(&metrics).is_none(),
+            ServerState::Shutdown => false,
+            _ => self.neighbours.has_led(*leader, self.patience),
+        });
+        leader.filter(|_| !self.has_panicked())
+    }
+
+    /// Whether this node was elected, but has no quorum that commits its entries.
+    pub(crate) fn is_stalled(&self) -> bool {
+        let is_elected = self.raft.metrics().borrow_watched().state.is_leader();
+        let is_stuck = self.quorum.commit_stall() > self.patience.max(MIN_COMMIT_STALL);
+        is_elected && (is_stuck || self.leader().is_none())
+    }
+
+    pub(crate) async fn wait_for_leader(&self) -> u64 {
+        let mut changes = self.changes();
+        loop {
+            if let Some(leader) = self.leader() {
+                return leader;
+            }
+            let _ = timeout(LEADER_CHECK_INTERVAL, changes.next()).await;
+        }
+    }
+
+    /// The name and the address of a member, as the cluster has agreed on them.
+    pub(crate) fn peer(&self, id: u64) -> Option<Peer> {
+        let metrics = self.raft.metrics();
+        metrics.borrow_watched().membership_config.membership().get_node(&id).cloned()
+    }
+
+    /// Notices of changes of the standing.
+    pub(crate) fn changes(&self) -> Changes {
+        Changes(self.raft.server_metrics())
+    }
+}

@@ -1,0 +1,68 @@
+//! How long a member has waited for its disk. One that hangs reports no error, and would hold up clients for as long.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The calls of a member that wait for its disk now.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DiskWaits(Arc<Mutex<Waits>>);
+
+#[derive(Debug, Default)]
+struct Waits {
+    n_begun: u64,
+    /// The number of each call, and when it began. There are few at a time.
+    calls: Vec<(u64, Instant)>,
+}
+
+impl DiskWaits {
+    fn waits(&self) -> MutexGuard<'_, Waits> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs a call that may wait for the disk.
+    pub(crate) fn during<T>(&self, call: impl FnOnce() -> T) -> T {
+        let number = {
+            let mut waits = self.waits();
+            waits.n_begun += 1;
+            let number = waits.n_begun;
+            waits.calls.push((number, Instant::now()));
+            number
+        };
+        let _end = End { waits: self, number };
+        call()
+    }
+
+    /// For how long the oldest call has waited.
+    pub(crate) fn longest(&self) -> Option<Duration> {
+        self.waits().calls.iter().map(|(_, begun)| begun.elapsed()).max()
+    }
+}
+
+/// Ends a call, also if it panics.
+struct End<'a> {
+    waits: &'a DiskWaits,
+    number: u64,
+}
+
+impl Drop for End<'_> {
+    fn drop(&mut self) {
+        self.waits.waits().calls.retain(|(number, _)| *number != self.number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_calls_that_have_not_returned_count() {
+        let waits = DiskWaits::default();
+        assert_eq!(waits.longest(), None);
+        let longest = waits.during(|| {
+            waits.during(|| ());
+            waits.longest()
+        });
+        assert!(longest.is_some());
+        assert_eq!(waits.longest(), None);
+    }
+}

@@ -1,0 +1,93 @@
+//! The threads that bring entries to the disk: one writes them, another one syncs. So the next entries are written during a
+//! sync, and the thread of consensus goes on with its other tasks.
+
+use std::io;
+
+use openraft::EntryPayload;
+use openraft::storage::IOFlushed;
+use openraft::type_config::alias::EntryOf;
+use tokio::sync::mpsc::{self, UnboundedSender};
+use tokio::sync::oneshot;
+
+use super::shared_log::SharedLog;
+use crate::cluster::raft::types::{self, Data, Types};
+use crate::cluster::runtime::machine::start_worker;
+use crate::log::member::MemberLog;
+
+/// Entries to be written.
+struct Write {
+    entries: Vec<EntryOf<Types>>,
+    /// Learns when they are on the device.
+    flushed: IOFlushed<Types>,
+    /// Learns when they are in the log.
+    written: oneshot::Sender<io::Result<()>>,
+}
+
+/// The threads of one member. They end when this is dropped.
+pub(crate) struct DiskThreads {
+    writes: UnboundedSender<Write>,
+}
+
+impl DiskThreads {
+    pub(crate) fn start(log: &SharedLog) -> io::Result<DiskThreads> {
+        let ((appended, unsynced), synced) = (mpsc::unbounded_channel(), log.clone());
+        start_worker("proglog-sync", unsynced, move |appends| sync(&synced, appends))?;
+        let ((writes, waiting), log) = (mpsc::unbounded_channel(), log.clone());
+        start_worker("proglog-write", waiting, move |writes| {
+            for Write { entries, flushed, written } in writes {
+                // The sync begins before consensus has learned of the write.
+                let done = write(&log, &entries).and_then(|()| {
+                    let is_taken = appended.send(flushed).is_ok();
+                    is_taken.then_some(()).ok_or_else(|| io::Error::other("nothing is synced"))
+                });
+                remember(&log, &entries);
+                let _ = written.send(done);
+            }
+        })?;
+        Ok(DiskThreads { writes })
+    }
+
+    /// Appends entries. Returns once they can be read.
+    pub(crate) async fn append(
+        &self,
+        entries: Vec<EntryOf<Types>>,
+        flushed: IOFlushed<Types>,
+    ) -> io::Result<()> {
+        let (written, done) = oneshot::channel();
+        // If the thread has ended, the other end is dropped as well.
+        let _ = self.writes.send(Write { entries, flushed, written });
+        done.await.unwrap_or_else(|_| Err(io::Error::other("the thread that writes has ended")))
+    }
+}
+
+fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
+    let mut missing = entries;
+    let write_missing = |member: &MemberLog| {
+        let written = types::append(member, missing).map(drop);
+        if written.is_err() {
+            // Some may have been written before there was no more room.
+            let next_index = member.last().map_or(0, |last| last.index + 1);
+            let n_written = missing.partition_point(|entry| entry.log_id.index < next_index);
+            missing = &missing[n_written..];
+        }
+        written
+    };
+    log.waits.during(|| log.write(write_missing)).map_err(io::Error::other)
+}
+
+/// Keeps what comes from this member itself, which has to send it to the others.
+fn remember(log: &SharedLog, entries: &[EntryOf<Types>]) {
+    if let (Some(first), Some(last)) = (entries.first(), entries.last())
+        && matches!(first.payload, EntryPayload::Normal(Data::Proposal(_)))
+    {
+        log.remember(first.log_id.index..last.log_id.index + 1);
+    }
+}
+
+/// Reports appends once they are on the device. Those that come during a sync share the next one.
+fn sync(log: &SharedLog, appends: Vec<IOFlushed<Types>>) {
+    let synced = log.waits.during(|| log.write(MemberLog::sync));
+    for append in appends {
+        append.io_completed(synced.as_ref().map(|_| ()).map_err(|e| io::Error::other(e.clone())));
+    }
+}

@@ -1,0 +1,123 @@
+//! The newest entries of a leader's log, in memory. Members that have all before them get them from here: without a read for
+//! each of them, and without waiting for a thread that reads.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use openraft::type_config::alias::EntryOf;
+
+use crate::cluster::raft::network::in_flight::n_bytes;
+use crate::cluster::raft::types::Types;
+
+/// The most bytes of records that are kept. Older entries are read from the log again.
+const MAX_BYTES: usize = 4 << 20;
+
+/// Entries without a gap, as they are sent to other members. Whoever removes entries from the end of the log clears this first.
+#[derive(Debug, Default)]
+pub(crate) struct Newest(Mutex<Entries>);
+
+#[derive(Debug, Default)]
+struct Entries {
+    entries: VecDeque<EntryOf<Types>>,
+    n_bytes: usize,
+}
+
+impl Newest {
+    fn locked(&self) -> MutexGuard<'_, Entries> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn clear(&self) {
+        *self.locked() = Entries::default();
+    }
+
+    /// Takes entries that the log has now.
+    pub(crate) fn add(&self, entries: Vec<EntryOf<Types>>) {
+        let mut newest = self.locked();
+        for entry in entries {
+            if newest.entries.back().is_some_and(|last| last.log_id.index + 1 != entry.log_id.index)
+            {
+                *newest = Entries::default();
+            }
+            newest.n_bytes += n_bytes(&entry);
+            newest.entries.push_back(entry);
+        }
+        while newest.n_bytes > MAX_BYTES
+            && let Some(oldest) = newest.entries.pop_front()
+        {
+            newest.n_bytes -= n_bytes(&oldest);
+        }
+    }
+
+    /// The entries of a range, as long as they take no more than `max_bytes` together, and at least the first one. `None` if
+    /// that isn't here.
+    pub(crate) fn get(&self, range: &Range<u64>, max_bytes: usize) -> Option<Vec<EntryOf<Types>>> {
+        let newest = self.locked();
+        let n_older = range.start.checked_sub(newest.entries.front()?.log_id.index)?;
+        let first = usize::try_from(n_older).ok().filter(|first| *first < newest.entries.len())?;
+        let mut room = max_bytes;
+        let entries = newest.entries.range(first..).enumerate().take_while(|(number, entry)| {
+            let fits = room.checked_sub(n_bytes(entry));
+            room = fits.unwrap_or(0);
+            entry.log_id.index < range.end && (fits.is_some() || *number == 0)
+        });
+        Some(entries.map(|(_, entry)| entry.clone()).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::{Entry, EntryPayload};
+
+    use super::*;
+    use crate::cluster::raft::types::{Data, log_id};
+    use crate::log::member::EntryId;
+
+    fn entries(indexes: Range<u64>, n_bytes: usize) -> Vec<EntryOf<Types>> {
+        let frames = vec![0; n_bytes];
+        let entry = |index| Entry {
+            log_id: log_id(EntryId { index, term: 1 }),
+            payload: EntryPayload::Normal(Data::Frames(frames.clone().into())),
+        };
+        indexes.map(entry).collect()
+    }
+
+    fn found(newest: &Newest, range: Range<u64>, max_bytes: usize) -> Option<Vec<u64>> {
+        let found = newest.get(&range, max_bytes)?;
+        Some(found.iter().map(|entry| entry.log_id.index).collect())
+    }
+
+    #[test]
+    fn a_range_is_found_from_its_first_entry_on() {
+        let newest = Newest::default();
+        assert_eq!(found(&newest, 0..9, 100), None);
+        newest.add(entries(5..8, 10));
+        newest.add(entries(8..9, 10));
+        assert_eq!(found(&newest, 4..9, 100), None);
+        assert_eq!(found(&newest, 5..20, 100), Some(vec![5, 6, 7, 8]));
+        assert_eq!(found(&newest, 6..8, 100), Some(vec![6, 7]));
+        assert_eq!(found(&newest, 9..10, 100), None);
+        newest.clear();
+        assert_eq!(found(&newest, 6..8, 100), None);
+    }
+
+    #[test]
+    fn a_message_has_at_least_one_entry_and_no_more_than_fit() {
+        let newest = Newest::default();
+        newest.add(entries(0..9, 10));
+        assert_eq!(found(&newest, 2..9, 25), Some(vec![2, 3]));
+        assert_eq!(found(&newest, 2..9, 5), Some(vec![2]));
+    }
+
+    #[test]
+    fn old_entries_and_those_before_a_gap_are_forgotten() {
+        let newest = Newest::default();
+        newest.add(entries(0..5, MAX_BYTES / 4));
+        assert_eq!(found(&newest, 0..9, usize::MAX), None);
+        assert_eq!(found(&newest, 1..9, usize::MAX), Some(vec![1, 2, 3, 4]));
+        newest.add(entries(7..8, 1));
+        assert_eq!(found(&newest, 4..9, usize::MAX), None);
+        assert_eq!(found(&newest, 7..9, usize::MAX), Some(vec![7]));
+    }
+}

@@ -1,0 +1,77 @@
+//! The log as openraft writes it.
+//!
+//! Invariants
+//! - An entry is reported as written only once it is on the device, with all before it, and in the order of the appends.
+//! - A proposal is decided by the leader's log. What other members receive is read from there.
+
+use std::io;
+
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::type_config::alias::{EntryOf, LogIdOf, VoteOf};
+
+use super::disk_threads::DiskThreads;
+use super::log_reader::LogReader;
+use super::shared_log::SharedLog;
+use crate::cluster::raft::network::links::Links;
+use crate::cluster::raft::types::{self, Types, entry_id, log_id};
+
+/// The log as openraft writes it.
+pub(crate) struct LogStore {
+    log: SharedLog,
+    /// The ways to members that have what is damaged here.
+    links: Option<Links>,
+    threads: DiskThreads,
+}
+
+impl LogStore {
+    pub(crate) fn new(log: SharedLog, links: Option<Links>) -> io::Result<LogStore> {
+        let threads = DiskThreads::start(&log)?;
+        Ok(LogStore { log, links, threads })
+    }
+}
+
+impl RaftLogStorage<Types> for LogStore {
+    type LogReader = LogReader;
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
+        let last_purged_log_id = self.log.member.boundary().last.map(log_id);
+        Ok(LogState { last_purged_log_id, last_log_id: self.log.member.last().map(log_id) })
+    }
+
+    async fn get_log_reader(&mut self) -> LogReader {
+        LogReader { log: self.log.clone(), links: self.links.clone() }
+    }
+
+    async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
+        let vote = types::log_vote(vote);
+        let waits = self.log.waits.clone();
+        self.log.write_blocking(move |member| waits.during(|| member.save_vote(vote))).await
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogIdOf<Types>>) -> io::Result<()> {
+        match committed {
+            Some(committed) => self.log.commit(entry_id(committed)).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<Types>>> {
+        Ok(self.log.member.committed().map(log_id))
+    }
+
+    async fn append<I>(&mut self, entries: I, written: IOFlushed<Types>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = EntryOf<Types>> + Send,
+        I::IntoIter: Send,
+    {
+        self.threads.append(entries.into_iter().collect(), written).await
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {
+        self.log.undo_after(last.map(|last| last.index)).await
+    }
+
+    async fn purge(&mut self, last: LogIdOf<Types>) -> io::Result<()> {
+        self.log.write_blocking(move |member| member.purge(entry_id(last))).await
+    }
+}

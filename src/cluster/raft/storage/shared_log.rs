@@ -1,0 +1,210 @@
+//! The log of a member as all parts of consensus share it: openraft's log and its state machine are the same records.
+//!
+//! Invariants
+//! - What openraft learns of committed entries is never newer than the log.
+//! - Calls that may wait for a device run on threads that may block.
+
+use std::io;
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use openraft::ServerState;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
+use openraft::type_config::alias::{EntryOf, WatchReceiverOf};
+use tokio::sync::watch;
+
+use super::disk_full::Room;
+use super::disk_stalls::DiskWaits;
+use super::entry_cache::Newest;
+use crate::cluster::raft::types::{Types, raft_entry};
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::log::member::{Boundary, EntryId, MemberLog};
+use crate::log::{LogError, Offset};
+
+/// How much is read for one message to another member. A larger batch is sent alone.
+const MESSAGE_BYTES: usize = 1 << 20;
+
+/// Runs a call that may wait for a device.
+pub(crate) async fn blocking<T: Send + 'static>(
+    member: &Arc<MemberLog>,
+    call: impl FnOnce(&MemberLog) -> Result<T, LogError> + Send + 'static,
+) -> io::Result<T> {
+    let member = Arc::clone(member);
+    let called = spawn_blocking(move || call(&member)).await;
+    called.map_err(io::Error::other)?.map_err(io::Error::other)
+}
+
+/// Runs a call about the entry `index`, and those after it, that needs no record. Only for an old entry it may have to wait
+/// for a device.
+pub(crate) async fn look_up<T: Send + 'static>(
+    member: &Arc<MemberLog>,
+    index: u64,
+    call: impl FnOnce(&MemberLog) -> Result<T, LogError> + Send + 'static,
+) -> io::Result<T> {
+    match member.remembers(index) {
+        true => call(member).map_err(io::Error::other),
+        false => blocking(member, call).await,
+    }
+}
+
+fn read_message(member: &MemberLog, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
+    let entries = member.entries(range, MESSAGE_BYTES as u64)?.into_iter().map(raft_entry);
+    entries.collect::<io::Result<_>>().map_err(|_| LogError::Panicked)
+}
+
+/// How far users see the log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Visible {
+    /// One more than the index of the last entry that they see.
+    pub(crate) next_index: u64,
+    /// The offset after its last record.
+    pub(crate) next_offset: Offset,
+}
+
+/// The log of a member, and where it is published how far users see it.
+#[derive(Clone)]
+pub(crate) struct SharedLog {
+    pub(crate) member: Arc<MemberLog>,
+    newest: Arc<Newest>,
+    /// The calls that hold up all appends while they wait for the disk.
+    pub(crate) waits: DiskWaits,
+    pub(crate) room: Room,
+    visible: Arc<watch::Sender<Visible>>,
+    /// The first entry that openraft still sends to new members. Older ones may be in the log until nobody needs them any more.
+    planned_start: Arc<AtomicU64>,
+    /// Who belongs to the cluster, once openraft has started.
+    standing: Arc<OnceLock<WatchReceiverOf<Types, RaftServerMetrics<Types>>>>,
+}
+
+impl SharedLog {
+    pub(crate) fn new(member: Arc<MemberLog>) -> SharedLog {
+        let (waits, visible, standing) = (DiskWaits::default(), Arc::default(), Arc::default());
+        let (newest, room, planned_start) = (Arc::default(), Room::default(), Arc::default());
+        let log = SharedLog { member, newest, waits, room, visible, planned_start, standing };
+        log.publish();
+        log
+    }
+
+    /// Lets the log know who belongs to the cluster.
+    pub(crate) fn follow(&self, standing: WatchReceiverOf<Types, RaftServerMetrics<Types>>) {
+        let _ = self.standing.set(standing);
+    }
+
+    /// Whether no other member votes.
+    pub(crate) fn is_sole_voter(&self) -> bool {
+        self.standing.get().is_some_and(|standing| {
+            let standing = standing.borrow_watched();
+            standing.membership_config.membership().voter_ids().eq([standing.id])
+        })
+    }
+
+    /// Whether the cluster has no other member. A new one begins without a vote, so it can't lead before this is known.
+    fn is_sole_member(&self) -> bool {
+        self.standing.get().is_some_and(|standing| {
+            let standing = standing.borrow_watched();
+            standing.membership_config.nodes().map(|(id, _)| *id).eq([standing.id])
+        })
+    }
+
+    /// The index up to which entries are committed, if this is the only member: then nobody has to be asked, and
+    /// reads work while openraft waits for free space.
+    pub(crate) fn committed_alone(&self) -> Option<u64> {
+        if !self.is_sole_member() {
+            return None;
+        }
+        let committed = self.member.committed()?;
+        let standing = self.standing.get()?.borrow_watched();
+        // After a start it may have committed more than it knows, until it has committed an entry of the new term.
+        let knows_all =
+            standing.state == ServerState::Leader && standing.vote.leader_id.term == committed.term;
+        knows_all.then_some(committed.index)
+    }
+
+    /// To be called before openraft is asked to remove the entries up to this one.
+    pub(crate) fn plan_purge(&self, last: u64) {
+        self.planned_start.fetch_max(last + 1, Ordering::Relaxed);
+    }
+
+    /// Where the log begins, or will begin soon.
+    pub(crate) async fn planned_boundary(&self) -> io::Result<Boundary> {
+        let planned_start = self.planned_start.load(Ordering::Relaxed);
+        let boundary = blocking(&self.member, move |member| {
+            let boundary = member.boundary();
+            let start = boundary.last.map_or(0, |last| last.index + 1);
+            match planned_start.checked_sub(1).filter(|_| planned_start > start) {
+                Some(last) => match member.id_at(last)? {
+                    Some(id) => match member.boundary_after(id) {
+                        // The log begins later by now.
+                        Err(LogError::NoSuchEntry { .. }) => Ok(member.boundary()),
+                        boundary => boundary,
+                    },
+                    None => Ok(member.boundary()),
+                },
+                None => Ok(boundary),
+            }
+        });
+        boundary.await
+    }
+
+    /// Begins the log anew after a boundary.
+    pub(crate) async fn install(&self, boundary: Boundary) -> io::Result<()> {
+        self.newest.clear();
+        self.write_blocking(move |member| member.install(&boundary)).await?;
+        self.publish();
+        Ok(())
+    }
+
+    pub(crate) fn visible(&self) -> watch::Receiver<Visible> {
+        self.visible.subscribe()
+    }
+
+    fn publish(&self) {
+        let next_index = self.member.committed().map_or(0, |committed| committed.index + 1);
+        let visible = Visible { next_index, next_offset: self.member.records().next_offset() };
+        self.visible.send_if_modified(|now| {
+            // Another call may have published a later state.
+            let is_newer = visible.next_index > now.next_index;
+            *now = if is_newer { visible } else { *now };
+            is_newer
+        });
+    }
+
+    /// Reads what fits into a message for another member, at least one entry.
+    pub(crate) async fn read(&self, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
+        if let Some(newest) = self.newest.get(&range, MESSAGE_BYTES) {
+            return Ok(newest);
+        }
+        let member = Arc::clone(&self.member);
+        let read = spawn_blocking(move || read_message(&member, range));
+        read.await.map_err(|_| LogError::Panicked)?
+    }
+
+    /// Keeps entries in memory that were just written to the log, so that the others needn't wait for a read.
+    pub(crate) fn remember(&self, range: Range<u64>) {
+        // Whoever asks for a damaged entry learns of it.
+        if let Ok(entries) = read_message(&self.member, range) {
+            self.newest.add(entries);
+        }
+    }
+
+    /// Removes all entries after this one.
+    pub(crate) async fn undo_after(&self, last: Option<u64>) -> io::Result<()> {
+        self.newest.clear();
+        self.write_blocking(move |member| member.undo_after(last)).await
+    }
+
+    /// Shows users the records up to this entry. An entry that the log doesn't have yet is left for later.
+    pub(crate) async fn commit(&self, id: EntryId) -> io::Result<()> {
+        let committed = look_up(&self.member, id.index, move |member| {
+            match member.id_at(id.index)? == Some(id) {
+                true => member.commit(id.index),
+                false => Ok(()),
+            }
+        });
+        committed.await?;
+        self.publish();
+        Ok(())
+    }
+}

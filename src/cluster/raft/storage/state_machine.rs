@@ -1,0 +1,111 @@
+//! The records that users see, as openraft's state machine.
+//!
+//! Users see the records of an entry before its proposer gets an answer.
+
+use std::io;
+
+use futures_util::{Stream, TryStreamExt};
+use openraft::EntryPayload;
+use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
+use openraft::type_config::alias::{
+    EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf,
+};
+
+use super::shared_log::{SharedLog, blocking};
+use crate::cluster::raft::messages::snapshot;
+use crate::cluster::raft::types::{Data, Outcome, Types, entry_id};
+use crate::log::member::{Boundary, EntryId};
+
+/// The records that users see, as openraft's state machine. A snapshot of it is a boundary: the entries after it bring
+/// the records.
+#[derive(Clone)]
+pub(crate) struct StateMachine {
+    log: SharedLog,
+    /// The last entry that openraft has shown to users.
+    applied: Option<EntryId>,
+}
+
+impl StateMachine {
+    pub(crate) fn new(log: SharedLog) -> StateMachine {
+        StateMachine { applied: log.member.committed(), log }
+    }
+}
+
+impl RaftStateMachine<Types> for StateMachine {
+    type SnapshotData = Boundary;
+    type SnapshotBuilder = StateMachine;
+
+    async fn applied_state(
+        &mut self,
+    ) -> io::Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
+        let Snapshot { meta, .. } = self.build_snapshot().await?;
+        Ok((meta.last_log_id, meta.last_membership))
+    }
+
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
+    {
+        let entries: Vec<EntryResponder<Types>> = entries.try_collect().await?;
+        let Some((last, _)) = entries.last() else { return Ok(()) };
+        let last = entry_id(last.log_id);
+        self.log.commit(last).await?;
+        self.applied = Some(last);
+        for (entry, proposer) in entries {
+            if let Some(proposer) = proposer {
+                proposer.send(outcome(&entry));
+            }
+        }
+        Ok(())
+    }
+
+    async fn get_snapshot_builder(&mut self) -> StateMachine {
+        self.clone()
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        _: &SnapshotMetaOf<Types>,
+        boundary: Boundary,
+    ) -> io::Result<()> {
+        let last = boundary.last;
+        self.log.install(boundary).await?;
+        self.applied = last;
+        Ok(())
+    }
+
+    /// Where the log begins. A later boundary would cost a new member records that are still there. An earlier one would leave it
+    /// without entries that openraft no longer sends.
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Boundary>>> {
+        let boundary = self.log.planned_boundary().await?;
+        boundary.last.is_some().then(|| snapshot(boundary)).transpose()
+    }
+}
+
+impl RaftSnapshotBuilder<Types> for StateMachine {
+    type SnapshotData = Boundary;
+
+    /// Tells openraft how far it may purge.
+    async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, Boundary>> {
+        let applied = self.applied;
+        let boundary = blocking(&self.log.member, move |member| {
+            let boundary = member.boundary();
+            // A later one than that may have been installed meanwhile.
+            match applied
+                .filter(|applied| boundary.last.is_none_or(|last| last.index < applied.index))
+            {
+                Some(applied) => member.boundary_after(applied),
+                None => Ok(boundary),
+            }
+        });
+        snapshot(boundary.await?)
+    }
+}
+
+/// The answer to whoever proposed an entry.
+fn outcome(entry: &EntryOf<Types>) -> Outcome {
+    match &entry.payload {
+        EntryPayload::Normal(Data::Stored(stored)) => stored.into(),
+        _ => Outcome::Noted,
+    }
+}

@@ -1,0 +1,174 @@
+//! A member without others.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::cluster::until;
+use super::device::{Device, FullFor};
+use super::history::batch;
+use crate::cluster::peers::channels::Channels;
+use crate::cluster::peers::peer::Peer;
+use crate::cluster::raft::types::Outcome;
+use crate::cluster::raft::{Consensus, Links, Timing};
+use crate::cluster::runtime::thread::TaskThread;
+use crate::log::fs::{FileSystem, OsFileSystem};
+use crate::log::member::{Boundary, MemberLog};
+use crate::log::{LogConfig, Offset};
+use crate::wire::peers::{Ballot, EntryId, Start, VoteRequest};
+
+/// Starts a member of a cluster that hasn't begun.
+pub(crate) async fn start(dir: &Path) -> (Consensus, Links) {
+    start_on(Arc::new(OsFileSystem), dir).await
+}
+
+async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
+    let log = MemberLog::create_on(fs, dir, LogConfig::default(), (7, 1), &Boundary::default());
+    let thread = TaskThread::start("raft").expect("a thread");
+    let links = Links {
+        cluster: 1,
+        from: 7,
+        start: Start::default(),
+        channels: Arc::new(Channels::new(None, thread.runtime().clone())),
+        neighbours: Arc::default(),
+        damage: Arc::default(),
+        reads: Default::default(),
+        quorum: Default::default(),
+    };
+    let log = Arc::new(log.expect("a new member"));
+    let consensus = Consensus::start(log, links.clone(), Timing::default(), thread).await;
+    (consensus.expect("a member that starts"), links)
+}
+
+/// Starts the only member of a cluster.
+async fn found_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Consensus {
+    let (consensus, _) = start_on(fs, dir).await;
+    consensus.found(BTreeMap::from([(7, Peer::default())])).await.expect("a cluster of one");
+    // The list of members is an entry, too, and can't be changed before that is committed.
+    until("it leads", || consensus.log.committed_alone().map(drop)).await;
+    consensus
+}
+
+/// Appends a record for each of these offsets.
+async fn append(consensus: &Consensus, offsets: Range<u64>) {
+    for offset in offsets {
+        let batches = vec![Arc::new(batch("x", 1, None))];
+        let proposed = consensus.propose(batches).await.expect("a leader");
+        let outcome = proposed.await.expect("a majority");
+        assert_eq!(outcome, Outcome::Appended(Offset(offset)));
+    }
+}
+
+#[tokio::test]
+async fn a_panic_of_openraft_is_a_failure_of_the_member() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (consensus, _) = start(dir.path()).await;
+    assert_eq!(consensus.standing().failure, None);
+    let defect = consensus.raft.with_raft_state(|_| panic!("a defect")).await;
+    defect.map(|(): ()| ()).expect_err("it has ended");
+    let failure = consensus.standing().failure.expect("a failure");
+    assert!(failure.contains("defect"), "{failure}");
+}
+
+#[tokio::test]
+async fn a_sole_voter_acknowledges_what_is_on_its_device() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (path, device) = (dir.path().join("log"), Device::default());
+    let consensus = found_on(Arc::new(device.clone()), &path).await;
+    append(&consensus, 0..3).await;
+    device.cut_power();
+    consensus.close().await.expect_err("nothing can be written any more");
+    let log = Arc::downgrade(consensus.member());
+    drop(consensus);
+    until("nobody uses the log", || (log.strong_count() == 0).then_some(())).await;
+    device.turn_on(|_| 0);
+    let log = MemberLog::open_on(Arc::new(device), &path, LogConfig::default()).expect("a log");
+    assert_eq!(log.last().map(|last| last.index), Some(4), "members, a blank entry, 3 batches");
+}
+
+#[tokio::test]
+async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_space() {
+    // The first record needs an index, which is made first.
+    for (full_for, file) in [(FullFor::Records, "0.store"), (FullFor::Everything, "0.index")] {
+        let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+        let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+        device.fill(full_for);
+        let proposed = consensus.propose(vec![Arc::new(batch("x", 10_000, None))]).await;
+        let shortage = until("it says so", || consensus.shortage_of_sole_voter()).await;
+        assert!(shortage.to_string().contains(file), "{shortage}");
+        consensus.read_index().await.expect("reads still work");
+        device.go_on();
+        assert_eq!(proposed.expect("a leader").await.expect("space"), Outcome::Appended(Offset(0)));
+        assert!(consensus.shortage_of_sole_voter().is_none());
+        assert_eq!(consensus.standing().failure, None);
+    }
+}
+
+#[tokio::test]
+async fn a_sole_member_stops_if_its_disk_turns_out_to_be_full_at_a_sync() {
+    let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+    let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+    device.fill(FullFor::Syncs);
+    let proposed = consensus.propose(vec![Arc::new(batch("x", 1, None))]).await;
+    proposed.expect("a leader").await.expect_err("it isn't durable");
+    until("it says so", || consensus.standing().failure).await;
+}
+
+#[tokio::test]
+async fn a_sole_member_that_another_server_deposes_keeps_what_it_has_written() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
+    append(&consensus, 0..20).await;
+    let request = VoteRequest {
+        vote: Some(Ballot { term: 99, id: 9, committed: false }),
+        last: Some(EntryId { term: 98, index: 1000 }),
+        is_handed_over: true,
+        ..VoteRequest::default()
+    };
+    consensus.vote(request).await.expect("an answer");
+    let leads = || consensus.standing().term > 99 && consensus.leader() == Some(7);
+    until("it leads again", || leads().then_some(())).await;
+    append(&consensus, 20..40).await;
+    assert_eq!(consensus.standing().failure, None);
+}
+
+#[tokio::test]
+async fn a_new_member_gets_nothing_that_waits_to_be_removed() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
+    append(&consensus, 0..20).await;
+    let last = consensus.member().last().expect("an entry");
+    consensus.log.plan_purge(last.index);
+    let planned = consensus.log.planned_boundary().await.expect("a boundary");
+    assert_eq!((planned.last, planned.next_offset), (Some(last), Offset(20)));
+    assert_eq!(consensus.member().boundary().last, None, "the log still has them");
+}
+
+#[tokio::test]
+async fn a_sole_member_forgets_entries_that_it_has_just_written() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
+    append(&consensus, 0..20).await;
+    let last = consensus.member().last().expect("an entry");
+    consensus.purge(last.index).await.expect("openraft takes it");
+    let is_purged = || consensus.member().boundary().last == Some(last);
+    until("the log begins after them", || is_purged().then_some(())).await;
+}
+
+#[tokio::test]
+async fn a_sole_member_answers_reads_while_old_entries_wait_for_room_to_be_removed() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let device = Device::default();
+    let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+    append(&consensus, 0..20).await;
+    let last = consensus.member().last().expect("an entry");
+    device.fill(FullFor::Everything);
+    consensus.purge(last.index).await.expect("openraft takes it");
+    until("it waits", || consensus.log.room.is_awaited().then_some(())).await;
+    assert!(!consensus.waits_for_room());
+    assert_eq!(consensus.read_index().await.expect("an answer"), last.index);
+    device.go_on();
+    let is_purged = || consensus.member().boundary().last == Some(last);
+    until("the log begins after them", || is_purged().then_some(())).await;
+}

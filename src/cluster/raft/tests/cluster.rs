@@ -1,0 +1,250 @@
+//! Three members in one process, on real directories, each with a device of its own.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::{Duration, Instant};
+
+use crate::cluster::Peer;
+use crate::log::member::{Boundary, MemberLog};
+use crate::log::{LogConfig, Offset};
+use crate::service::{Batch, NewRecord};
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::errors::{ClientWriteError, RaftError};
+use openraft::{Config, Raft, RaftMetrics, ServerState, SnapshotPolicy};
+use tempfile::TempDir;
+
+use super::device::Device;
+use super::network::{Network, Node};
+use crate::cluster::raft::storage::log_store::LogStore;
+use crate::cluster::raft::storage::shared_log::SharedLog;
+use crate::cluster::raft::storage::state_machine::StateMachine;
+use crate::cluster::raft::types::{Outcome, Types};
+
+pub(super) const MEMBERS: [u64; 3] = [1, 2, 3];
+
+/// How long anything may take that has to happen.
+pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+
+/// openraft's options, as a server has them, but with shorter times.
+pub(super) fn config() -> Config {
+    Config {
+        heartbeat_interval: 100,
+        election_timeout_min: 600,
+        election_timeout_max: 1200,
+        quorum_loss_probe_interval: Some(2400),
+        enable_pre_vote: Some(true),
+        // A leader that has lost its unsynced tail would give out offsets again.
+        enable_leader_restore: Some(false),
+        allow_log_reversion: Some(false),
+        snapshot_policy: SnapshotPolicy::Never,
+        // Only what is asked for is purged.
+        max_in_snapshot_log_to_keep: u64::MAX,
+        backoff: "20ms 50ms ...200ms".to_owned(),
+        ..Config::default()
+    }
+}
+
+/// What became of a proposal, as far as its sender can know.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// The cluster has decided.
+    Decided(Outcome),
+    /// It was refused, and is in no log.
+    Refused,
+    /// It may be appended, now or later.
+    Unknown,
+}
+
+pub(super) struct Cluster {
+    dir: TempDir,
+    config: Arc<Config>,
+    pub(super) network: Network,
+    devices: BTreeMap<u64, Device>,
+    logs: Mutex<BTreeMap<u64, Weak<MemberLog>>>,
+}
+
+/// Waits until `condition` returns something.
+pub(super) async fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
+    let begun = Instant::now();
+    loop {
+        if let Some(found) = condition() {
+            return found;
+        }
+        assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+}
+
+impl Cluster {
+    /// A new cluster that has a leader, and would elect another one without it.
+    pub(super) async fn new(config: Config) -> Cluster {
+        let cluster = Cluster {
+            dir: tempfile::tempdir().expect("a directory"),
+            config: Arc::new(config.validate().expect("valid options")),
+            network: Network::default(),
+            devices: MEMBERS.map(|member| (member, Device::default())).into(),
+            logs: Mutex::default(),
+        };
+        for member in MEMBERS {
+            let (path, fs) = (cluster.path(member), Arc::new(cluster.device(member).clone()));
+            let log = MemberLog::create_on(fs, &path, LOG, (member, 1), &Boundary::default());
+            log.and_then(|log| log.close()).expect("a new member");
+            cluster.start(member).await;
+        }
+        let addresses = MEMBERS.map(|member| (member, Peer::default()));
+        let founded = cluster.node(1).initialize(BTreeMap::from(addresses)).await;
+        founded.expect("a new cluster");
+        cluster.leader().await;
+        // Who doesn't know the members yet can't elect another leader.
+        let knows = |member| {
+            let metrics = cluster.metrics(member);
+            metrics.is_some_and(|metrics| metrics.state != ServerState::Learner)
+        };
+        until("all know the members", || MEMBERS.into_iter().all(knows).then_some(())).await;
+        cluster
+    }
+
+    pub(super) fn path(&self, member: u64) -> std::path::PathBuf {
+        self.dir.path().join(member.to_string())
+    }
+
+    pub(super) fn device(&self, member: u64) -> &Device {
+        &self.devices[&member]
+    }
+
+    pub(super) fn node(&self, member: u64) -> Node {
+        self.network.node(member).expect("a member that runs")
+    }
+
+    /// The log of a member that runs.
+    pub(super) fn log(&self, member: u64) -> Arc<MemberLog> {
+        self.logs()[&member].upgrade().expect("a member that runs")
+    }
+
+    fn logs(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, Weak<MemberLog>>> {
+        self.logs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn runs(&self, member: u64) -> bool {
+        self.network.node(member).is_some()
+    }
+
+    pub(super) async fn start(&self, member: u64) {
+        let fs = Arc::new(self.device(member).clone());
+        let log = MemberLog::open_on(fs, &self.path(member), LOG).expect("the member's log");
+        assert_eq!(log.refusal().map(|refusal| refusal.to_string()), None, "member {member}");
+        let log = Arc::new(log);
+        self.logs().insert(member, Arc::downgrade(&log));
+        let log = SharedLog::new(log);
+        let store = LogStore::new(log.clone(), None).expect("a thread");
+        let (config, links) = (Arc::clone(&self.config), self.network.links_of(member));
+        let node = Raft::new(member, config, links, store, StateMachine::new(log)).await;
+        self.network.connect(member, node.expect("a member that starts"));
+    }
+
+    /// Stops a member, and returns once its log is closed.
+    pub(super) async fn stop(&self, member: u64) {
+        let log = self.logs()[&member].clone();
+        let node = self.network.disconnect(member).expect("a member that runs");
+        // After a power cut both have failed already, and openraft may have dropped the log.
+        let _ = node.shutdown().await;
+        let _ = log.upgrade().map(|log| log.close());
+        drop(node);
+        until("nobody uses the log", || (log.strong_count() == 0).then_some(())).await;
+    }
+
+    /// Cuts the power of a member. `draw` chooses how many of a file's unsynced bytes are left.
+    pub(super) async fn cut_power(&self, member: u64, draw: impl FnMut(usize) -> usize) {
+        self.device(member).cut_power();
+        self.stop(member).await;
+        self.device(member).turn_on(draw);
+    }
+
+    /// Cuts all links of a member.
+    pub(super) fn isolate(&self, member: u64) {
+        for other in MEMBERS {
+            self.network.cut(member, other);
+            self.network.cut(other, member);
+        }
+    }
+
+    pub(super) fn metrics(&self, member: u64) -> Option<RaftMetrics<Types>> {
+        let node = self.network.node(member)?;
+        let metrics = node.metrics().borrow_watched().clone();
+        metrics.running_state.is_ok().then_some(metrics)
+    }
+
+    /// The member that leads now and reaches another one, if there is one.
+    pub(super) fn current_leader(&self) -> Option<u64> {
+        let reaches = |from: u64, to: u64| {
+            from != to
+                && self.runs(to)
+                && !self.network.is_cut(from, to)
+                && !self.network.is_cut(to, from)
+        };
+        let leads = |member: &u64| {
+            let metrics = self.metrics(*member)?;
+            let leads = metrics.state == ServerState::Leader
+                && MEMBERS.into_iter().any(|other| reaches(*member, other));
+            leads.then_some((metrics.current_term, *member))
+        };
+        MEMBERS.iter().filter_map(leads).max().map(|(_, member)| member)
+    }
+
+    /// Waits for a leader.
+    pub(super) async fn leader(&self) -> u64 {
+        until("a leader", || self.current_leader()).await
+    }
+
+    /// Proposes a batch to a member.
+    pub(super) async fn propose(&self, member: u64, proposal: Batch) -> Answer {
+        let Some(node) = self.network.node(member) else { return Answer::Refused };
+        let data = super::super::types::Data::Proposal(vec![Arc::new(proposal)]);
+        match tokio::time::timeout(Duration::from_secs(3), node.client_write(data)).await {
+            Ok(Ok(written)) => Answer::Decided(written.data),
+            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => Answer::Refused,
+            Ok(Err(_)) | Err(_) => Answer::Unknown,
+        }
+    }
+
+    /// Appends a batch, whoever leads. Only for a batch that may be there twice.
+    pub(super) async fn append(&self, values: &[&str]) -> Offset {
+        let begun = Instant::now();
+        loop {
+            let records = values.iter().map(|value| NewRecord::new((*value).to_owned())).collect();
+            let proposal = Batch { records, expected_offset: None };
+            match self.propose(self.leader().await, proposal).await {
+                Answer::Decided(Outcome::Appended(first)) => return first,
+                answer => assert!(begun.elapsed() < PATIENCE, "not appended: {answer:?}"),
+            }
+        }
+    }
+
+    /// Mends all links, starts who is down, and waits until all have applied what was committed until then.
+    pub(super) async fn recover(&self) {
+        self.network.mend();
+        for member in MEMBERS {
+            self.device(member).go_on();
+            if !self.runs(member) {
+                self.start(member).await;
+            }
+        }
+        let offset = self.append(&["the end"]).await;
+        for member in MEMBERS {
+            until("all members have caught up", || {
+                (self.log(member).records().next_offset() > offset).then_some(())
+            })
+            .await;
+        }
+    }
+}
+
+const LOG: LogConfig = LogConfig {
+    segment_bytes: 64 << 10,
+    max_record_bytes: crate::log::DEFAULT_MAX_RECORD_BYTES,
+    sync: crate::log::SyncPolicy::Always,
+    initial_offset: Offset(0),
+    max_waiting_bytes: crate::log::DEFAULT_MAX_WAITING_BYTES,
+    commit: crate::log::CommitPolicy::Explicit,
+    observer: None,
+};

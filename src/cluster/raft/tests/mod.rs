@@ -1,0 +1,17 @@
+//! Three members of a cluster in one process: consensus over real logs, without the port for peers.
+//!
+//! - `suite`: openraft's own tests of a storage
+//! - `probes`: one test for each case that broke an earlier design
+//! - `alone`: a member without others
+//!
+//! Helpers: `cluster` of three members, the `network` between them, a `device` below each, the `writers`, and the `history`
+//! that all logs and answers have to agree on.
+
+pub(crate) mod alone;
+mod cluster;
+mod device;
+mod history;
+mod network;
+mod probes;
+mod suite;
+mod writers;

@@ -1,0 +1,159 @@
+//! Links between members in one process. Each direction of a link can be cut.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::cluster::Peer;
+use crate::log::member::Boundary;
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
+};
+use openraft::type_config::alias::{EntryOf, SnapshotOf, VoteOf};
+use openraft::{EntryPayload, Raft};
+use std::future::Future;
+
+use crate::cluster::raft::storage::state_machine::StateMachine;
+use crate::cluster::raft::types::{Data, Types};
+
+pub(super) type Node = Raft<Types, StateMachine>;
+
+/// The links of all members. Clones are the same ones.
+#[derive(Clone, Default)]
+pub(super) struct Network {
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct Shared {
+    nodes: Mutex<BTreeMap<u64, Node>>,
+    /// The links that lose what is sent: from one member to another.
+    cut: Mutex<BTreeSet<(u64, u64)>>,
+    /// Entries that were sent although no log had decided about them.
+    n_undecided: AtomicU64,
+}
+
+impl Network {
+    pub(super) fn connect(&self, member: u64, node: Node) {
+        self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner).insert(member, node);
+    }
+
+    pub(super) fn disconnect(&self, member: u64) -> Option<Node> {
+        self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner).remove(&member)
+    }
+
+    pub(super) fn node(&self, member: u64) -> Option<Node> {
+        self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner).get(&member).cloned()
+    }
+
+    /// Loses what `from` sends to `to`, answers included.
+    pub(super) fn cut(&self, from: u64, to: u64) {
+        self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).insert((from, to));
+    }
+
+    pub(super) fn mend(&self) {
+        self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    pub(super) fn is_cut(&self, from: u64, to: u64) -> bool {
+        self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).contains(&(from, to))
+    }
+
+    pub(super) fn n_undecided(&self) -> u64 {
+        self.shared.n_undecided.load(Ordering::Relaxed)
+    }
+
+    /// What one member uses to reach the others.
+    pub(super) fn links_of(&self, from: u64) -> Links {
+        Links { network: self.clone(), from }
+    }
+}
+
+pub(super) struct Links {
+    network: Network,
+    from: u64,
+}
+
+impl RaftNetworkFactory<Types> for Links {
+    type Network = Link;
+
+    async fn new_client(&mut self, to: u64, _: &Peer) -> Link {
+        Link { network: self.network.clone(), from: self.from, to }
+    }
+}
+
+pub(super) struct Link {
+    network: Network,
+    from: u64,
+    to: u64,
+}
+
+fn lost(reason: impl ToString) -> Unreachable<Types> {
+    Unreachable::from_string(reason)
+}
+
+impl Link {
+    /// Sends a request, and returns the answer if both directions work.
+    async fn call<T, E: ToString>(
+        &self,
+        request: impl AsyncFnOnce(Node) -> Result<T, E>,
+    ) -> Result<T, Unreachable<Types>> {
+        let node = self.network.node(self.to).ok_or_else(|| lost("the member is down"))?;
+        if self.network.is_cut(self.from, self.to) {
+            return Err(lost("the link is cut"));
+        }
+        let answer = request(node).await.map_err(|error| lost(error.to_string()))?;
+        if self.network.is_cut(self.to, self.from) {
+            return Err(lost("the answer is lost"));
+        }
+        Ok(answer)
+    }
+}
+
+/// Whether an entry is one that members send to each other. Their protocol has no form for any other.
+fn is_decided(entry: &EntryOf<Types>) -> bool {
+    !matches!(entry.payload, EntryPayload::Normal(Data::Proposal(_) | Data::Stored(_)))
+}
+
+impl RaftNetworkV2<Types> for Link {
+    type SnapshotData = Boundary;
+
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<Types>,
+        _: RPCOption,
+    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        if !request.entries.iter().all(is_decided) {
+            self.network.shared.n_undecided.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(self.call(async |node| node.append_entries(request).await).await?)
+    }
+
+    async fn vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        _: RPCOption,
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        Ok(self.call(async |node| node.vote(request).await).await?)
+    }
+
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        _: RPCOption,
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        Ok(self.call(async |node| node.pre_vote(request).await).await?)
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: VoteOf<Types>,
+        snapshot: SnapshotOf<Types, Boundary>,
+        _: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        Ok(self.call(async |node| node.install_full_snapshot(vote, snapshot).await).await?)
+    }
+}

@@ -1,0 +1,123 @@
+//! How a server makes sure that it has everything that was committed when a read began.
+//!
+//! A record that a server has committed is final, so it is read at once. Only the answer that there is no record yet needs
+//! to be confirmed by the leader. Reads that wait share one question, which is asked after all of them came.
+
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::cluster::member::append_result::no_leader;
+use crate::cluster::member::local_member::Member;
+use crate::cluster::peers::channels::Lane;
+use crate::log::LogError;
+use crate::service::ServiceError;
+
+/// How long a read waits for a leader and a majority.
+const WAIT: Duration = Duration::from_secs(10);
+
+/// How long the leader may take to answer, before the question is asked again: another one may lead by then.
+const ANSWER_WAIT: Duration = Duration::from_secs(2);
+
+/// The pause before a question that found no leader is asked again.
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+
+/// A read that waits until its deadline.
+struct Reader {
+    deadline: Instant,
+    confirmed: oneshot::Sender<()>,
+}
+
+/// The reads that wait.
+pub(crate) struct Reads {
+    member: Member,
+    readers: mpsc::UnboundedSender<Reader>,
+}
+
+impl Reads {
+    pub(crate) fn new(member: Member) -> Reads {
+        let (sender, readers) = mpsc::unbounded_channel();
+        tokio::spawn(confirm_all(member.clone(), readers));
+        Reads { member, readers: sender }
+    }
+
+    /// Returns once this server has everything that was committed before the call.
+    ///
+    /// # Errors
+    /// There is no leader, or this server doesn't get what was committed in time.
+    pub(crate) async fn confirm(&self) -> Result<(), ServiceError> {
+        let deadline = Instant::now() + WAIT;
+        let (reader, confirmed) = oneshot::channel();
+        let reader = Reader { deadline, confirmed: reader };
+        self.readers.send(reader).map_err(|_| ServiceError::Closed)?;
+        if let Ok(Ok(())) = timeout_at(deadline, confirmed).await {
+            return Ok(());
+        }
+        Err(match self.member.consensus.leader() {
+            Some(_) => ServiceError::Failed(LogError::CatchingUp),
+            None => no_leader(),
+        })
+    }
+}
+
+async fn confirm_all(member: Member, mut readers: mpsc::UnboundedReceiver<Reader>) {
+    while let Some(first) = readers.recv().await {
+        let mut waiting = vec![first];
+        while let Ok(reader) = readers.try_recv() {
+            waiting.push(reader);
+        }
+        let last = waiting.iter().map(|reader| reader.deadline).max();
+        if timeout_at(last.unwrap_or_else(Instant::now), catch_up(&member)).await.is_ok() {
+            for reader in waiting {
+                let _ = reader.confirmed.send(());
+            }
+        }
+    }
+}
+
+/// Asks the leader what is committed, until it answers, and waits until this server has it.
+async fn catch_up(member: &Member) {
+    let index = loop {
+        if let Ok(Some(index)) = timeout(ANSWER_WAIT, ask(member)).await {
+            break index;
+        }
+        sleep(RETRY_PAUSE).await;
+    };
+    let mut visible = member.consensus.visible();
+    // This fails only if the sender is dropped, which the member keeps.
+    let _ = visible.wait_for(|visible| visible.next_index > index).await;
+}
+
+async fn ask(member: &Member) -> Option<u64> {
+    let leader = member.consensus.wait_for_leader().await;
+    if leader == member.id() {
+        return member.consensus.read_index().await.ok();
+    }
+    let mut calls = member.calls(leader, Lane::Clients).ok()?;
+    let answer = calls.get_read_index(member.links.route(leader)).await;
+    answer.ok().map(|answer| answer.into_inner().index)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::member::local_member::tests::leaderless;
+
+    #[tokio::test]
+    async fn who_comes_later_waits_no_longer() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let reads = Reads::new(leaderless(dir.path()).await);
+        tokio::time::pause();
+        let read = async |after: u64| {
+            sleep(Duration::from_secs(after)).await;
+            let begun = Instant::now();
+            let refused = reads.confirm().await.expect_err("there is no leader");
+            assert_eq!(refused.code(), "no_leader");
+            begun.elapsed()
+        };
+        for waited in <[Duration; 3]>::from(tokio::join!(read(0), read(1), read(9))) {
+            assert!(waited < WAIT + Duration::from_secs(1), "{waited:?}");
+        }
+    }
+}

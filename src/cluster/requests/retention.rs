@@ -1,0 +1,43 @@
+//! Retention of a cluster's log: the leader decides which records are removed, and the others follow.
+
+use tokio::runtime::Handle;
+
+use crate::cluster::member::local_member::Member;
+use crate::log::{self, CommittedLog, Ends, LogError, Offset, SegmentInfo};
+use crate::service::RetainedLog;
+
+/// The log of a member for retention: it decides only as long as the member leads.
+pub(crate) struct LedLog {
+    pub(crate) member: Member,
+    pub(crate) runtime: Handle,
+}
+
+impl LedLog {
+    fn records(&self) -> &CommittedLog {
+        self.member.consensus.member().records()
+    }
+}
+
+impl RetainedLog for LedLog {
+    fn segments(&self) -> Vec<SegmentInfo> {
+        if self.member.consensus.leader() != Some(self.member.id()) {
+            return Vec::new();
+        }
+        let lowest = self.records().lowest_offset();
+        let segments = self.records().segments().into_iter();
+        segments.filter(|segment| segment.next_offset > lowest).collect()
+    }
+
+    fn ends(&self) -> Result<Ends, LogError> {
+        self.records().ends()
+    }
+
+    fn read(&self, offset: Offset) -> Result<log::Record, LogError> {
+        self.records().read(offset)
+    }
+
+    fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
+        let truncated = self.runtime.block_on(self.member.truncate_before(offset));
+        truncated.map_err(|_| LogError::NoLeader)
+    }
+}
