@@ -4,22 +4,22 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, Args, Command as ClapCommand, CommandFactory, Parser, Subcommand};
 
-use super::append::AppendArgs;
-use super::bench::BenchArgs;
-use super::completions::CompletionsArgs;
-use super::context::Context;
-use super::dump_index::DumpIndexArgs;
-use super::info::InfoArgs;
-use super::log_target::LogTarget;
-use super::logging::LogFormat;
-use super::man::ManArgs;
-use super::output::OutputFormat;
-use super::read::ReadArgs;
-use super::repair::RepairArgs;
+use super::commands::append::AppendArgs;
+use super::commands::bench::BenchArgs;
+use super::commands::completions::CompletionsArgs;
+use super::commands::dump_index::DumpIndexArgs;
+use super::commands::info::InfoArgs;
+use super::commands::man::ManArgs;
+use super::commands::read::ReadArgs;
+use super::commands::repair::RepairArgs;
+use super::commands::truncate::TruncateArgs;
+use super::commands::verify::VerifyArgs;
+use super::parsing::log_target::LogTarget;
+use super::parsing::settings::home;
+use super::reporting::context::Context;
+use super::reporting::logging::LogFormat;
+use super::reporting::output::OutputFormat;
 use super::server_commands::{ServerCommand, WatchCommand};
-use super::settings::home;
-use super::truncate::TruncateArgs;
-use super::verify::VerifyArgs;
 
 const EXAMPLES: &str = "\
 Examples:

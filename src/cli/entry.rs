@@ -8,18 +8,20 @@ use clap::error::ErrorKind;
 use clap::{ArgMatches, FromArgMatches};
 
 use super::args::{Cli, Command, command};
-use super::context::Context;
-use super::exit::Exit;
-use super::failure::Failure;
-use super::guesses::Guess;
-use super::output::OutputFormat;
-use super::settings::ConfigFile;
-use super::short_help::with_help;
-use super::streams::{print_of_clap, stderr, stdout};
-use super::{
-    append, bench, completions, dump_index, file_limit, info, log_files, log_target, logging, man,
-    missing, read, repair, settings, signals, truncate, usage_error, verify,
+use super::commands::{
+    append, bench, completions, dump_index, info, man, read, repair, truncate, verify,
 };
+use super::parsing::guesses::Guess;
+use super::parsing::settings::ConfigFile;
+use super::parsing::short_help::with_help;
+use super::parsing::{log_target, missing, settings, usage_error};
+use super::reporting::context::Context;
+use super::reporting::exit::Exit;
+use super::reporting::failure::Failure;
+use super::reporting::logging;
+use super::reporting::output::OutputFormat;
+use super::reporting::streams::{print_of_clap, stderr, stdout};
+use super::system::{file_limit, log_files, signals};
 use crate::text::printable::Escaping;
 
 /// Runs `proglog` with the command line of this process, prints results and errors, and returns the exit code.

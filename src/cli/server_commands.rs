@@ -4,17 +4,17 @@ use std::io::Write;
 
 use clap::{ArgMatches, Subcommand};
 
-use super::acl::{self, AclArgs};
 use super::args::command;
-use super::certs::{self, CertsArgs};
-use super::cluster::{self, ClusterArgs};
-use super::context::Context;
-use super::exit::Exit;
-use super::log_target::LogTarget;
-use super::serve::{self, ServeArgs};
-use super::settings::{ConfigFile, Settings};
-use super::token::{self, TokenArgs};
-use super::top::{self, TopArgs};
+use super::commands::acl::{self, AclArgs};
+use super::commands::certs::{self, CertsArgs};
+use super::commands::cluster::{self, ClusterArgs};
+use super::commands::serve::{self, ServeArgs};
+use super::commands::token::{self, TokenArgs};
+use super::commands::top::{self, TopArgs};
+use super::parsing::log_target::LogTarget;
+use super::parsing::settings::{ConfigFile, Settings};
+use super::reporting::context::Context;
+use super::reporting::exit::Exit;
 
 /// The subcommand that help lists among those that read.
 #[derive(Subcommand, Debug)]

@@ -1,0 +1,122 @@
+//! `proglog acl`: asks an access list, without a server.
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use serde_json::json;
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::print_json;
+use crate::security::{AccessList, AccessListConfig, Action, Decision, check_subject};
+
+const EXAMPLES: &str = "\
+Examples:
+  proglog acl check root '*' produce --acl-policy-file policy.csv
+  proglog acl check root mylog admin --acl-policy-file policy.csv --acl-model-file model.conf";
+
+const DETAILS: &str = "\
+Decides as a server does: a request is allowed if a rule allows it for this log or for `*`. So a policy
+can be tried before a server uses it.
+
+Without --acl-model-file a rule is `p, SUBJECT, LOG, ACTION`, and it allows a request if all three are
+equal.
+
+Exit codes: 0 allowed, 1 denied, 2 the model or the policy is invalid.
+
+Examples:
+  proglog acl check root '*' produce --acl-policy-file policy.csv
+  proglog acl check root mylog admin --acl-policy-file policy.csv && echo yes";
+
+/// Check permissions in an access list
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct AclArgs {
+    #[command(subcommand)]
+    command: AclCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum AclCommand {
+    Check(CheckArgs),
+}
+
+/// The files of the access list.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct AclFileArgs {
+    /// The policy: one rule per line
+    #[arg(long, env = "PROGLOG_ACL_POLICY_FILE", value_name = "FILE")]
+    acl_policy_file: PathBuf,
+
+    /// The Casbin model of the policy [default: built in; subject, log and action have to be equal]
+    #[arg(long, env = "PROGLOG_ACL_MODEL_FILE", value_name = "FILE")]
+    acl_model_file: Option<PathBuf>,
+}
+
+/// Check whether a subject may do something, and show the rule that decides
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+struct CheckArgs {
+    /// The subject: a user or a client
+    #[arg(value_name = "SUB", value_parser = subject)]
+    subject: String,
+
+    /// The log; `*` stands for all
+    #[arg(value_name = "OBJ")]
+    object: String,
+
+    /// The action: produce, consume, admin, metrics
+    #[arg(value_name = "ACT", value_parser = action)]
+    action: Action,
+
+    #[command(flatten)]
+    files: AclFileArgs,
+}
+
+/// Prints the decision of the access list.
+pub(crate) fn run(args: AclArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let AclCommand::Check(args) = args.command;
+    let config = AccessListConfig {
+        policy_file: args.files.acl_policy_file.clone(),
+        model_file: args.files.acl_model_file.clone(),
+    };
+    let list = AccessList::open(config)
+        .map_err(|error| Failure::new(Exit::Usage, "acl", error.to_string()))?;
+    let decision = list.decide(&args.subject, &args.object, args.action);
+    if context.is_json() {
+        let rule = decision.rule.as_ref().map(|rule| {
+            json!({"file": rule.file.display().to_string(), "line": rule.line, "text": rule.text})
+        });
+        print_json(out, &json!({"allowed": decision.allowed, "rule": rule}))?;
+    } else {
+        writeln!(out, "{}", args.sentence(&decision))?;
+        out.flush()?;
+    }
+    Ok(if decision.allowed { Exit::Done } else { Exit::Failed })
+}
+
+impl CheckArgs {
+    fn sentence(&self, decision: &Decision) -> String {
+        let verb = if decision.allowed { "allowed" } else { "denied" };
+        match &decision.rule {
+            Some(rule) => format!("{verb} by {rule}"),
+            None if decision.allowed => "allowed by the model, without a rule".into(),
+            None => {
+                let (policy, subject) = (self.files.acl_policy_file.display(), &self.subject);
+                let (action, object) = (self.action, &self.object);
+                format!("denied: no rule in {policy} allows {action} on {object} for {subject}")
+            }
+        }
+    }
+}
+
+fn subject(name: &str) -> Result<String, String> {
+    check_subject(name).map(|()| name.to_owned()).map_err(|error| error.to_string())
+}
+
+fn action(name: &str) -> Result<Action, String> {
+    let all = Action::ALL.map(Action::as_str).join(", ");
+    Action::from_name(name).ok_or_else(|| format!("`{name}` is not one of {all}"))
+}

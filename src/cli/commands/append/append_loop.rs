@@ -1,0 +1,309 @@
+//! The loop of `append`: takes input from the reading thread, decodes it, and appends a batch when it is full or when
+//! no more input is there.
+
+use std::sync::mpsc::{Receiver, RecvError, RecvTimeoutError, TryRecvError};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use indicatif::ProgressBar;
+
+use super::batch::{BatchError, Batcher, InputLine, Sink};
+use super::inputs::{Event, Input};
+use super::record_fault::RecordFault;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::log_failure::RAISE_RECORD_LIMIT;
+use crate::log::Offset;
+use crate::text::NewRecord;
+use crate::text::decode::InputFormat;
+use crate::text::pieces::{Delimiter, PieceError, pieces};
+use crate::text::time::display_time;
+
+/// How long to wait for a last block from the reading thread after a signal.
+const LAST_BLOCK: Duration = Duration::from_millis(50);
+
+/// How input is decoded into records.
+pub(crate) struct DecodeOptions {
+    pub(crate) format: InputFormat,
+    pub(crate) delimiter: Delimiter,
+    /// The key and the headers of records that have none of their own.
+    pub(crate) defaults: NewRecord,
+}
+
+/// Appends the input that arrives as events.
+pub(crate) struct AppendLoop<'a, S: Sink> {
+    pub(crate) events: &'a Receiver<Event>,
+    pub(crate) batcher: Batcher<'a, S>,
+    pub(crate) decoding: DecodeOptions,
+    /// How long a batch that isn't full waits for more.
+    pub(crate) linger: Duration,
+    pub(crate) progress: ProgressBar,
+    /// The hint for a record that is over the limit.
+    pub(crate) raise_limit: &'static str,
+    /// The offset that the log's next record had at the start, if it is known.
+    pub(crate) next_offset: Option<Offset>,
+    inputs: Vec<Input>,
+    n_lines: u64,
+    batch_started: Option<Instant>,
+}
+
+impl<'a, S: Sink> AppendLoop<'a, S> {
+    pub(crate) fn new(
+        events: &'a Receiver<Event>,
+        batcher: Batcher<'a, S>,
+        decoding: DecodeOptions,
+    ) -> Self {
+        AppendLoop {
+            events,
+            batcher,
+            decoding,
+            linger: Duration::ZERO,
+            progress: ProgressBar::hidden(),
+            raise_limit: RAISE_RECORD_LIMIT,
+            next_offset: None,
+            inputs: Vec::new(),
+            n_lines: 0,
+            batch_started: None,
+        }
+    }
+
+    /// Runs until the input ends or a signal comes, and returns that signal. All input that was read before is
+    /// appended.
+    pub(crate) fn run(&mut self) -> anyhow::Result<Option<i32>> {
+        loop {
+            match self.next_event()? {
+                Event::Starts(input) => self.start(input),
+                Event::Block(block) => self.take(&block)?,
+                Event::Broken(error) => {
+                    self.flush()?;
+                    return Err(self.broken(&error).into());
+                }
+                Event::End => return self.flush().map(|()| None),
+                Event::Signal(signal) => return self.finish().map(|()| Some(signal)),
+            }
+        }
+    }
+
+    /// Appends what was read before a signal came. The reading thread may still send one block. Then it ends, unless it
+    /// waits for input.
+    fn finish(&mut self) -> anyhow::Result<()> {
+        self.flush()?;
+        while let Ok(event) = self.events.recv_timeout(LAST_BLOCK) {
+            match event {
+                Event::Block(block) => self.take(&block)?,
+                Event::Starts(input) => self.start(input),
+                Event::Broken(_) | Event::End => break,
+                Event::Signal(_) => {}
+            }
+        }
+        self.flush()
+    }
+
+    fn start(&mut self, input: Input) {
+        self.inputs.push(input);
+        self.n_lines = 0;
+    }
+
+    /// Waits for the next event. The batch is appended if none comes within `linger`.
+    fn next_event(&mut self) -> anyhow::Result<Event> {
+        if !self.batcher.is_empty() {
+            match self.events.try_recv() {
+                Ok(event) => return Ok(event),
+                Err(TryRecvError::Disconnected) => return Ok(Event::End),
+                Err(TryRecvError::Empty) => {}
+            }
+            let started = *self.batch_started.get_or_insert_with(Instant::now);
+            match self.events.recv_timeout(self.linger.saturating_sub(started.elapsed())) {
+                Ok(event) => return Ok(event),
+                Err(RecvTimeoutError::Disconnected) => return Ok(Event::End),
+                Err(RecvTimeoutError::Timeout) => self.flush()?,
+            }
+        }
+        Ok(self.events.recv().unwrap_or_else(|RecvError| Event::End))
+    }
+
+    fn take(&mut self, block: &Bytes) -> anyhow::Result<()> {
+        for piece in pieces(block, self.decoding.delimiter) {
+            self.n_lines += 1;
+            if self.decoding.format.skips(&piece) {
+                continue;
+            }
+            let place =
+                InputLine { input: self.inputs.len().saturating_sub(1), line: self.n_lines };
+            let (format, defaults) = (self.decoding.format, &self.decoding.defaults);
+            match format.decode(piece, self.n_lines == 1, defaults) {
+                Ok(record) => {
+                    if self.batcher.is_empty() {
+                        self.batch_started = (!self.linger.is_zero()).then(Instant::now);
+                    }
+                    self.batcher.push(record, place).map_err(|error| self.refused(error))?;
+                }
+                Err(reason) => {
+                    self.flush()?;
+                    return Err(self.bad_input(place, "bad_input", &reason, None).into());
+                }
+            }
+        }
+        self.progress.inc(block.len() as u64);
+        Ok(())
+    }
+
+    fn flush(&mut self) -> anyhow::Result<()> {
+        self.batcher.flush().map_err(|error| self.refused(error))
+    }
+
+    /// The failure for input that can't be read beyond the last complete line.
+    fn broken(&self, error: &PieceError) -> Failure {
+        let place =
+            InputLine { input: self.inputs.len().saturating_sub(1), line: self.n_lines + 1 };
+        match error {
+            PieceError::TooLong { limit } => {
+                let reason = format!(
+                    "{} longer than {} bytes, so its record is over the limit",
+                    if self.is_raw() { "it is" } else { "the line is" },
+                    limit,
+                );
+                self.bad_input(place, "record_too_large", &reason, Some(self.raise_limit))
+            }
+            PieceError::Io(error) => {
+                let name = self.name(place);
+                let message = format!("can't read {name}: {error}; {}", self.describe_tally());
+                self.with_rest(
+                    place,
+                    Failure::new(Exit::Failed, "io", message).field("input", name),
+                    None,
+                )
+            }
+        }
+    }
+
+    fn refused(&self, error: BatchError) -> anyhow::Error {
+        match error {
+            BatchError::Record(place, RecordFault::TooLarge { bytes, max }) => {
+                let reason = format!("a record of {bytes} bytes is over the limit of {max}");
+                self.bad_input(place, "record_too_large", &reason, Some(self.raise_limit)).into()
+            }
+            BatchError::Record(place, RecordFault::TimestampAhead { timestamp_us, latest_us }) => {
+                let (time, latest) = (display_time(timestamp_us), display_time(latest_us));
+                let reason = format!(
+                    "the time {time} is too far in the future: the server accepts times up to {latest}"
+                );
+                let hint = "correct the clock that it comes from, or start the server with a greater \
+                            --max-timestamp-ahead";
+                self.bad_input(place, "timestamp_ahead", &reason, Some(hint)).into()
+            }
+            BatchError::Refused(place, failure) => {
+                let way_on = match &*failure.code {
+                    // Another writer got in between, so no offset is safe to name.
+                    "offset_mismatch" => self.rest(place),
+                    // A batch whose sync failed may be in the log.
+                    "io" | "disk_full" => self.way_on(place),
+                    _ => self.way_on(place).filter(|_| self.batcher.tally().records > 0),
+                };
+                self.with_way_on(place, failure, way_on).into()
+            }
+            BatchError::Unknown(place, failure) => {
+                let way_on = self.way_on(place).map(|way_on| {
+                    format!(
+                        "{way_on}. An append that was started with --expect-offset retries safely by itself, as long as \
+                         nobody else appends"
+                    )
+                });
+                // Its own hint is for programs.
+                let failure =
+                    Failure { hint: failure.hint.filter(|_| way_on.is_none()), ..failure };
+                self.with_way_on(place, failure, way_on).into()
+            }
+            BatchError::Output(error) => self.batcher.tally().not_printed(&error).into(),
+        }
+    }
+
+    /// The failure of the batch that begins at `place`, with what was appended before it and how to go on.
+    fn with_way_on(
+        &self,
+        place: InputLine,
+        mut failure: Failure,
+        way_on: Option<String>,
+    ) -> Failure {
+        if self.batcher.tally().records > 0 {
+            failure.message = format!("{}; {}", failure.message, self.describe_tally());
+        }
+        let hints: Vec<String> = failure.hint.take().into_iter().chain(way_on).collect();
+        failure.hint = (!hints.is_empty()).then(|| hints.join("; "));
+        let failure = failure.field("input", self.name(place));
+        self.with_tally(failure.field("line", (!self.is_raw()).then_some(place.line)))
+    }
+
+    /// How to append the rest without having records twice, if it is unknown whether those from `place` on are in the
+    /// log. The command can't find out by itself: others may append the same records meanwhile.
+    fn way_on(&self, place: InputLine) -> Option<String> {
+        let last = self.batcher.tally().last_offset;
+        let next = last.map(Offset::next).or(self.next_offset)?;
+        let from = self.describe(place);
+        Some(format!(
+            "to continue, append only the input from {from} on, with `--expect-offset {next}`; if that is rejected, \
+             the log has grown: look at its records from there on"
+        ))
+    }
+
+    /// What is left to append, if the same input again would duplicate records.
+    fn rest(&self, place: InputLine) -> Option<String> {
+        let from = self.describe(place);
+        (self.batcher.tally().records > 0).then(|| {
+            format!(
+                "append only the input from {from} on: what comes before it is in the log already"
+            )
+        })
+    }
+
+    fn bad_input(
+        &self,
+        place: InputLine,
+        code: &'static str,
+        reason: &str,
+        remedy: Option<&str>,
+    ) -> Failure {
+        let (name, tally) = (self.name(place), self.describe_tally());
+        let failure = if self.is_raw() {
+            Failure::new(Exit::Failed, code, format!("{name}: {reason}; {tally}"))
+        } else {
+            let message = format!("{name}, line {}: {reason}; {tally}", place.line);
+            Failure::new(Exit::Failed, code, message).field("line", place.line)
+        };
+        self.with_rest(place, failure.field("input", name), remedy)
+    }
+
+    /// Adds the tally, and a hint with the remedy and with what is left to append after it.
+    fn with_rest(&self, place: InputLine, failure: Failure, remedy: Option<&str>) -> Failure {
+        let hint = match (remedy, self.rest(place)) {
+            (Some(remedy), Some(rest)) => Some(format!("{remedy}; then {rest}")),
+            (None, Some(rest)) => Some(format!("correct that, then {rest}")),
+            (remedy, None) => remedy.map(str::to_owned),
+        };
+        self.with_tally(Failure { hint, ..failure })
+    }
+
+    fn with_tally(&self, failure: Failure) -> Failure {
+        self.batcher.tally().add_to(failure)
+    }
+
+    fn describe_tally(&self) -> String {
+        self.batcher.tally().describe()
+    }
+
+    fn describe(&self, place: InputLine) -> String {
+        let name = self.name(place);
+        if self.is_raw() { name } else { format!("line {} of {name}", place.line) }
+    }
+
+    fn name(&self, place: InputLine) -> String {
+        self.inputs.get(place.input).unwrap_or(&Input::Stdin).name()
+    }
+
+    fn is_raw(&self) -> bool {
+        self.decoding.format == InputFormat::Raw
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,246 @@
+//! The inputs of `append`, read by a thread of their own: while one batch is synced, the next one is gathered. The
+//! input that is read ahead is bounded, and so is memory.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+
+use bytes::Bytes;
+
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::streams::stdin;
+use crate::cli::system::log_dir::is_log;
+use crate::cli::system::log_files::UsedFile;
+use crate::text::pieces::{BlockReader, Delimiter, PieceError};
+
+/// How many blocks may wait to be appended.
+const MAX_WAITING_BLOCKS: usize = 4;
+
+/// A file or standard input.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Input {
+    Stdin,
+    File(PathBuf),
+}
+
+/// A message to the loop of `append`.
+pub(crate) enum Event {
+    /// The next blocks come from this input.
+    Starts(Input),
+    /// One or more whole pieces, such as lines.
+    Block(Bytes),
+    /// Reading the input failed.
+    Broken(PieceError),
+    /// No more input will come.
+    End,
+    /// A signal asked to stop.
+    Signal(i32),
+}
+
+impl Input {
+    /// The inputs that a command line names. `-` is standard input, and so is an empty list.
+    pub(crate) fn all(files: &[PathBuf]) -> Vec<Input> {
+        let input = |path: &PathBuf| match path.as_os_str() == "-" {
+            true => Input::Stdin,
+            false => Input::File(path.clone()),
+        };
+        if files.is_empty() { vec![Input::Stdin] } else { files.iter().map(input).collect() }
+    }
+
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Input::Stdin => "standard input".into(),
+            Input::File(path) => path.display().to_string(),
+        }
+    }
+
+    /// Fails if the input would grow as it is read. `dir` is the log's directory, unless a server has it.
+    pub(crate) fn check_is_no_output(
+        &self,
+        dir: Option<&Path>,
+        prints_offsets: bool,
+    ) -> Result<(), Failure> {
+        let file = match self {
+            Input::Stdin => UsedFile::behind(io::stdin()),
+            Input::File(path) => UsedFile::at(path),
+        };
+        let (Some(file), name) = (file, self.name()) else { return Ok(()) };
+        if let Some(path) = dir.map_or_else(|| file.in_running_log(), |dir| file.in_log(dir)) {
+            let message = format!(
+                "{name}: the input is the log's own file {}; nothing was appended",
+                path.display()
+            );
+            return Err(Failure::usage(message)
+                .hint("leave it out; `proglog read` prints the records of a log"));
+        }
+        if prints_offsets && UsedFile::behind(io::stdout()).is_some_and(|out| out.is(&file)) {
+            let message = format!("{name}: the input is also the output; nothing was appended");
+            return Err(Failure::usage(message).hint("redirect the offsets to another file"));
+        }
+        Ok(())
+    }
+
+    fn open(&self) -> io::Result<Box<dyn Read>> {
+        Ok(match self {
+            Input::Stdin => Box::new(stdin()),
+            Input::File(path) => Box::new(File::open(path)?),
+        })
+    }
+}
+
+/// Fails if a file can't be read, before anything is appended.
+pub(crate) fn check(inputs: &[Input]) -> Result<(), Failure> {
+    inputs.iter().try_for_each(|input| match input {
+        Input::Stdin => Ok(()),
+        Input::File(path) => check_file(path),
+    })
+}
+
+fn check_file(path: &Path) -> Result<(), Failure> {
+    let metadata = path.metadata().map_err(|error| Failure::io("read", path, &error))?;
+    if metadata.is_dir() {
+        let error = io::Error::from(io::ErrorKind::IsADirectory);
+        let hint = if is_log(path) {
+            "name the log to append to with --dir"
+        } else {
+            "name the files in it one by one"
+        };
+        return Err(Failure::io("read", path, &error).hint(hint));
+    }
+    Ok(())
+}
+
+/// The size of all inputs together, if all are plain files.
+pub(crate) fn total_bytes(inputs: &[Input]) -> Option<u64> {
+    let bytes_of = |input: &Input| match input {
+        Input::Stdin => None,
+        Input::File(path) => {
+            path.metadata().ok().filter(std::fs::Metadata::is_file).map(|metadata| metadata.len())
+        }
+    };
+    inputs.iter().map(bytes_of).sum()
+}
+
+/// A channel that holds only a few blocks, which bounds the input that is read ahead.
+pub(crate) fn channel() -> (SyncSender<Event>, Receiver<Event>) {
+    sync_channel(MAX_WAITING_BLOCKS)
+}
+
+/// Reads all inputs on a thread of its own.
+pub(crate) struct InputReader {
+    pub(crate) inputs: Vec<Input>,
+    pub(crate) delimiter: Delimiter,
+    /// The maximum length of a piece. A longer one can't fit into a record.
+    pub(crate) limit: usize,
+    pub(crate) events: SyncSender<Event>,
+    /// Set when nothing more is to be read. Blocks that were read before are still sent.
+    pub(crate) stopping: Arc<AtomicBool>,
+}
+
+impl InputReader {
+    /// Starts reading.
+    pub(crate) fn start(self) {
+        // Nobody joins this thread, because it may wait for standard input forever. It writes nothing.
+        std::thread::spawn(move || {
+            if self.inputs.iter().all(|input| self.read(input)) {
+                self.send(Event::End);
+            }
+        });
+    }
+
+    fn send(&self, event: Event) -> bool {
+        self.events.send(event).is_ok()
+    }
+
+    /// Reads one input. Returns whether to go on with the next.
+    fn read(&self, input: &Input) -> bool {
+        if !self.send(Event::Starts(input.clone())) {
+            return false;
+        }
+        let mut blocks = match input.open() {
+            Ok(source) => BlockReader::new(source, self.delimiter, self.limit),
+            Err(error) => {
+                self.send(Event::Broken(error.into()));
+                return false;
+            }
+        };
+        while !self.stopping.load(Ordering::SeqCst) {
+            match blocks.next_block() {
+                Ok(Some(block)) => {
+                    if !self.send(Event::Block(block)) {
+                        return false;
+                    }
+                }
+                Ok(None) => return true,
+                Err(error) => {
+                    self.send(Event::Broken(error));
+                    return false;
+                }
+            }
+        }
+        self.send(Event::End);
+        false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn events(files: &[PathBuf], delimiter: Delimiter) -> Vec<String> {
+        let (events, receiver) = channel();
+        let (inputs, stopping) = (Input::all(files), Arc::default());
+        InputReader { inputs, delimiter, limit: 1000, events, stopping }.start();
+        let mut seen = Vec::new();
+        while let Ok(event) = receiver.recv() {
+            match event {
+                Event::Starts(input) => seen.push(format!("starts {}", input.name())),
+                Event::Block(block) => seen.push(format!("block {}", block.len())),
+                Event::Broken(error) => seen.push(format!("broken {error}")),
+                Event::Signal(signal) => seen.push(format!("signal {signal}")),
+                Event::End => seen.push("end".into()),
+            }
+            if seen.last().is_some_and(|last| last == "end" || last.starts_with("broken")) {
+                break;
+            }
+        }
+        seen
+    }
+
+    #[test]
+    fn files_come_in_order_and_a_missing_one_ends_it() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (first, second) = (dir.path().join("first"), dir.path().join("second"));
+        std::fs::write(&first, "a\nb").expect("written");
+        std::fs::write(&second, "").expect("written");
+        let missing = dir.path().join("missing");
+        let lines = Delimiter::Byte(b'\n');
+        let name = |path: &PathBuf| format!("starts {}", path.display());
+        assert_eq!(
+            events(&[first.clone(), second.clone()], lines),
+            [name(&first), "block 2".into(), "block 1".into(), name(&second), "end".into()]
+        );
+        let seen = events(&[missing.clone(), first], lines);
+        assert_eq!(seen[0], name(&missing));
+        assert!(seen[1].starts_with("broken No such file"), "{seen:?}");
+    }
+
+    #[test]
+    fn inputs_are_checked_before_anything_is_read() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let failure = check(&[Input::File(dir.path().into())]).expect_err("a directory");
+        assert!(failure.message.contains("directory"), "{failure}");
+        let missing = Input::File(dir.path().join("missing"));
+        assert!(check(&[Input::Stdin, missing]).is_err());
+        assert!(check(&[Input::Stdin]).is_ok());
+    }
+
+    #[test]
+    fn a_dash_is_standard_input() {
+        assert_eq!(Input::all(&[]), [Input::Stdin]);
+        assert_eq!(Input::all(&["-".into(), "a".into()]), [Input::Stdin, Input::File("a".into())]);
+    }
+}

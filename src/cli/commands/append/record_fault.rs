@@ -1,0 +1,40 @@
+//! Faults of single records, read from the refusal of a batch. A log in a directory and a server report them by the same
+//! codes and numbers.
+
+use serde_json::Value;
+
+use crate::cli::reporting::failure::Failure;
+
+/// A fault of a single record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RecordFault {
+    /// The record is over the limit.
+    TooLarge { bytes: u64, max: u64 },
+    /// The timestamp is further in the future than the server accepts.
+    TimestampAhead { timestamp_us: u64, latest_us: u64 },
+}
+
+impl RecordFault {
+    /// The fault of the record, if the batch had only one and that is the reason.
+    pub(crate) fn of(refusal: &Failure) -> Option<RecordFault> {
+        let number = |name| refusal.fields.get(name).and_then(Value::as_u64);
+        match &*refusal.code {
+            "record_too_large" => {
+                Some(RecordFault::TooLarge { bytes: number("bytes")?, max: number("max")? })
+            }
+            "timestamp_ahead" => Some(RecordFault::TimestampAhead {
+                timestamp_us: number("timestamp_us")?,
+                latest_us: number("latest_us")?,
+            }),
+            _ => None,
+        }
+    }
+}
+
+/// Whether a single record may be the reason, so that other parts of the batch would be taken.
+pub(crate) fn may_be_of_one_record(refusal: &Failure) -> bool {
+    matches!(
+        &*refusal.code,
+        "record_too_large" | "batch_too_large" | "timestamp_ahead" | "timestamp_unit"
+    )
+}

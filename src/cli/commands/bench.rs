@@ -1,0 +1,155 @@
+//! `proglog bench`: measures the log on the user's own disk and compares it with a plain file, or measures a server
+//! with one client and with many.
+
+mod append;
+mod floor;
+mod histogram;
+mod read;
+mod report;
+mod scratch_dir;
+#[cfg(feature = "program")]
+mod server;
+mod workload;
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use self::append::AppendBenchArgs;
+use self::read::ReadBenchArgs;
+use self::report::BenchReport;
+use self::scratch_dir::ScratchDir;
+use self::workload::{StopFlag, Workload};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::counted;
+use crate::cli::system::signals::stop_flag;
+use crate::log::SyncPolicy;
+use crate::text::values::{parse_bytes, parse_positive};
+
+const TITLE_OF_APPEND: &str = "append";
+
+const DETAILS: &str = "\
+Works in a directory of its own, next to the log directory (in it, if it isn't a log), and removes it
+afterwards. No existing log is touched.
+
+With --server or --http it calls a server instead, once for each record: first from one client, with a
+tenth of the records, then from many. What is appended stays in the server's log. With several servers,
+as in --server a:8400,b:8400, the clients are spread over those that can be reached.
+
+Examples:
+  proglog bench append
+  proglog bench append --threads 16 --size 100B
+  proglog bench append --fsync never --batch 100 --records 1000000
+  proglog --dir /mnt/disk bench read --bytes 4GiB
+  proglog bench append --server localhost:8400
+  proglog bench append --http localhost:8080 --clients 16";
+
+/// Measure this disk: the log compared with a plain file
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct BenchArgs {
+    #[command(subcommand)]
+    command: BenchCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum BenchCommand {
+    Append(AppendBenchArgs),
+    Read(ReadBenchArgs),
+}
+
+/// The amount of work.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SizeArgs {
+    /// Records to append or read [default: 10000 to append, 100000 to read]
+    #[arg(long, env = "PROGLOG_RECORDS", value_name = "N", conflicts_with = "bytes")]
+    #[arg(value_parser = parse_positive)]
+    records: Option<u64>,
+
+    /// The total size of the records, instead of their number
+    #[arg(long, env = "PROGLOG_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
+    bytes: Option<u64>,
+
+    /// Size of a record's value
+    #[arg(long, env = "PROGLOG_SIZE", value_name = "SIZE", default_value = "1KiB")]
+    #[arg(value_parser = parse_bytes)]
+    size: u64,
+
+    /// Threads that work at once
+    #[arg(long, env = "PROGLOG_THREADS", value_name = "N", default_value = "1")]
+    #[arg(value_parser = parse_positive)]
+    threads: u64,
+}
+
+impl SizeArgs {
+    fn n_records(&self, default_records: u64) -> u64 {
+        let by_bytes = self.bytes.map(|bytes| bytes.div_ceil(self.size.max(1)));
+        by_bytes.or(self.records).unwrap_or(default_records)
+    }
+
+    fn workload(&self, default_records: u64, batch: u64) -> Result<Workload, Failure> {
+        let n_records = self.n_records(default_records);
+        if self.threads > n_records {
+            return Err(Failure::usage(format!(
+                "{} can't share {}: use more --records",
+                counted(self.threads, "thread"),
+                counted(n_records, "record")
+            )));
+        }
+        let (record_bytes, threads) = (self.size, self.threads);
+        Ok(Workload { n_records, record_bytes, batch, threads })
+    }
+}
+
+impl BenchArgs {
+    /// Removes the servers that environment or configuration file name, so that this machine's disk is measured.
+    pub(crate) fn forget_server(&mut self) {
+        match &mut self.command {
+            BenchCommand::Append(args) => (args.calls.server, args.http.http) = (None, None),
+            BenchCommand::Read(args) => args.calls.server = None,
+        }
+    }
+}
+
+/// Runs the benchmark and prints its figures.
+pub(crate) fn run(
+    args: BenchArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let stopping = stop_flag()?;
+    let stop = StopFlag(&stopping);
+    #[cfg(feature = "program")]
+    if let Some(bench) = args.of_server() {
+        return bench.run(context, stop, out);
+    }
+    let workload = match &args.command {
+        BenchCommand::Append(args) => args.size.workload(append::DEFAULT_RECORDS, args.batch)?,
+        BenchCommand::Read(args) => {
+            args.size.workload(read::DEFAULT_RECORDS, read::STEP_RECORDS)?
+        }
+    };
+    let scratch = ScratchDir::create(&context.dir)?;
+    let dir = scratch.path();
+    let (bench, fsync, comparisons) = match &args.command {
+        BenchCommand::Append(args) => {
+            let fsync = policy_word(args.log.fsync);
+            (TITLE_OF_APPEND, Some(fsync), append::run(args, &workload, dir, stop)?)
+        }
+        BenchCommand::Read(_) => ("read", None, read::run(&workload, dir, stop)?),
+    };
+    let dir = dir.parent().unwrap_or(dir).display().to_string();
+    drop(scratch);
+    BenchReport { bench, workload, fsync, dir, comparisons }.print(context, out)?;
+    Ok(Exit::Done)
+}
+
+const fn policy_word(policy: SyncPolicy) -> &'static str {
+    match policy {
+        SyncPolicy::Always => "always",
+        SyncPolicy::Interval(_) => "interval",
+        SyncPolicy::Never => "never",
+    }
+}

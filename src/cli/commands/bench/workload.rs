@@ -1,0 +1,155 @@
+//! What a benchmark writes, and how a run is timed.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use super::histogram::Histogram;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+
+/// The number and size of the records, and how they are shared out.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Workload {
+    pub(crate) n_records: u64,
+    pub(crate) record_bytes: u64,
+    pub(crate) batch: u64,
+    pub(crate) threads: u64,
+}
+
+impl Workload {
+    /// The value of each record: random bytes, so that a file system that compresses has no advantage.
+    pub(crate) fn value(&self) -> Vec<u8> {
+        let mut random = fastrand::Rng::with_seed(1);
+        (0..self.record_bytes).map(|_| random.u8(..)).collect()
+    }
+
+    /// The numbers of the records that one thread handles.
+    pub(crate) fn share_of(&self, thread: u64) -> Range<u64> {
+        let bound = |thread: u64| {
+            let bound = u128::from(self.n_records) * u128::from(thread) / u128::from(self.threads);
+            bound as u64
+        };
+        bound(thread)..bound(thread + 1)
+    }
+}
+
+/// The result of a run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Measurement {
+    pub(crate) n_records: u64,
+    pub(crate) bytes: u64,
+    pub(crate) elapsed: Duration,
+    pub(crate) latencies: Histogram,
+}
+
+impl Measurement {
+    pub(crate) fn records_per_second(&self) -> f64 {
+        self.n_records as f64 / self.elapsed.as_secs_f64().max(1e-9)
+    }
+
+    pub(crate) fn megabytes_per_second(&self) -> f64 {
+        self.bytes as f64 / 1e6 / self.elapsed.as_secs_f64().max(1e-9)
+    }
+}
+
+/// A flag that a signal sets, to stop the benchmark.
+#[derive(Clone, Copy)]
+pub(crate) struct StopFlag<'a>(pub(crate) &'a AtomicBool);
+
+impl StopFlag<'_> {
+    pub(crate) fn check(self) -> anyhow::Result<()> {
+        if self.0.load(Ordering::Relaxed) {
+            return Err(
+                Failure::new(Exit::Interrupted, "interrupted", "stopped by a signal").into()
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Calls `step` until it returns 0, and times each call. `step` returns the number of records that it handled.
+pub(crate) fn measure(
+    record_bytes: u64,
+    stop: StopFlag<'_>,
+    mut step: impl FnMut() -> anyhow::Result<u64>,
+) -> anyhow::Result<Measurement> {
+    let mut measured = Measurement::default();
+    let started = Instant::now();
+    let mut before = started;
+    loop {
+        let n_records = step()?;
+        if n_records == 0 {
+            break;
+        }
+        let now = Instant::now();
+        measured.latencies.record(now - before);
+        before = now;
+        measured.n_records += n_records;
+        stop.check()?;
+    }
+    measured.elapsed = started.elapsed();
+    measured.bytes = measured.n_records * record_bytes;
+    Ok(measured)
+}
+
+/// Runs `work` on all threads at once, and adds up the results.
+pub(crate) fn on_threads(
+    n_threads: u64,
+    work: impl Fn(u64) -> anyhow::Result<Measurement> + Sync,
+) -> anyhow::Result<Measurement> {
+    let started = Instant::now();
+    let results: Vec<anyhow::Result<Measurement>> = std::thread::scope(|scope| {
+        let work = &work;
+        let threads: Vec<_> =
+            (0..n_threads).map(|thread| scope.spawn(move || work(thread))).collect();
+        threads
+            .into_iter()
+            .map(|thread| thread.join().unwrap_or_else(|_| Err(panicked())))
+            .collect()
+    });
+    let mut all = Measurement::default();
+    for measured in results {
+        let measured = measured?;
+        all.n_records += measured.n_records;
+        all.bytes += measured.bytes;
+        all.latencies.merge(&measured.latencies);
+    }
+    all.elapsed = started.elapsed();
+    Ok(all)
+}
+
+fn panicked() -> anyhow::Error {
+    Failure::new(Exit::Failed, "internal", "a thread of the benchmark panicked").into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn threads_share_all_records() {
+        let workload = Workload { n_records: 10, record_bytes: 1, batch: 1, threads: 3 };
+        let shares: Vec<_> = (0..3).map(|thread| workload.share_of(thread)).collect();
+        assert_eq!(shares, [0..3, 3..6, 6..10]);
+    }
+
+    #[test]
+    fn measuring_counts_and_stops_on_demand() {
+        let flag = AtomicBool::new(false);
+        let run = || {
+            let mut left = 3;
+            measure(100, StopFlag(&flag), || {
+                left -= 1;
+                Ok(if left > 0 { 2 } else { 0 })
+            })
+        };
+        let measured = run().expect("not stopped");
+        assert_eq!((measured.n_records, measured.bytes), (4, 400));
+        let both = on_threads(2, |_| run()).expect("not stopped");
+        assert_eq!((both.n_records, both.bytes), (8, 800));
+        flag.store(true, Ordering::Relaxed);
+        assert!(run().is_err());
+        assert!(on_threads(2, |_| run()).is_err());
+    }
+}

@@ -1,0 +1,80 @@
+//! `proglog certs`: makes a certificate authority, and certificates for servers and clients that it signs.
+
+mod authority;
+mod certificate_files;
+mod client;
+mod init;
+mod names;
+mod period;
+mod report;
+mod server;
+#[cfg(test)]
+mod tests;
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use rcgen::{CertificateParams, DistinguishedName, DnType};
+
+use self::client::ClientCertArgs;
+use self::init::InitArgs;
+use self::server::ServerCertArgs;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+
+const DETAILS: &str = "\
+Keys are ECDSA P-256, in files that only their owner can read. The authority's key is needed only to
+make certificates: keep it away from the servers.
+
+Examples:
+  proglog certs init
+  proglog certs server --name log.example.com --name 10.0.0.7
+  proglog certs client --cn root
+  proglog certs server --name log.example.com --force";
+
+/// Make a certificate authority for TLS, and certificates for servers and clients
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct CertsArgs {
+    #[command(subcommand)]
+    command: CertsCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum CertsCommand {
+    Init(InitArgs),
+    Server(ServerCertArgs),
+    Client(ClientCertArgs),
+}
+
+/// The directory of certificates and keys.
+#[derive(Args, Clone, Debug)]
+struct CertsDirArgs {
+    /// The directory of the authority, where new files are written, too
+    #[arg(long, env = "PROGLOG_OUT", value_name = "DIR", default_value = "certs")]
+    out: PathBuf,
+}
+
+/// Makes the requested files, and prints the command to run next.
+pub(crate) fn run(
+    args: CertsArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let made = match &args.command {
+        CertsCommand::Init(args) => init::run(args)?,
+        CertsCommand::Server(args) => server::run(args)?,
+        CertsCommand::Client(args) => client::run(args)?,
+    };
+    made.print(context, out)?;
+    Ok(Exit::Done)
+}
+
+/// Parameters of a certificate whose only name is `common_name`.
+fn params(common_name: &str) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    params
+}

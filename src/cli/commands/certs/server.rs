@@ -1,0 +1,82 @@
+//! `proglog certs server`: makes a server's certificate.
+
+use clap::Args;
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
+
+use super::authority::Authority;
+use super::certificate_files::CertificateFiles;
+use super::names::{parse_common_name, parse_host};
+use super::period::days;
+use super::report::{CertificateFacts, CertificateReport, word};
+use super::{CertsDirArgs, params};
+use crate::cli::reporting::failure::Failure;
+
+/// Make a server's certificate
+#[derive(Args, Clone, Debug)]
+pub(super) struct ServerCertArgs {
+    /// A DNS name or an IP address by which clients reach the server; repeatable
+    #[arg(long = "name", env = "PROGLOG_NAME", value_name = "HOST", value_delimiter = ',')]
+    #[arg(default_values = ["localhost", "127.0.0.1", "::1"], value_parser = parse_host)]
+    names: Vec<String>,
+
+    /// The common name [default: the first --name]
+    #[arg(long, env = "PROGLOG_CN", value_name = "NAME", value_parser = parse_common_name)]
+    cn: Option<String>,
+
+    /// For how many days it is valid, at most as long as the authority
+    #[arg(long, env = "PROGLOG_DAYS", value_name = "N", default_value = "90")]
+    #[arg(value_parser = days())]
+    days: u32,
+
+    /// For connections between the servers of a cluster: the files are named after the common name
+    #[arg(long)]
+    peer: bool,
+
+    #[command(flatten)]
+    dir: CertsDirArgs,
+
+    /// Replace an existing certificate
+    #[arg(long)]
+    force: bool,
+}
+
+pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
+    let dir = &args.dir.out;
+    let first = args.names.first().map_or("server", String::as_str);
+    let cn = match &args.cn {
+        Some(cn) => cn.clone(),
+        None => parse_common_name(first)
+            .map_err(|reason| Failure::usage(format!("{reason}: give a shorter one with --cn")))?,
+    };
+    let name = if args.peer { &cn } else { "server" };
+    let pair = CertificateFiles::new(dir, name).replacing(args.force);
+    pair.check_free().map_err(|failure| failure.hint("--force replaces it"))?;
+    let authority = Authority::load(dir)?;
+    let hosts = CertificateParams::new(args.names.clone())?;
+    let mut subject = params(&cn);
+    subject.subject_alt_names = hosts.subject_alt_names;
+    // Servers of a cluster connect to each other, so each is also a client.
+    let purposes = [ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    let purposes = if args.peer { &purposes[..] } else { &purposes[..1] };
+    let issued = authority.issue(subject, purposes, args.days)?;
+    pair.write(&issued.certificate, &issued.key)?;
+    let peer = if args.peer { "peer-" } else { "" };
+    let authority = if args.peer { "--peer-tls-ca" } else { "--tls-client-ca" };
+    let next = format!(
+        "proglog serve --{peer}tls-cert {} --{peer}tls-key {} {authority} {}",
+        word(&pair.certificate),
+        word(&pair.key),
+        word(&dir.join("ca.pem")),
+    );
+    Ok(CertificateReport::new(
+        &pair,
+        CertificateFacts {
+            what: "server",
+            subject: &cn,
+            names: &args.names,
+            not_after: issued.period.end(),
+            about_key: "its key; keep it secret",
+            next,
+        },
+    ))
+}

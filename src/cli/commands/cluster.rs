@@ -1,0 +1,337 @@
+//! `proglog cluster`: shows and changes which servers hold a log.
+
+mod forget;
+mod init;
+mod recover;
+
+use std::io::{self, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use self::init::InitArgs;
+use self::recover::RecoverArgs;
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{grouped, print_json};
+use crate::cluster::parse_name;
+use crate::log::{LogError, LogReader};
+use crate::service::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
+
+/// Where a server listens by default.
+const DEFAULT_SERVER: &str = "localhost:8400";
+
+const EXAMPLES: &str = "\
+Examples:
+  proglog cluster status                          who is there, and what is wrong
+  proglog cluster status --server log-b:8400      as another server sees it
+  proglog cluster add d                           give a vote to a server that was started with --join
+  proglog cluster replace c                       after c came back with an empty disk
+  proglog cluster remove d                        before d is switched off for good
+  proglog cluster lead b                          let b lead
+  proglog -d a cluster init --node-name a         begin a cluster of one, which others can join
+  proglog -d c cluster recover                    after a majority is lost for good
+
+Any server of the cluster can be asked, by default the one at localhost:8400. `init`, `recover` and `forget` work on the
+directory of a server that is stopped.";
+
+/// Show and change the servers that hold a log together
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct ClusterArgs {
+    #[command(subcommand)]
+    command: ClusterCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum ClusterCommand {
+    /// Show all servers, and what is wrong in plain words; works without a leader
+    Status {
+        /// Exit with code 1 if there is a problem
+        #[arg(long)]
+        check: bool,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Give a vote to a server that was started with --join
+    Add(ChangeArgs),
+    /// Remove a server; the majority of those that are left has to run
+    Remove(ChangeArgs),
+    /// Give the vote of a server that lost its disk to the one that came back under its name
+    Replace(ChangeArgs),
+    /// Let another server lead
+    Lead {
+        /// Its name [default: the one that has most of the log]
+        #[arg(value_parser = parse_name)]
+        name: Option<String>,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    Init(InitArgs),
+    Recover(RecoverArgs),
+    /// Free a server that has promised to belong to a cluster which never began
+    Forget,
+}
+
+#[derive(Args, Clone, Debug)]
+struct ChangeArgs {
+    /// The name of the server
+    #[arg(value_parser = parse_name)]
+    name: String,
+
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+/// Runs a subcommand of `cluster`.
+pub(crate) fn run(
+    args: ClusterArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let (server, change, done) = match args.command {
+        ClusterCommand::Status { check, server } => return status(&server, check, context, out),
+        ClusterCommand::Init(args) => return init::run(&args, context, out),
+        ClusterCommand::Recover(args) => return recover::run(&args, context, out),
+        ClusterCommand::Forget => return forget::run(context, out),
+        ClusterCommand::Add(ChangeArgs { name, server }) => {
+            (server, ClusterChange::Add(name.clone()), format!("{name} has a vote now"))
+        }
+        ClusterCommand::Remove(ChangeArgs { name, server }) => {
+            let done =
+                format!("{name} is removed: stop it, and don't start it with this directory again");
+            (server, ClusterChange::Remove(name), done)
+        }
+        ClusterCommand::Replace(ChangeArgs { name, server }) => {
+            (server, ClusterChange::Replace(name.clone()), format!("{name} has its vote back"))
+        }
+        ClusterCommand::Lead { name, server } => {
+            let next = name.clone().unwrap_or_else(|| "another server".to_owned());
+            (server, ClusterChange::Lead(name), format!("{next} leads now"))
+        }
+    };
+    let (runtime, client) = server.client(DEFAULT_SERVER)?;
+    let done = match &change {
+        ClusterChange::Remove(name) => {
+            let before = runtime.block_on(client.cluster());
+            let before = before.map_err(|error| Failure::from(&error))?;
+            format!("{done}; {}", majority_without(name, &before))
+        }
+        _ => done,
+    };
+    let changed = runtime.block_on(client.change_cluster(change));
+    changed.map_err(|error| Failure::from(&error))?;
+    if context.is_json() {
+        print_json(out, &json!({ "done": done }))?;
+    } else {
+        writeln!(out, "{done}")?;
+        out.flush()?;
+    }
+    Ok(Exit::Done)
+}
+
+/// How many servers have to run once the one called `name` is removed.
+fn majority_without(name: &str, cluster: &ClusterInfo) -> String {
+    let voters = cluster.servers.iter().filter(|server| server.role != ServerRole::Learner);
+    let left: Vec<&str> =
+        voters.map(|server| &server.name[..]).filter(|voter| *voter != name).collect();
+    format!("{} of {} have to run now", left.len() / 2 + 1, left.join(", "))
+}
+
+fn status(
+    server: &ServerArgs,
+    check: bool,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let (runtime, client) = server.client(DEFAULT_SERVER)?;
+    let cluster = runtime.block_on(client.cluster()).map_err(|error| Failure::from(&error))?;
+    if context.is_json() {
+        print_json(out, &to_json(&cluster))?;
+    } else {
+        print(&cluster, out)?;
+    }
+    let has_problem = !cluster.problems.is_empty()
+        || cluster.servers.iter().any(|server| server.problem.is_some());
+    Ok(if check && has_problem { Exit::Failed } else { Exit::Done })
+}
+
+fn to_json(cluster: &ClusterInfo) -> Value {
+    let server = |server: &ServerInfo| {
+        json!({
+            "name": server.name,
+            "id": format!("{:016x}", server.id),
+            "role": server.role.as_str(),
+            "http": server.http_address,
+            "grpc": server.grpc_address,
+            "external_grpc": server.external_grpc_address,
+            "peers": server.peer_address,
+            "version": server.version,
+            "next_offset": server.next_offset.0,
+            "lag_records": server.lag_records,
+            "lag_ms": server.lag_ms,
+            "disk_percent": server.disk_percent,
+            "clock_ms": server.clock_ms,
+            "silence_ms": server.silence.map(|silence| silence.as_millis() as u64),
+            "problem": server.problem,
+        })
+    };
+    json!({
+        "cluster": format!("{:016x}", cluster.id),
+        "seen_by": cluster.seen_by,
+        "servers": cluster.servers.iter().map(server).collect::<Vec<_>>(),
+        "problems": cluster.problems,
+    })
+}
+
+/// Prints a table of the servers, and then what is wrong.
+fn print(cluster: &ClusterInfo, out: &mut impl Write) -> io::Result<()> {
+    writeln!(out, "cluster {:016x}, as {} sees it", cluster.id, cluster.seen_by)?;
+    let width = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or_default();
+    let name = width(&mut cluster.servers.iter().map(|server| server.name.len())).max(4);
+    writeln!(
+        out,
+        "\n{:name$}  ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     CLIENTS AT",
+        "NAME"
+    )?;
+    for server in &cluster.servers {
+        writeln!(
+            out,
+            "{:name$}  {:8}  {:>11}  {:>9}  {:>6}  {:>4}  {:>8}  {:8}  {}",
+            server.name,
+            server.role.as_str(),
+            server.next_offset.0,
+            or_dash(server.lag_records.map(grouped)),
+            or_dash(server.lag_ms.map(|ms| format!("{} s", ms / 1000))),
+            or_dash(server.disk_percent.map(|percent| format!("{percent} %"))),
+            or_dash(server.clock_ms.map(clock)),
+            heard(server.silence),
+            or_dash(server.grpc_address.clone()),
+        )?;
+    }
+    let of_servers = cluster.servers.iter().filter_map(|server| {
+        server.problem.as_ref().map(|problem| format!("{}: {problem}", server.name))
+    });
+    let problems: Vec<String> = cluster.problems.iter().cloned().chain(of_servers).collect();
+    if !problems.is_empty() {
+        writeln!(out)?;
+    }
+    for problem in problems {
+        writeln!(out, "{problem}")?;
+    }
+    out.flush()
+}
+
+/// How to start a server that has become a cluster of its own.
+fn start_line(dir: &Path, name: &str) -> String {
+    format!("`proglog -d {} serve --node-name {name}` starts it", dir.display())
+}
+
+/// The failure of a command for the directory of a server that is stopped.
+fn not_done(error: &LogError) -> Failure {
+    match error {
+        LogError::NotAMember { .. } | LogError::NoSuchLog { .. } => {
+            Failure::from(error).hint("name the directory of a server of a cluster with --dir")
+        }
+        error => Failure::from(error),
+    }
+}
+
+/// How a log of its own moves into a cluster.
+pub(crate) fn bring_over(dir: &Path, name: &str) -> String {
+    let lowest = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
+    format!(
+        "begin the cluster in another directory, with `proglog -d NEW cluster init --node-name {name} --first-offset \
+         {lowest}`, start it, and copy: `proglog -d {} read --format json | proglog append --format json --expect-offset \
+         {lowest} --server HOST:PORT`",
+        dir.display()
+    )
+}
+
+fn or_dash(text: Option<String>) -> String {
+    text.unwrap_or_else(|| "-".to_owned())
+}
+
+/// How far a clock is ahead, in seconds. Less than a tenth is no difference.
+fn clock(ahead_ms: i64) -> String {
+    match ahead_ms / 100 {
+        0 => "0 s".to_owned(),
+        tenths => format!("{:+.1} s", tenths as f64 / 10.0),
+    }
+}
+
+fn heard(silence: Option<Duration>) -> String {
+    match silence {
+        None => "never".to_owned(),
+        Some(silence) if silence < Duration::from_secs(3) => "now".to_owned(),
+        Some(silence) => format!("{} s ago", silence.as_secs()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::service::Offset;
+
+    #[test]
+    fn who_removes_a_server_learns_which_majority_is_left() {
+        let server =
+            |name: &str, role| ServerInfo { name: name.to_owned(), role, ..ServerInfo::default() };
+        let servers = vec![
+            server("a", ServerRole::Leader),
+            server("b", ServerRole::Follower),
+            server("c", ServerRole::Follower),
+            server("d", ServerRole::Learner),
+        ];
+        let cluster = ClusterInfo { servers, ..ClusterInfo::default() };
+        assert_eq!(majority_without("c", &cluster), "2 of a, b have to run now");
+    }
+
+    #[test]
+    fn a_cluster_is_a_table_and_what_is_wrong() {
+        let server =
+            |name: &str, role, silence: Option<Duration>, problem: Option<&str>| ServerInfo {
+                name: name.to_owned(),
+                role,
+                next_offset: Offset(1200),
+                lag_records: silence.map(|silence| 1000 * silence.as_secs()),
+                lag_ms: silence.map(|silence| silence.as_millis() as u64),
+                disk_percent: silence.map(|_| 7),
+                clock_ms: silence.map(|silence| -1250 * silence.as_secs() as i64),
+                silence,
+                grpc_address: Some(format!("{name}:8400")),
+                problem: problem.map(str::to_owned),
+                ..ServerInfo::default()
+            };
+        let cluster = ClusterInfo {
+            id: 10,
+            seen_by: "log-a".to_owned(),
+            servers: vec![
+                server("log-a", ServerRole::Leader, Some(Duration::ZERO), None),
+                server("log-b", ServerRole::Follower, Some(Duration::from_secs(9)), Some("slow")),
+                server("c", ServerRole::Learner, None, None),
+            ],
+            problems: vec!["one more".to_owned()],
+        };
+        let mut out = Vec::new();
+        print(&cluster, &mut out).expect("memory");
+        let expected = "\
+cluster 000000000000000a, as log-a sees it
+
+NAME   ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     CLIENTS AT
+log-a  leader           1200          0     0 s   7 %       0 s  now       log-a:8400
+log-b  follower         1200      9,000     9 s   7 %   -11.2 s  9 s ago   log-b:8400
+c      learner          1200          -       -     -         -  never     c:8400
+
+one more
+log-b: slow
+";
+        assert_eq!(String::from_utf8(out).expect("text"), expected);
+    }
+}

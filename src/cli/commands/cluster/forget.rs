@@ -1,0 +1,39 @@
+//! `proglog cluster forget`: lets a server find another cluster than the one that it has promised to belong to.
+
+use std::io::Write;
+
+use serde_json::json;
+
+use super::not_done;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{counted, print_json};
+use crate::cluster::StoppedServer;
+
+pub(super) fn run(context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let found = StoppedServer::inspect(&context.dir).map_err(|error| not_done(&error))?;
+    let cluster = format!("{:016x}", found.membership.cluster);
+    if !StoppedServer::forget(&context.dir)? {
+        return Err(has_begun(&found, &cluster).into());
+    }
+    if context.is_json() {
+        print_json(out, &json!({ "forgotten": cluster }))?;
+    } else {
+        let dir = context.dir.display();
+        writeln!(out, "{dir} belongs to no cluster any more; it was promised to {cluster}")?;
+        out.flush()?;
+    }
+    Ok(Exit::Done)
+}
+
+fn has_begun(found: &StoppedServer, cluster: &str) -> Failure {
+    let n_records = found.offsets.end.0 - found.offsets.start.0;
+    let message = format!(
+        "cluster {cluster} has begun, and this server has {} of it: nothing was changed",
+        counted(n_records, "record")
+    );
+    Failure::new(Exit::Precondition, "has_begun", message).hint(
+        "`proglog cluster remove NAME` takes a node out of a cluster that has others; keep the directory until that has succeeded",
+    )
+}

@@ -1,0 +1,71 @@
+//! `proglog cluster init`: begins a cluster of one.
+
+use std::io::Write;
+
+use clap::{Args, value_parser};
+use serde_json::json;
+
+use super::{bring_over, start_line};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::log_failure::shell_word;
+use crate::cli::reporting::output::print_json;
+use crate::cluster::{StoppedServer, parse_name};
+use crate::log::{LogError, Offset};
+
+const DETAILS: &str = "\
+To be done once, by a person. Others join the server with --join, and `proglog cluster add` gives them a vote.
+
+Examples:
+  proglog -d a cluster init --node-name a
+  proglog -d a serve --node-name a
+  proglog -d a cluster init --node-name a --first-offset 60     for a log whose older records are gone";
+
+/// The highest offset at which a cluster may begin. With the last offset in use, its servers would fail.
+const MAX_FIRST_OFFSET: u64 = 1 << 63;
+
+/// Begin a cluster of one in an empty directory; others can join it
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(super) struct InitArgs {
+    /// The name of the server
+    #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
+    node_name: String,
+
+    /// The offset of the first record, as for the copy of a log whose oldest records are gone
+    #[arg(long, env = "PROGLOG_FIRST_OFFSET", value_name = "N", default_value = "0")]
+    #[arg(value_parser = value_parser!(u64).range(..=MAX_FIRST_OFFSET))]
+    first_offset: u64,
+}
+
+pub(super) fn run(
+    args: &InitArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let InitArgs { node_name: name, first_offset } = args;
+    let created = StoppedServer::create(&context.dir, name, Offset(*first_offset));
+    let cluster = created.map_err(|error| explain(&error, name))?.membership.cluster;
+    let cluster = format!("{cluster:016x}");
+    if context.is_json() {
+        print_json(out, &json!({ "cluster": cluster, "first_offset": first_offset }))?;
+        return Ok(Exit::Done);
+    }
+    writeln!(out, "{name} is a cluster of its own, {cluster}")?;
+    out.flush()?;
+    let start = start_line(&context.dir, name);
+    context.note(&format!("{start}; with --peer-addr 0.0.0.0:8401 other machines can join"));
+    Ok(Exit::Done)
+}
+
+fn explain(error: &LogError, name: &str) -> Failure {
+    let hint = match error {
+        LogError::HasRecords { dir } => bring_over(dir, name),
+        LogError::ClusterMember { dir } => {
+            format!("`proglog -d {} serve` starts that server", shell_word(dir))
+        }
+        _ => return Failure::from(error),
+    };
+    Failure::from(error).hint(hint)
+}

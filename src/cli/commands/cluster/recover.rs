@@ -1,0 +1,164 @@
+//! `proglog cluster recover`: shows what a server has that is left of a cluster, and makes a new cluster out of it.
+
+use std::io::{self, Write};
+use std::path::Path;
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::{not_done, start_line};
+use crate::cli::commands::verify::with_progress;
+use crate::cli::parsing::flag_requirements;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::log_failure::shell_word;
+use crate::cli::reporting::output::print_json;
+use crate::cluster::{Peer, StoppedServer, parse_name};
+use crate::log::{LogError, LogReader};
+
+const DETAILS: &str = "\
+Without --accept-loss --yes it only shows what the server has. Look at all servers that are left, and take the one whose
+last entry has the highest term; if several have that, the one with the highest index of them. What it lacks is lost.
+
+The new cluster has a number of its own, so servers of the old one can't take part with what they have. Move their
+directories aside, and let them join with empty ones.
+
+Every record is verified first. A damaged directory is rejected, with the steps that save its intact records.
+
+Examples:
+  proglog -d /var/lib/proglog cluster recover
+  proglog -d /var/lib/proglog cluster recover --accept-loss --yes
+  proglog -d /backup/log-c cluster recover --accept-loss --yes --node-name log-x";
+
+/// When a majority is lost for good: make a new cluster out of the log of a server that is left
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(super) struct RecoverArgs {
+    /// Do it, instead of only showing what the server has
+    #[arg(short, long)]
+    yes: bool,
+
+    /// With --yes: give up what only the lost servers had
+    #[arg(long)]
+    accept_loss: bool,
+
+    /// The name of the server in the new cluster [default: the name that it has]
+    #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
+    node_name: Option<String>,
+}
+
+pub(super) fn run(
+    args: &RecoverArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    flag_requirements::check(&[("--yes", args.yes, "--accept-loss", args.accept_loss)])?;
+    let dir = &context.dir;
+    let found = with_progress(context, |progress| StoppedServer::verified(dir, progress));
+    let found = found.map_err(|error| explain(&error, dir))?;
+    let name = found.membership.server.as_ref().map(|server| &server.name);
+    if args.yes && name.or(args.node_name.as_ref()).is_none() {
+        let message = "the server isn't among the members that it knows, so it has no name";
+        return Err(Failure::usage(message).hint("name it with --node-name").into());
+    }
+    if !context.is_json() {
+        print(&found, &context.dir, out)?;
+    }
+    let recovered = match args.yes {
+        true => Some(found.clone().into_new_cluster(dir, args.node_name.as_deref())),
+        false => None,
+    };
+    let recovered = recovered.transpose().map_err(|error| explain(&error, dir))?;
+    if context.is_json() {
+        print_json(out, &to_json(&found, recovered.as_ref()))?;
+        return Ok(Exit::Done);
+    }
+    match recovered {
+        Some(StoppedServer { membership, .. }) => {
+            let name = membership.server.unwrap_or_default().name;
+            writeln!(out, "\n{name} is a cluster of its own now, {:016x}", membership.cluster)?;
+            out.flush()?;
+            let start = start_line(&context.dir, &name);
+            context.note(&format!(
+                "{start}; others join with empty directories, and `proglog cluster add` gives them votes"
+            ));
+        }
+        None => context.note(&format!(
+            "nothing was changed; compare all servers that are left, and take the one with the highest term, then the \
+             highest index: `proglog -d {} cluster recover --accept-loss --yes` makes a new cluster of this one",
+            shell_word(dir)
+        )),
+    }
+    Ok(Exit::Done)
+}
+
+fn print(found: &StoppedServer, dir: &Path, out: &mut impl Write) -> io::Result<()> {
+    let StoppedServer { membership, last, offsets } = found;
+    let name = membership.server.as_ref().map_or("-", |server| &server.name);
+    let last =
+        last.map_or("none".to_owned(), |last| format!("term {}, index {}", last.term, last.index));
+    let members: Vec<&str> = membership.members.iter().map(|peer| &peer.name[..]).collect();
+    let rows = [
+        ("directory", dir.display().to_string()),
+        ("server", name.to_owned()),
+        ("cluster", format!("{:016x}", membership.cluster)),
+        ("members", members.join(", ")),
+        ("last entry", last),
+        ("lowest offset", offsets.start.to_string()),
+        ("next offset", offsets.end.to_string()),
+    ];
+    for (name, value) in rows {
+        writeln!(out, "{:15}{value}", format!("{name}:"))?;
+    }
+    out.flush()
+}
+
+fn to_json(found: &StoppedServer, recovered: Option<&StoppedServer>) -> Value {
+    let address = |peer: &Peer| Some(peer.address.clone()).filter(|address| !address.is_empty());
+    let member = |peer: &Peer| json!({ "name": peer.name, "peers": address(peer) });
+    let cluster = |server: &StoppedServer| format!("{:016x}", server.membership.cluster);
+    json!({
+        "server": found.membership.server.as_ref().map(|server| &server.name),
+        "cluster": cluster(found),
+        "members": found.membership.members.iter().map(member).collect::<Vec<_>>(),
+        "last_term": found.last.map(|last| last.term),
+        "last_index": found.last.map(|last| last.index),
+        "lowest_offset": found.offsets.start.0,
+        "next_offset": found.offsets.end.0,
+        "new_cluster": recovered.map(cluster),
+    })
+}
+
+/// Says what to do about a directory that no cluster can be made of.
+fn explain(error: &LogError, dir: &Path) -> Failure {
+    match error {
+        LogError::InUse { .. } => Failure::from(error).hint(
+            "its server runs: look at `proglog cluster status` first, since a majority may come back; otherwise stop it",
+        ),
+        LogError::MemberDamaged { .. }
+        | LogError::NodeDamaged { .. }
+        | LogError::EntryMissing { .. }
+        | LogError::Corrupt(_)
+        | LogError::Damaged { .. } => Failure::from(error).hint(salvage(dir)),
+        _ => not_done(error),
+    }
+}
+
+/// How to get a cluster with the intact records of a damaged directory, which stays as it is. They are read from a copy
+/// without the folder `raft`, which may be damaged itself, and hides the records that weren't known to be committed.
+fn salvage(dir: &Path) -> String {
+    let first = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
+    format!(
+        "nothing was changed. If another node's directory is intact, recover that one, and keep this one. If this is the \
+         last copy, keep it, and copy its intact records to a new cluster; those after a gap get lower offsets. SAVED and \
+         NEW are new directories:
+  cp -R {}/. SAVED
+  rm -rf SAVED/raft
+  proglog -d NEW cluster init --node-name NAME --first-offset {first}
+  proglog -d NEW serve --max-record-bytes 8MiB
+  proglog -d SAVED read --skip-corrupt --format json | proglog append --format json --expect-offset {first} \
+         --server HOST:PORT",
+        shell_word(dir)
+    )
+}

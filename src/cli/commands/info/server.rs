@@ -1,0 +1,58 @@
+//! `info --server`: the state of a server's log, and what only a server has.
+
+use super::{Info, Serving};
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::reporting::failure::Failure;
+use crate::client::LogStatus;
+use crate::log::Checksums;
+use crate::service::{NO_LEADER, TAKES_NO_PART};
+use crate::text::time::display_time;
+
+const UNCONFIRMED_HINT: &str = "`proglog cluster status` says why; --allow-unconfirmed shows this node's own offsets, which may be stale";
+
+/// Asks the server for the state of its log.
+pub(super) fn info(address: &str, args: &ServerArgs) -> Result<Info, Failure> {
+    let (server, status) = args.connect(address, false, &[])?;
+    let status = status.map_err(|error| match error.code() {
+        NO_LEADER | TAKES_NO_PART | "catching_up" => Failure::from(&error).hint(UNCONFIRMED_HINT),
+        _ => Failure::from(&error),
+    })?;
+    // Of several, the one that has answered.
+    let answering = server.block_on(server.client.server());
+    Ok(Info::of_server(answering.unwrap_or_else(|| address.to_owned()), &status, false))
+}
+
+/// Asks a node for its own state, without a read index.
+pub(super) fn unconfirmed(address: &str, args: &ServerArgs) -> Result<Info, Failure> {
+    let (runtime, client) = args.client(address)?;
+    let status = runtime.block_on(client.unconfirmed_info());
+    let status = status.map_err(|error| Failure::from(&error))?;
+    let answering = runtime.block_on(client.server());
+    Ok(Info::of_server(answering.unwrap_or_else(|| address.to_owned()), &status, true))
+}
+
+impl Info {
+    fn of_server(address: String, log: &LogStatus, unconfirmed: bool) -> Info {
+        Info {
+            dir: None,
+            server: Some(address),
+            lowest_offset: log.lowest.0,
+            next_offset: log.next.0,
+            records: log.next.since(log.lowest),
+            first_time: log.ends.first_timestamp_us.map(display_time),
+            last_time: log.ends.last_timestamp_us.map(display_time),
+            segments: log.n_segments,
+            bytes: log.size_bytes,
+            checksummed: log.ends.checksums.map(Checksums::as_str),
+            state: if log.n_damaged > 0 { "damaged" } else { "open" },
+            damaged: log.n_damaged,
+            writer: true,
+            serving: Some(Serving {
+                durability: log.durability.as_str(),
+                max_record_bytes: log.max_record_bytes,
+                refusal: log.refusal.as_ref().map(|(code, _)| code.clone()),
+                unconfirmed,
+            }),
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! The subcommands, one module each, with its `Args` and a `run` that prints to a writer and returns an `Exit`.
+//!
+//! - Data: `append`, `read`, `truncate`.
+//! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
+//! - Servers: `serve`, `cluster`, and for security `token`, `acl`, `certs`.
+//! - Documentation: `completions`, `man`.
+
+pub(super) mod append;
+pub(super) mod bench;
+pub(super) mod completions;
+pub(super) mod dump_index;
+pub(super) mod info;
+pub(super) mod man;
+pub(super) mod read;
+pub(super) mod repair;
+pub(super) mod truncate;
+pub(super) mod verify;
+
+#[cfg(feature = "program")]
+pub(super) mod acl;
+#[cfg(feature = "program")]
+pub(super) mod certs;
+#[cfg(feature = "program")]
+pub(super) mod cluster;
+#[cfg(feature = "program")]
+pub(super) mod serve;
+#[cfg(feature = "program")]
+pub(super) mod token;
+#[cfg(feature = "program")]
+pub(super) mod top;

@@ -1,0 +1,138 @@
+//! The loop of `read`: prints the records that are there, and reports the ones that are missing.
+
+use std::io::{self, Write};
+use std::ops::Range;
+
+use indicatif::ProgressBar;
+
+use crate::cli::reporting::context::Context;
+use crate::log::{Corruption, LogError, Offset, RecordRef, Scan};
+use crate::text::format::RecordFormat;
+use crate::text::read_range::ReadRange;
+
+/// The progress bar moves on after so many records. It reads the clock each time, which takes as long as reading a short
+/// one.
+const RECORDS_PER_STEP: u64 = 64;
+
+/// It moves on after each record of at least so many bytes: many of them take long.
+const LONG_RECORD_BYTES: usize = 64 << 10;
+
+/// Why printing stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// All requested records are printed.
+    Complete,
+    /// There are no more records at the moment.
+    AtEnd,
+}
+
+/// Prints records and counts them.
+pub(crate) struct Printer<'a, W> {
+    pub(crate) context: &'a Context,
+    pub(crate) out: &'a mut W,
+    pub(crate) format: RecordFormat,
+    pub(crate) delimiter: u8,
+    pub(crate) range: ReadRange,
+    /// Records of a scan are skipped until one has reached this time, in Unix microseconds.
+    pub(crate) start_time_us: Option<u64>,
+    /// The number of records still to be printed, if it is limited.
+    pub(crate) remaining: Option<u64>,
+    pub(crate) skips_corrupt: bool,
+    pub(crate) progress: ProgressBar,
+    pub(crate) n_printed: u64,
+    /// Whether a damaged record was skipped.
+    pub(crate) skipped: bool,
+}
+
+impl<W: Write> Printer<'_, W> {
+    /// Prints up to the current end of the log. The output is flushed even if there is an error.
+    pub(crate) fn print(&mut self, scan: &mut Scan) -> anyhow::Result<Progress> {
+        let progress = self.print_visible(scan);
+        let lost = scan.take_lost();
+        self.out.flush()?;
+        for offsets in lost {
+            self.note_missing(offsets, "lost to damage and given up by a repair");
+        }
+        progress
+    }
+
+    fn print_visible(&mut self, scan: &mut Scan) -> anyhow::Result<Progress> {
+        while !self.is_complete(scan.position()) {
+            match scan.next_record() {
+                None => return Ok(Progress::AtEnd),
+                Some(Ok(record)) if self.is_past(record.offset) => break,
+                Some(Ok(record)) if record.timestamp_us < self.start_time_us => {}
+                Some(Ok(record)) => {
+                    self.start_time_us = None;
+                    self.print_one(&record)?;
+                }
+                Some(Err(LogError::Corrupt(corruption))) if self.skips_corrupt => {
+                    self.skip(scan, corruption)?;
+                }
+                Some(Err(error)) => return Err(error.into()),
+            }
+        }
+        Ok(Progress::Complete)
+    }
+
+    pub(super) fn print_one(&mut self, record: &RecordRef<'_>) -> io::Result<()> {
+        self.format.write(record, self.delimiter, self.out)?;
+        self.remaining = self.remaining.map(|remaining| remaining - 1);
+        self.n_printed += 1;
+        // The first one makes the bar appear.
+        if self.n_printed % RECORDS_PER_STEP == 1 || record.value.len() >= LONG_RECORD_BYTES {
+            self.progress.set_position(self.n_printed);
+        }
+        Ok(())
+    }
+
+    fn skip(&mut self, scan: &mut Scan, corruption: Corruption) -> anyhow::Result<()> {
+        let why = format!("skipped: {corruption}");
+        let offsets = scan.skip_corrupt()?;
+        if offsets.is_empty() {
+            return Err(LogError::Corrupt(corruption).into());
+        }
+        self.skipped = true;
+        self.out.flush()?;
+        self.note_missing(offsets, &why);
+        Ok(())
+    }
+
+    pub(crate) fn is_complete(&self, position: Offset) -> bool {
+        self.remaining == Some(0) || self.is_past(position)
+    }
+
+    fn is_past(&self, offset: Offset) -> bool {
+        self.range.to.is_some_and(|to| offset >= to)
+    }
+
+    /// Reports which of the requested offsets are missing.
+    pub(super) fn note_missing(&self, offsets: Range<Offset>, why: &str) {
+        let end = self.range.to.map_or(offsets.end, |to| to.min(offsets.end));
+        let first = offsets.start.max(self.range.from);
+        if let Some(note) = missing_note(first, end, why) {
+            self.progress.suspend(|| self.context.note(&note));
+        }
+    }
+}
+
+fn missing_note(first: Offset, end: Offset, why: &str) -> Option<String> {
+    match end.since(first) {
+        0 => None,
+        1 => Some(format!("offset {} was {why}", first.0)),
+        _ => Some(format!("offsets {} to {} were {why}", first.0, end.0.saturating_sub(1))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_offsets_are_one_or_a_range() {
+        let note = |first, end| missing_note(Offset(first), Offset(end), "lost");
+        assert_eq!(note(5, 5), None);
+        assert_eq!(note(5, 6).as_deref(), Some("offset 5 was lost"));
+        assert_eq!(note(5, 2000).as_deref(), Some("offsets 5 to 1999 were lost"));
+    }
+}

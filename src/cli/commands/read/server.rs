@@ -1,0 +1,183 @@
+//! `read --server`: prints the records of a server. If the connection breaks, reading goes on with a new one.
+
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Write};
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::time::sleep;
+
+use super::follow::CHECK_INTERVAL;
+use super::printer::{Printer, Progress};
+use super::{ReadArgs, advise, printer, start_time};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::is_reader_gone;
+use crate::cli::system::signals::stop_flag;
+use crate::client::{LogStatus, Records, RecordsOptions};
+use crate::log::{LogError, Offset};
+use crate::service::{Chunk, Missing};
+use crate::text::format::RecordFormat;
+use crate::text::read_range::{Extent, ReadRange, resolve};
+use crate::text::time::now_us;
+
+/// Prints the requested records.
+pub(super) fn print(
+    address: &str,
+    args: &ReadArgs,
+    format: RecordFormat,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    if format.has_position() {
+        let message = "%p is a position in a file, which a server doesn't report";
+        return Err(Failure::usage(message).hint("read the server's directory instead").into());
+    }
+    let now_us = now_us();
+    let times = args.offset.times(now_us);
+    let (server, status) = args.server.connect(&in_any_order(address), args.follow, &times)?;
+    let status = status.map_err(|error| Failure::from(&error))?;
+    let bounds = ServerBounds { times, status };
+    let next = bounds.status.next;
+    let range = resolve(args.offset, &bounds, true, now_us).map_err(|error| advise(&error))?;
+    let mut records = server.client.records(range.from, options(args, range, next));
+    if let Some(time_us) = start_time(args.offset, now_us) {
+        records = records.since(time_us);
+    }
+    let mut printer = printer(args, format, context, out, (range, next));
+    let printed = if args.follow {
+        let stopping = stop_flag()?;
+        server.block_on(follow(&mut records, &mut printer, &stopping))
+    } else {
+        server.block_on(print_all(&mut records, &mut printer))
+    };
+    printer.progress.finish_and_clear();
+    printed?;
+    Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
+}
+
+/// Lets each reader begin with another server of a cluster, so that all of them carry reads.
+fn in_any_order(addresses: &str) -> String {
+    let mut addresses: Vec<&str> = addresses.split(',').collect();
+    addresses.sort_by_cached_key(|_| RandomState::new().hash_one(0));
+    addresses.join(",")
+}
+
+/// The bounds of a server's log, and its offsets at the times in `--offset`.
+struct ServerBounds {
+    times: Vec<u64>,
+    status: LogStatus,
+}
+
+impl Extent for ServerBounds {
+    fn lowest(&self) -> Offset {
+        self.status.lowest
+    }
+
+    fn next(&self) -> Offset {
+        self.status.next
+    }
+
+    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        let mut answers = self.times.iter().zip(&self.status.offsets_at);
+        let found = answers.find(|(time, _)| **time == timestamp_us);
+        // The server was asked about every time, so one of them fits.
+        Ok(found.map_or(self.status.next, |(_, offset)| *offset))
+    }
+}
+
+/// The request for records. Without `--follow` it names the current end, which then stays the same if the connection
+/// breaks.
+fn options(args: &ReadArgs, range: ReadRange, next: Offset) -> RecordsOptions {
+    let end_now = (!args.follow).then_some(next);
+    RecordsOptions {
+        end: range.to.into_iter().chain(end_now).min(),
+        follow: args.follow,
+        max_records: args.count.map_or(0, |n_records| u32::try_from(n_records).unwrap_or(0)),
+        max_bytes: 0,
+        skip_corrupt: args.skip_corrupt,
+    }
+}
+
+impl<W: Write> Printer<'_, W> {
+    /// Prints the records of a chunk that a server sent, and reports which are missing from it.
+    fn print_chunk(&mut self, chunk: &Chunk) -> io::Result<Progress> {
+        let mut missing = chunk.missing.iter().peekable();
+        for record in &chunk.records {
+            while let Some(gap) = missing.next_if(|gap| gap.offsets.start < record.offset) {
+                self.report_missing(gap)?;
+            }
+            if self.is_complete(record.offset) {
+                return self.out.flush().map(|()| Progress::Complete);
+            }
+            self.print_one(&record.borrowed())?;
+        }
+        for gap in missing {
+            self.report_missing(gap)?;
+        }
+        self.out.flush()?;
+        Ok(if self.is_complete(chunk.next) { Progress::Complete } else { Progress::AtEnd })
+    }
+
+    fn report_missing(&mut self, missing: &Missing) -> io::Result<()> {
+        if self.remaining == Some(0) {
+            return Ok(());
+        }
+        self.out.flush()?;
+        let offsets = missing.offsets.clone();
+        if missing.is_lost {
+            self.note_missing(offsets, &missing.reason);
+        } else {
+            self.skipped = true;
+            self.note_missing(offsets, &format!("skipped: {}", missing.reason));
+        }
+        Ok(())
+    }
+}
+
+async fn print_all<W: Write>(
+    records: &mut Records,
+    printer: &mut Printer<'_, W>,
+) -> anyhow::Result<()> {
+    while !printer.is_complete(records.position()) {
+        let chunk = records.next_chunk().await.map_err(|error| Failure::from(&error))?;
+        let Some(chunk) = chunk else { break };
+        if printer.print_chunk(&chunk)? == Progress::Complete {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Prints new records until enough are printed, the reader of standard output is gone, or a signal comes.
+async fn follow<W: Write>(
+    records: &mut Records,
+    printer: &mut Printer<'_, W>,
+    stopping: &AtomicBool,
+) -> anyhow::Result<()> {
+    while !printer.is_complete(records.position()) {
+        let Some(chunk) = next_chunk(records, stopping).await? else { break };
+        if printer.print_chunk(&chunk)? == Progress::Complete || stopping.load(Ordering::SeqCst) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+async fn next_chunk(
+    records: &mut Records,
+    stopping: &AtomicBool,
+) -> Result<Option<Chunk>, Failure> {
+    let mut next = pin!(records.next_chunk());
+    loop {
+        tokio::select! {
+            chunk = &mut next => return chunk.map_err(|error| Failure::from(&error)),
+            () = sleep(CHECK_INTERVAL) => {
+                if stopping.load(Ordering::SeqCst) || is_reader_gone() {
+                    return Ok(None);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,327 @@
+//! `proglog serve`: serves the log of a directory over HTTP and gRPC, until a signal asks it to stop.
+
+mod address;
+mod bound_addresses;
+mod check_config;
+mod cluster_args;
+mod disk_args;
+mod http_origin;
+mod interface;
+mod known_server;
+mod limit_args;
+mod listen_args;
+mod log_opener;
+mod probe_port;
+mod reload;
+mod retention_args;
+mod security_args;
+mod served_log;
+mod service_manager;
+
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use clap::Args;
+use rustix::process::{DumpableBehavior, set_dumpable_behavior};
+use tokio::runtime::Runtime;
+use tokio::task::{JoinError, JoinHandle};
+
+use self::bound_addresses::BoundAddresses;
+use self::cluster_args::{ClusterArgs, ClusterNode};
+use self::disk_args::DiskArgs;
+use self::interface::{Exposure, Interface};
+use self::limit_args::LimitArgs;
+use self::listen_args::{ListenArgs, Ports};
+use self::log_opener::{ClusterOpener, LocalOpener, LogOpener};
+use self::probe_port::ProbePort;
+use self::retention_args::RetentionArgs;
+use self::security_args::SecurityArgs;
+use self::served_log::ServedLog;
+use self::service_manager::Notifier;
+use crate::cli::parsing::log_args::LogArgs;
+use crate::cli::parsing::settings::Settings;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cluster::NodeConfig;
+use crate::log::{LogConfig, SyncPolicy};
+use crate::security::tls::ServerTls;
+use crate::server::{self, Protection, Server, ServerConfig, Shutdown};
+use crate::service::{self, DiskWatch, ProgressNote, ServiceError, StartingLog};
+use crate::telemetry::Metrics;
+use crate::text::time::parse_duration;
+
+/// The time to sync and close the log after the grace period, which the service manager is asked to allow.
+const CLOSING: Duration = Duration::from_secs(60);
+
+const EXAMPLES: &str = "\
+Examples:
+  proglog serve                                   HTTP on 127.0.0.1:8080, gRPC on 127.0.0.1:8400
+  proglog serve --http-addr localhost:0           any free port, which is printed
+  proglog -v serve --fsync interval:1s            with one line per request on standard error
+  proglog serve --retain-age 30d --retain-bytes 100GiB
+  proglog --config proglog.toml serve --check-config
+  proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS and login
+  proglog serve --advertise-grpc log.example:8400 the address that clients are told to use
+  proglog serve --node-name a --initial-nodes a=log-a:8401,b=log-b:8401,c=log-c:8401
+                                                  one of three servers that hold the same log
+  curl -d '{\"record\": {\"value\": \"aGVsbG8=\"}}' localhost:8080
+  curl -X GET -d '{\"offset\": 0}' localhost:8080
+  curl localhost:8080/readyz
+  proglog read --server localhost:8400 --follow
+
+The server listens at once, and prints its addresses when the log is open. After a crash that may take a
+while; /startupz shows the progress. SIGTERM or SIGINT stops it: requests in flight are finished within
+--grace, and the log is synced and closed. A second signal ends it at once; what was acknowledged is safe
+in any case.";
+
+/// Serve the log over HTTP and gRPC, until a signal asks to stop
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct ServeArgs {
+    #[command(flatten)]
+    listen: ListenArgs,
+
+    /// How long requests in flight may still take after a signal to stop
+    #[arg(long, env = "PROGLOG_GRACE", value_name = "DURATION", default_value = "10s")]
+    #[arg(value_parser = parse_duration)]
+    grace: Duration,
+
+    /// Listen on addresses that other machines can reach, even if encryption or a login is missing
+    #[arg(long)]
+    insecure: bool,
+
+    /// Check the settings and print each with its source, instead of serving
+    ///
+    /// Prints TOML that works as a configuration file, or one document with --output json. Certificates, keys and
+    /// policies are loaded, but the log isn't opened and nothing listens.
+    #[arg(long)]
+    pub(crate) check_config: bool,
+
+    /// The settings that `--check-config` prints. Empty without it.
+    #[arg(skip)]
+    pub(crate) settings: Settings,
+
+    #[command(flatten)]
+    log: LogArgs,
+
+    #[command(flatten)]
+    retention: RetentionArgs,
+
+    #[command(flatten)]
+    disk: DiskArgs,
+
+    #[command(flatten)]
+    security: SecurityArgs,
+
+    #[command(flatten)]
+    limits: LimitArgs,
+
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Serves until a signal comes, then stops in order.
+pub(crate) fn run(
+    args: ServeArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let exposure = match (args.security.is_protected(), args.insecure) {
+        (true, _) => Exposure::Protected,
+        (false, true) => Exposure::Insecure,
+        (false, false) => Exposure::Private,
+    };
+    let interfaces = args.listen.look_up(exposure)?;
+    let mut config =
+        args.limits.to_config(args.log.max_record_bytes, interfaces.n_for_clients())?;
+    (config.grace, config.protection) = (args.grace, args.security.load()?);
+    config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
+    config.http_host = args.listen.http_host();
+    keep_out_of_core_dumps(&config.protection);
+    let watermarks = args.disk.to_watermarks()?;
+    let node = args.cluster.to_node(&context.dir, args.log.max_record_bytes)?;
+    if node.is_some() && args.log.fsync != SyncPolicy::Always {
+        let message = "a cluster always syncs before it acknowledges";
+        return Err(Failure::usage(message).hint("leave out --fsync").into());
+    }
+    let peer_address = node.as_ref().map(ClusterNode::peer_address).transpose()?;
+    let peers = node.as_ref().zip(peer_address.as_ref());
+    let peers = peers.map(|(node, address)| node.look_up(address, args.insecure)).transpose()?;
+    if args.check_config {
+        return check_config::run(&args, context, out);
+    }
+    let notifier = Notifier::from_env();
+    let runtime = Runtime::new().map_err(|error| failed("start the runtime", &error))?;
+    let served = runtime.block_on(async {
+        // Listen first, so that the log isn't touched if a port is taken.
+        let mut ports = interfaces.bind()?;
+        ports.peers = peers.as_ref().map(Interface::bind).transpose()?;
+        let disk = DiskWatch::of_dir(context.dir.clone(), watermarks);
+        serve(Startup { ports, config, disk, node }, &args, context, &notifier, out).await
+    });
+    // Don't wait for reads that hang on their device.
+    runtime.shutdown_background();
+    served
+}
+
+/// What is ready before the log is opened.
+struct Startup<'a> {
+    ports: Ports,
+    config: ServerConfig,
+    disk: DiskWatch,
+    /// If others hold the log, too.
+    node: Option<ClusterNode<'a>>,
+}
+
+/// Serves from the start. Until the log is open, only probes are answered, and other clients are asked to try again.
+async fn serve(
+    Startup { mut ports, config, disk, node }: Startup<'_>,
+    args: &ServeArgs,
+    context: &Context,
+    notifier: &Notifier,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let (trigger, mut shutdown) = server::shutdown();
+    server::trigger_on_signals(trigger.clone())
+        .map_err(|error| failed("watch for signals", &error))?;
+    reload::start(config.protection.clone(), notifier.clone())
+        .map_err(|error| failed("watch for signals", &error))?;
+    let metrics = Arc::new(Metrics::new());
+    watch(&metrics, &config.protection);
+    let progress = ProgressNote::default();
+    let observer = Some(service::observer(&metrics, progress.clone()));
+    let log_config = LogConfig { observer, ..args.log.to_config() };
+    let log = StartingLog::new(&log_config, progress.clone()).replicated(node.is_some());
+    let log = Arc::new(log);
+    let addresses = BoundAddresses::of(&ports)?;
+    let (dir, retention) = (context.dir.clone(), args.retention.to_retention());
+    let opener = match node.zip(ports.peers.take()) {
+        Some((node, listener)) => {
+            let advertised = args.listen.advertised(&ports);
+            let config = node.to_config(dir, log_config, &listener, advertised);
+            let (progress, watermarks) = (progress.clone(), disk.watermarks);
+            let config = NodeConfig { progress, watermarks, ..config };
+            if let Some(tls) = &config.tls {
+                metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
+            }
+            let metrics = Arc::clone(&metrics);
+            LogOpener::Cluster(Box::new(ClusterOpener {
+                listener,
+                config,
+                metrics,
+                disk,
+                retention,
+            }))
+        }
+        None => {
+            let (config, metrics) = (log_config, Arc::clone(&metrics));
+            LogOpener::Local(LocalOpener { dir, config, metrics, disk, retention })
+        }
+    };
+    let probes = ports.probes.map(|listener| {
+        let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
+        let server = Server::new(Arc::clone(&log), config).with_metrics(Arc::clone(&metrics));
+        ProbePort::start(server, listener, shutdown.clone())
+    });
+    let server = Server::new(Arc::clone(&log), config).with_metrics(metrics);
+    let server = args.listen.advertise(server, ports.external_grpc);
+    let serving = tokio::spawn(server.run(ports.clients, shutdown.clone()));
+    tokio::spawn(notifier.clone().watchdog());
+    tracing::info!("listening, {addresses}; opening the log");
+    let started = tokio::select! {
+        opened = opener.run() => opened.and_then(|opened| {
+            // This can't fail, because no log was opened before.
+            let _ = log.open(opened);
+            notifier.status(&addresses);
+            notifier.ready();
+            Ok(addresses.announce(context, out)?)
+        }),
+        never = notifier.recovery(&progress) => match never {},
+        // Recovery may be interrupted at any time, as by a crash.
+        () = shutdown.requested() => Ok(()),
+    };
+    if started.is_err() {
+        trigger.request();
+    }
+    let served = ended(serving, shutdown, notifier, args.grace).await;
+    let closed = close(log.get()).await;
+    if let Some(probes) = probes {
+        probes.close().await;
+    }
+    closed?;
+    started?;
+    served?;
+    Ok(Exit::Done)
+}
+
+/// Closes the log, if it was opened.
+async fn close(log: Option<&ServedLog>) -> Result<(), Failure> {
+    let Some(log) = log else { return Ok(()) };
+    log.close().await.map_err(|error| not_closed(&error))?;
+    tracing::info!("stopped; the log is closed");
+    Ok(())
+}
+
+/// Waits until the last request is finished, and notifies the service manager when the server begins to stop.
+async fn ended(
+    mut serving: JoinHandle<()>,
+    mut shutdown: Shutdown,
+    notifier: &Notifier,
+    grace: Duration,
+) -> Result<(), JoinError> {
+    let early = tokio::select! {
+        biased;
+        () = shutdown.requested() => None,
+        ended = &mut serving => Some(ended),
+    };
+    notifier.stopping();
+    notifier.extend_timeout(grace.saturating_add(CLOSING));
+    match early {
+        Some(ended) => ended,
+        None => serving.await,
+    }
+}
+
+/// Turns core dumps off if the process has keys in its memory.
+fn keep_out_of_core_dumps(protection: &Protection) {
+    let guard = protection.guard.as_ref();
+    let has_secrets =
+        protection.tls.is_some() || guard.is_some_and(|guard| guard.demands_identity());
+    if !has_secrets {
+        return;
+    }
+    if let Err(error) = set_dumpable_behavior(DumpableBehavior::NotDumpable) {
+        tracing::warn!(%error, "if the process crashes, its keys may be in a core dump");
+    }
+}
+
+/// Adds to the metrics what the guard refuses, and when the certificate expires.
+fn watch(metrics: &Metrics, protection: &Protection) {
+    if let Some(guard) = &protection.guard {
+        let (denying, authenticating) = (Arc::clone(guard), Arc::clone(guard));
+        metrics
+            .watch_denials(move || denying.n_denied(), move || authenticating.n_unauthenticated());
+    }
+    if let Some(tls) = protection.tls.clone() {
+        metrics.watch_certificate(expiry(tls));
+    }
+}
+
+/// When the certificate expires that is in force at each call.
+fn expiry(tls: Arc<ServerTls>) -> impl Fn() -> Option<SystemTime> {
+    move || {
+        let since_epoch = Duration::from_secs(u64::try_from(tls.not_after()).ok()?);
+        UNIX_EPOCH.checked_add(since_epoch)
+    }
+}
+
+fn failed(action: &str, error: &io::Error) -> Failure {
+    Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
+}
+
+fn not_closed(error: &ServiceError) -> Failure {
+    let message = format!("closing the log failed: {error}");
+    Failure::new(Exit::Failed, error.code(), message).hint(error.hint())
+}

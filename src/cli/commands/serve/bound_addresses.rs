@@ -1,0 +1,78 @@
+//! The addresses that a server listens on, and their announcement.
+
+use std::fmt;
+use std::io::{self, Write};
+
+use serde_json::json;
+use tokio::net::TcpListener;
+
+use super::listen_args::Ports;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::print_json;
+
+/// The addresses, with the ports that the system chose for port 0.
+pub(super) struct BoundAddresses {
+    http: String,
+    grpc: String,
+    external_grpc: Option<String>,
+    probes: Option<String>,
+    peers: Option<String>,
+}
+
+impl BoundAddresses {
+    pub(super) fn of(ports: &Ports) -> Result<BoundAddresses, Failure> {
+        let address = |listener: &Option<TcpListener>| {
+            let address = listener.as_ref().map(TcpListener::local_addr).transpose();
+            address.map(|address| address.map(|address| address.to_string())).map_err(|error| {
+                Failure::new(Exit::Failed, "io", format!("can't find out the port: {error}"))
+            })
+        };
+        Ok(BoundAddresses {
+            http: address(&ports.clients.http)?.unwrap_or_default(),
+            grpc: address(&ports.clients.grpc)?.unwrap_or_default(),
+            external_grpc: address(&ports.external_grpc)?,
+            probes: address(&ports.probes)?,
+            peers: address(&ports.peers)?,
+        })
+    }
+
+    /// Prints that the server is ready, and its addresses. It doesn't matter if standard output was closed.
+    pub(super) fn announce(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+        let dir = context.dir.display();
+        let printed = if context.is_json() {
+            let BoundAddresses { http, grpc, external_grpc, probes, peers } = self;
+            let dir = dir.to_string();
+            let mut ready = json!({"dir": dir, "http": http, "grpc": grpc, "health": probes});
+            for (key, address) in [("external_grpc", external_grpc), ("peers", peers)] {
+                if let Some(address) = address {
+                    ready[key] = json!(address);
+                }
+            }
+            print_json(out, &ready)
+        } else {
+            writeln!(out, "serving {dir}: {self}").and_then(|()| out.flush())
+        };
+        match printed {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+            printed => printed,
+        }
+    }
+}
+
+impl fmt::Display for BoundAddresses {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "http on {}, grpc on {}", self.http, self.grpc)?;
+        if let Some(external) = &self.external_grpc {
+            write!(f, ", external grpc on {external}")?;
+        }
+        if let Some(probes) = &self.probes {
+            write!(f, ", health on {probes}")?;
+        }
+        match &self.peers {
+            Some(peers) => write!(f, ", peers on {peers}"),
+            None => Ok(()),
+        }
+    }
+}

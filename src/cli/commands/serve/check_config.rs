@@ -1,0 +1,107 @@
+//! `serve --check-config`: prints the settings that `serve` would use, and where each comes from.
+
+use std::io::{self, Write};
+
+use serde::Serialize;
+
+use super::ServeArgs;
+use crate::cli::parsing::settings::{Setting, SettingSource, Settings};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::output::print_json;
+use crate::log::LogError;
+
+/// Prints the settings. `serve` has checked them already, except for those that it leaves to the log.
+pub(super) fn run(
+    args: &ServeArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    args.log.to_config().validate().map_err(LogError::from)?;
+    if context.is_json() {
+        print_json(out, &SettingsDocument::of(&args.settings))?;
+    } else {
+        print(&args.settings, out)?;
+    }
+    Ok(Exit::Done)
+}
+
+/// The source of a longer setting isn't aligned with the others, so that a long path doesn't move them all.
+const MAX_WIDTH: usize = 60;
+
+/// Prints the settings as a configuration file with the same meaning.
+fn print(settings: &Settings, out: &mut impl Write) -> io::Result<()> {
+    match &settings.file {
+        Some(path) => writeln!(out, "# The settings are valid. Configuration file: {path:?}")?,
+        None => writeln!(out, "# The settings are valid. No configuration file is named.")?,
+    }
+    let lines: Vec<String> = settings.all.iter().map(line).collect();
+    let widths = lines.iter().map(|line| line.chars().count());
+    let width = widths.filter(|width| *width <= MAX_WIDTH).max().unwrap_or_default();
+    let mut table = "";
+    for (setting, line) in settings.all.iter().zip(&lines) {
+        if setting.table != table {
+            table = &setting.table;
+            writeln!(out, "\n[{table}]")?;
+        }
+        match setting.value {
+            Some(_) => writeln!(out, "{line:width$}  # {}", setting.source)?,
+            None => writeln!(out, "{line}")?,
+        }
+    }
+    out.flush()
+}
+
+fn line(setting: &Setting) -> String {
+    let key = &setting.key;
+    match &setting.value {
+        Some(value) => format!("{key} = {value}"),
+        None => format!("# {key} is not set"),
+    }
+}
+
+#[derive(Serialize)]
+struct SettingsDocument {
+    config: Option<String>,
+    settings: Vec<Row>,
+}
+
+#[derive(Serialize)]
+struct Row {
+    key: String,
+    value: Option<toml::Value>,
+    source: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    variable: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    line: Option<usize>,
+}
+
+impl SettingsDocument {
+    fn of(settings: &Settings) -> SettingsDocument {
+        let config = settings.file.as_ref().map(|path| path.display().to_string());
+        SettingsDocument { config, settings: settings.all.iter().map(Row::of).collect() }
+    }
+}
+
+impl Row {
+    fn of(setting: &Setting) -> Row {
+        let (source, variable, path, line) = match &setting.source {
+            SettingSource::CommandLine => ("command_line", None, None, None),
+            SettingSource::Environment(variable) => {
+                ("environment", Some(variable.clone()), None, None)
+            }
+            SettingSource::File { path, line } => {
+                ("file", None, Some(path.display().to_string()), Some(*line))
+            }
+            SettingSource::Default => ("default", None, None, None),
+        };
+        let (key, value) = (setting.dotted(), setting.value.clone());
+        Row { key, value, source, variable, path, line }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,369 @@
+//! Flags for a server that holds its log together with others.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use tokio::net::TcpListener;
+
+use super::address::ListenAddress;
+use super::interface::{Exposure, Interface};
+use super::known_server::{KnownServer, no_cluster};
+use super::listen_args::Advertised;
+use crate::cli::parsing::flag_requirements;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::logging::CLUSTER;
+use crate::cluster::{
+    MAX_RECORD_BYTES, NodeConfig, Peer, PeerTls, Seeds, Timing, parse_address, parse_name,
+};
+use crate::log::LogConfig;
+use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles};
+use crate::server::reachable;
+use crate::service::ProgressNote;
+use crate::text::time::parse_duration;
+
+/// Heartbeats per election timeout. openraft waits one interval for a response, so more would limit the round trip further.
+const HEARTBEATS: u32 = 4;
+
+/// The flags of a cluster.
+#[derive(Args, Clone, Debug)]
+#[command(next_help_heading = "Cluster")]
+pub(super) struct ClusterArgs {
+    /// The name of this server in its cluster
+    #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
+    node_name: Option<String>,
+
+    /// Found a cluster with these servers, all started with the same list: a=log-a:8401,b=log-b:8401,c=log-c:8401
+    ///
+    /// The addresses are those of --peer-addr. Once the cluster has begun, the list only helps to find the others again.
+    #[arg(long, env = "PROGLOG_INITIAL_NODES", value_name = "NAME=HOST:PORT,...")]
+    #[arg(value_delimiter = ',', value_parser = Peer::parse)]
+    initial_nodes: Vec<Peer>,
+
+    /// Join the cluster of these servers, and get its log: log-a:8401,log-b:8401
+    ///
+    /// The new server has no vote until `proglog cluster add` or `replace` gives it one, or --vote does. Beside
+    /// --initial-nodes, this is for servers that aren't in that list. So all can be started with the same line.
+    #[arg(long, env = "PROGLOG_JOIN", value_name = "HOST:PORT,...")]
+    #[arg(value_delimiter = ',', value_parser = parse_address)]
+    join: Vec<String>,
+
+    /// Take a vote once this server has joined and has the log, without `proglog cluster add`
+    ///
+    /// A node that has lost its disk takes its old vote back, without `proglog cluster replace`. It isn't ready before it
+    /// votes.
+    #[arg(long)]
+    vote: bool,
+
+    /// Where the other servers reach this one [default: its address in --initial-nodes, or 127.0.0.1:8401]
+    ///
+    /// For servers on other machines, use an address of this one, or 0.0.0.0:8401 for all that it has.
+    #[arg(long, env = "PROGLOG_PEER_ADDR", value_name = "HOST:PORT")]
+    #[arg(value_parser = ListenAddress::parse)]
+    peer_addr: Option<ListenAddress>,
+
+    /// Where the other servers reach this one, if not at --peer-addr
+    #[arg(long, env = "PROGLOG_ADVERTISE_PEER", value_name = "HOST:PORT", value_parser = parse_address)]
+    advertise_peer: Option<String>,
+
+    /// This server's certificate for the others (PEM); turns mutual TLS on between servers
+    #[arg(long, env = "PROGLOG_PEER_TLS_CERT", value_name = "FILE")]
+    peer_tls_cert: Option<PathBuf>,
+
+    /// The private key of that certificate (PEM), readable only by its owner
+    #[arg(long, env = "PROGLOG_PEER_TLS_KEY", value_name = "FILE")]
+    peer_tls_key: Option<PathBuf>,
+
+    /// The authorities that sign the certificates of the cluster's servers, and of nobody else (PEM)
+    #[arg(long, env = "PROGLOG_PEER_TLS_CA", value_name = "FILE")]
+    peer_tls_ca: Option<PathBuf>,
+
+    /// How long the others wait for a silent leader before they elect another one, at least
+    ///
+    /// Failover takes up to twice this time. It has to be at least five times the round trip between nodes.
+    #[arg(
+        long,
+        env = "PROGLOG_ELECTION_TIMEOUT",
+        value_name = "DURATION",
+        default_value = "1500ms"
+    )]
+    #[arg(value_parser = parse_election_timeout)]
+    election_timeout: Duration,
+}
+
+/// A server of a cluster before it listens.
+pub(super) struct ClusterNode<'a> {
+    args: &'a ClusterArgs,
+    name: String,
+    seeds: Seeds,
+    /// Its own address in the list of founders, or as its cluster knows it.
+    listed: Option<String>,
+    tls: Option<PeerTls>,
+}
+
+impl ClusterArgs {
+    /// Checks the flags together, and with the directory. `None` if the log isn't replicated.
+    pub(super) fn to_node(
+        &self,
+        dir: &Path,
+        max_record_bytes: u64,
+    ) -> Result<Option<ClusterNode<'_>>, Failure> {
+        let has_others = !self.initial_nodes.is_empty() || !self.join.is_empty();
+        let known = KnownServer::of(dir, self.node_name.as_ref())?;
+        if !has_others && known.is_none() {
+            let is_of_a_cluster = self.vote
+                || self.node_name.is_some()
+                || self.peer_addr.is_some()
+                || self.peer_tls_cert.is_some();
+            let failure = is_of_a_cluster.then(|| no_cluster(dir, self.node_name.as_ref()));
+            return failure.map_or(Ok(None), Err);
+        }
+        self.check(max_record_bytes)?;
+        let is_member = known.as_ref().is_some_and(|known| known.peer.is_some());
+        if let [only] = &self.initial_nodes[..]
+            && !is_member
+            && self.founds()
+        {
+            return Err(alone(dir, only));
+        }
+        if !is_member && !self.initial_nodes.is_empty() && !self.founds() {
+            let name = self.node_name.as_deref().unwrap_or_default();
+            tracing::info!(target: CLUSTER, "{name} isn't in --initial-nodes, so it joins a cluster that is there");
+        }
+        let (name, seeds, listed) = match known.filter(|_| !has_others) {
+            Some(known) => {
+                let Peer { name, address } = known.alone(dir)?;
+                let has_address = self.peer_addr.is_some() || self.advertise_peer.is_some();
+                let listed = Some(address).filter(|address| !has_address && !address.is_empty());
+                (name, Seeds::Join(Vec::new()), listed)
+            }
+            None => self.among_others()?,
+        };
+        Ok(Some(ClusterNode { args: self, name, seeds, listed, tls: self.tls()? }))
+    }
+
+    fn check(&self, max_record_bytes: u64) -> Result<(), Failure> {
+        let is_named = self.node_name.is_some();
+        let (cert, key) = (self.peer_tls_cert.is_some(), self.peer_tls_key.is_some());
+        flag_requirements::check(&[
+            ("--initial-nodes", !self.initial_nodes.is_empty(), "--node-name", is_named),
+            ("--join", !self.join.is_empty(), "--node-name", is_named),
+            ("--peer-tls-cert", cert, "--peer-tls-key", key),
+            ("--peer-tls-key", key, "--peer-tls-cert", cert),
+            ("--peer-tls-cert", cert, "--peer-tls-ca", self.peer_tls_ca.is_some()),
+            ("--peer-tls-ca", self.peer_tls_ca.is_some(), "--peer-tls-cert", cert),
+        ])?;
+        if max_record_bytes > MAX_RECORD_BYTES {
+            let message = "--max-record-bytes is over 8 MiB, the most that a cluster takes";
+            return Err(Failure::usage(message).hint("split such records"));
+        }
+        Ok(())
+    }
+
+    /// Whether this server is one of those that begin the cluster.
+    fn founds(&self) -> bool {
+        let is_listed =
+            || self.initial_nodes.iter().any(|peer| Some(&peer.name) == self.node_name.as_ref());
+        self.join.is_empty() || is_listed()
+    }
+
+    /// The name, where to look for the others, and the server's own address in the list of founders.
+    fn among_others(&self) -> Result<(String, Seeds, Option<String>), Failure> {
+        let name = self.node_name.clone().unwrap_or_default();
+        if !self.founds() {
+            return Ok((name, Seeds::Join(self.join.clone()), None));
+        }
+        check_list(&self.initial_nodes, &name)?;
+        let listed = self.initial_nodes.iter().find(|peer| peer.name == name);
+        let listed = listed.map(|peer| peer.address.clone());
+        Ok((name, Seeds::Found(self.initial_nodes.clone()), listed))
+    }
+
+    fn tls(&self) -> Result<Option<PeerTls>, Failure> {
+        let files = (&self.peer_tls_cert, &self.peer_tls_key, &self.peer_tls_ca);
+        let (Some(cert), Some(key), Some(ca)) = files else { return Ok(None) };
+        let identity = IdentityFiles { cert: cert.clone(), key: key.clone() };
+        let unusable = |error| Failure::new(Exit::Usage, "tls", format!("{error}"));
+        let server = TlsFiles { identity: identity.clone(), client_ca: Some(ca.clone()) };
+        let client =
+            ClientTlsOptions { ca: ca.clone(), identity: Some(identity), server_name: None };
+        Ok(Some(PeerTls {
+            server: Arc::new(ServerTls::load(server).map_err(unusable)?),
+            client: Arc::new(ClientTls::load(client).map_err(unusable)?),
+        }))
+    }
+}
+
+/// Checks that the list of founders has this server once, and no name or address twice.
+fn check_list(peers: &[Peer], name: &str) -> Result<(), Failure> {
+    for (number, peer) in peers.iter().enumerate() {
+        let others = &peers[..number];
+        if others.iter().any(|other| other.name == peer.name || other.address == peer.address) {
+            let message =
+                format!("--initial-nodes has {peer} and another server with its name or address");
+            return Err(
+                Failure::usage(message).hint("give each server a name and an address of its own")
+            );
+        }
+    }
+    if peers.iter().any(|peer| peer.name == name) {
+        return Ok(());
+    }
+    let names = peers.iter().map(|peer| &peer.name[..]).collect::<Vec<_>>().join(", ");
+    let message = format!("--initial-nodes doesn't list this server, {name}, but {names}");
+    Err(Failure::usage(message)
+        .hint("use one of these names for --node-name, or add this server to all lists"))
+}
+
+/// The failure for a list of founders that has one server. If that one lost its disk, the same line would found a second
+/// cluster beside the servers that have joined the first.
+fn alone(dir: &Path, only: &Peer) -> Failure {
+    let message = format!("--initial-nodes lists one server only, {only}");
+    Failure::usage(message).hint(format!(
+        "list all servers that begin the cluster, or use --join if there is one; for a cluster of one, run `proglog -d {} \
+         cluster init --node-name {}` once, and start it without --initial-nodes",
+        dir.display(),
+        only.name
+    ))
+}
+
+impl ClusterNode<'_> {
+    /// The address to listen on.
+    pub(super) fn peer_address(&self) -> Result<ListenAddress, Failure> {
+        let default = self.listed.as_deref().unwrap_or("127.0.0.1:8401");
+        let parsed = self.args.peer_addr.clone().map_or_else(|| ListenAddress::parse(default), Ok);
+        parsed.map_err(Failure::usage)
+    }
+
+    /// The port for peers may be reached from other machines if it is encrypted, or the user says that this is all right.
+    pub(super) fn look_up<'a>(
+        &self,
+        address: &'a ListenAddress,
+        is_insecure: bool,
+    ) -> Result<Interface<'a>, Failure> {
+        let exposure = match (self.tls.is_some(), is_insecure) {
+            (true, _) => Exposure::Protected,
+            (false, true) => Exposure::Insecure,
+            (false, false) => Exposure::PrivatePeers,
+        };
+        Interface::new("--peer-addr", address, exposure)
+    }
+
+    pub(super) fn to_config(
+        &self,
+        dir: PathBuf,
+        log: LogConfig,
+        listener: &TcpListener,
+        advertised: Advertised,
+    ) -> NodeConfig {
+        let peer_address = self.args.advertise_peer.clone().or_else(|| self.listed.clone());
+        let listening = || listener.local_addr().ok().map(reachable);
+        let election = self.args.election_timeout;
+        NodeConfig {
+            name: self.name.clone(),
+            dir,
+            log,
+            seeds: self.seeds.clone(),
+            wants_vote: self.args.vote,
+            peer_address: peer_address.or_else(listening).unwrap_or_default(),
+            http_address: advertised.http,
+            grpc_address: advertised.grpc,
+            external_grpc_address: advertised.external_grpc,
+            timing: Timing { heartbeat: election / HEARTBEATS, election },
+            progress: ProgressNote::default(),
+            watermarks: None,
+            tls: self.tls.clone(),
+        }
+    }
+}
+
+/// Parses a time that leaves room for several heartbeats and for a slow disk.
+fn parse_election_timeout(text: &str) -> Result<Duration, String> {
+    const SHORTEST: Duration = Duration::from_millis(300);
+    let parsed = parse_duration(text)?;
+    if parsed < SHORTEST {
+        return Err(format!(
+            "`{text}` is too short: use {SHORTEST:?} or more, since disks and networks stall"
+        ));
+    }
+    Ok(parsed)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::cluster::StoppedServer;
+    use crate::log::Offset;
+
+    #[derive(Parser)]
+    struct Only {
+        #[command(flatten)]
+        cluster: ClusterArgs,
+    }
+
+    fn parse(words: &str) -> ClusterArgs {
+        let words = words.split(' ').filter(|word| !word.is_empty());
+        Only::parse_from(std::iter::once("test").chain(words)).cluster
+    }
+
+    #[test]
+    fn half_a_cluster_is_refused_with_the_missing_half() {
+        for (words, said) in [
+            ("--node-name a", "--initial-nodes or --join"),
+            ("--peer-addr 127.0.0.1:8401", "--initial-nodes or --join"),
+            ("--initial-nodes a=h:1,b=i:1", "--node-name"),
+            ("--join h:1", "--node-name"),
+            ("--node-name c --initial-nodes a=h:1,b=i:1", "doesn't list this server, c, but a, b"),
+            ("--node-name a --initial-nodes a=h:1,a=i:1", "its name or address"),
+            ("--node-name a --initial-nodes a=h:1,b=h:1", "its name or address"),
+            ("--node-name a --initial-nodes a=h:1", "one server only"),
+            ("--node-name a --join h:1 --peer-tls-cert c", "--peer-tls-key"),
+        ] {
+            let failure = parse(words).to_node(Path::new("nowhere"), 0).err().expect(words);
+            assert!(failure.message.contains(said), "{words}: {failure}");
+        }
+        assert!(parse("").to_node(Path::new("nowhere"), 0).expect("no cluster").is_none());
+    }
+
+    #[test]
+    fn a_member_keeps_the_line_that_lists_only_itself() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (dir, args) = (dir.path().join("a"), parse("--node-name a --initial-nodes a=h:1"));
+        let failure = args.to_node(&dir, 0).err().expect("its disk may be lost");
+        assert!(failure.hint.as_ref().is_some_and(|hint| hint.contains("cluster init")));
+        StoppedServer::create(&dir, "a", Offset(0)).expect("a cluster of one");
+        assert!(args.to_node(&dir, 0).expect("a cluster").is_some());
+    }
+
+    #[test]
+    fn a_founder_listens_where_the_others_look_for_it() {
+        let args = parse("--node-name b --initial-nodes a=127.0.0.1:1,b=127.0.0.1:2");
+        let node = args.to_node(Path::new("nowhere"), 0).expect("a cluster").expect("a cluster");
+        assert_eq!(node.peer_address().expect("an address").to_string(), "127.0.0.1:2");
+        let args = parse("--node-name b --join 127.0.0.1:1 --peer-addr 127.0.0.1:3");
+        let node = args.to_node(Path::new("nowhere"), 0).expect("a cluster").expect("a cluster");
+        assert_eq!(node.peer_address().expect("an address").to_string(), "127.0.0.1:3");
+    }
+
+    #[test]
+    fn one_line_founds_a_cluster_and_joins_it_later() {
+        for (name, seeds) in [
+            (
+                "a",
+                Seeds::Found(
+                    ["a=h:1", "b=i:1"].map(|peer| Peer::parse(peer).expect(peer)).to_vec(),
+                ),
+            ),
+            ("d", Seeds::Join(vec!["all:1".to_owned()])),
+        ] {
+            let args =
+                parse(&format!("--node-name {name} --initial-nodes a=h:1,b=i:1 --join all:1"));
+            let node = args.to_node(Path::new("nowhere"), 0).expect(name).expect(name);
+            assert_eq!(node.seeds, seeds);
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! An interface of the server, HTTP, gRPC or that for probes: where it listens, if that is allowed.
+
+use std::io;
+use std::net::SocketAddr;
+
+use tokio::net::{TcpListener, TcpSocket};
+
+use super::address::{ListenAddress, is_private};
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+
+/// The number of connections that the system keeps until the server accepts them. The usual 128 are too few for a
+/// client that opens 1,000 at once: the rest is dropped, and tried again after a second or more.
+const MAX_PENDING: u32 = 4096;
+
+/// Which addresses a server may listen on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Exposure {
+    /// Only addresses that no other machine can reach.
+    Private,
+    /// Only addresses that no other machine can reach, since servers of a cluster talk there without encryption.
+    PrivatePeers,
+    /// Any address: connections are encrypted, and clients have to log in.
+    Protected,
+    /// Any address, because of `--insecure`.
+    Insecure,
+    /// Any address: the interface shows health and metrics to everybody, and no records.
+    OnlyHealth,
+}
+
+/// Addresses that were looked up and may be listened on.
+pub(super) struct Interface<'a> {
+    flag: &'static str,
+    name: &'a ListenAddress,
+    addresses: Vec<SocketAddr>,
+}
+
+impl<'a> Interface<'a> {
+    pub(super) fn new(
+        flag: &'static str,
+        name: &'a ListenAddress,
+        exposure: Exposure,
+    ) -> Result<Interface<'a>, Failure> {
+        let addresses = name.resolve().map_err(|error| {
+            Failure::new(Exit::Failed, "io", format!("can't look up {name}: {error}"))
+                .hint(format!("name an address of this machine with {flag}, such as 127.0.0.1:0"))
+        })?;
+        if !addresses.iter().all(is_private) {
+            allow_public(name, exposure)?;
+        }
+        Ok(Interface { flag, name, addresses })
+    }
+
+    pub(super) fn bind(&self) -> Result<TcpListener, Failure> {
+        let Interface { flag, name, addresses } = self;
+        listen(addresses).map_err(|error| {
+            let hint = if error.kind() == io::ErrorKind::AddrInUse {
+                format!("stop what listens there, or choose another port with {flag}; port 0 takes any free one")
+            } else {
+                format!("choose another address with {flag}")
+            };
+            Failure::new(Exit::Failed, "io", format!("can't listen on {name}: {error}")).hint(hint)
+        })
+    }
+}
+
+/// Listens on the first address that is available.
+fn listen(addresses: &[SocketAddr]) -> io::Result<TcpListener> {
+    let mut failure = io::ErrorKind::AddrNotAvailable.into();
+    for &address in addresses {
+        match listen_on(address) {
+            Ok(listener) => return Ok(listener),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    // Without this, old connections of a server that has just stopped would block its port.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(MAX_PENDING)
+}
+
+/// Refuses a name that other machines can reach, unless the server is protected or `--insecure` is given.
+fn allow_public(name: &ListenAddress, exposure: Exposure) -> Result<(), Failure> {
+    match exposure {
+        Exposure::Protected => {}
+        Exposure::Insecure => tracing::warn!(
+            "INSECURE: {name} can be reached from other machines; without encryption and a login \
+             anyone there can read and append"
+        ),
+        Exposure::OnlyHealth => tracing::warn!(
+            "{name} can be reached from other machines; anyone there can see this server's health and metrics \
+             without a login, but no records"
+        ),
+        Exposure::PrivatePeers => {
+            let message = format!(
+                "{name} can be reached from other machines, and anyone there could read, append and remove servers: \
+                 encryption between the servers is missing"
+            );
+            return Err(Failure::usage(message).hint(
+                "add --peer-tls-cert, --peer-tls-key and --peer-tls-ca; or use --insecure if the network is trusted",
+            ));
+        }
+        Exposure::Private => {
+            let message = format!(
+                "{name} can be reached from other machines, and anyone there could read and \
+                 append: encryption or a login is missing"
+            );
+            return Err(Failure::usage(message).hint(
+                "add --tls-cert and --tls-key, and --tls-client-ca or --token-key; or listen on 127.0.0.1 behind a \
+                 proxy that has both; or use --insecure if the network is trusted",
+            ));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpStream;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn many_connections_at_once_are_kept_until_they_are_taken() {
+        let listener = listen(&[([127, 0, 0, 1], 0).into()]).expect("a port");
+        let address = listener.local_addr().expect("an address");
+        // They are never accepted, so one that was dropped would be tried again until the timeout.
+        let connect = |_| TcpStream::connect_timeout(&address, Duration::from_secs(5));
+        let connected: Result<Vec<_>, _> = (0..300).map(connect).collect();
+        assert_eq!(connected.expect("all are kept").len(), 300);
+    }
+}

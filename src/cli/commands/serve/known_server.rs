@@ -1,0 +1,70 @@
+//! What the directory says about its server, so that `serve` needs no flags for what is known.
+
+use std::path::Path;
+
+use crate::cli::commands::cluster::bring_over;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::log_dir::is_log;
+use crate::cluster::{Membership, Peer};
+use crate::log::LogError;
+
+/// The server of a cluster that the directory belongs to, if it belongs to one.
+pub(super) struct KnownServer {
+    /// Its name, and its address for the others. `None` if it isn't among the members that it knows.
+    pub(super) peer: Option<Peer>,
+}
+
+impl KnownServer {
+    /// Looks at the directory. Refuses another name than the one that the server has in its cluster.
+    pub(super) fn of(dir: &Path, name: Option<&String>) -> Result<Option<KnownServer>, Failure> {
+        let peer = match Membership::of(dir) {
+            Ok(Some(membership)) => membership.server,
+            Err(
+                error @ (LogError::MemberDamaged { .. }
+                | LogError::NodeDamaged { .. }
+                | LogError::NewerFormat { .. }),
+            ) => {
+                return Err(Failure::from(&error));
+            }
+            // Whoever opens the log meets the same error.
+            Ok(None) | Err(_) => return Ok(None),
+        };
+        if let (Some(Peer { name, .. }), Some(other)) = (&peer, name)
+            && name != other
+        {
+            let message = format!("{} belongs to the server {name}, not to {other}", dir.display());
+            return Err(Failure::new(Exit::Usage, "usage", message)
+                .hint(format!("use --node-name {name}, or name another directory with --dir")));
+        }
+        Ok(Some(KnownServer { peer }))
+    }
+
+    /// The name and the address of a server that is started without the others.
+    pub(super) fn alone(self, dir: &Path) -> Result<Peer, Failure> {
+        self.peer.ok_or_else(|| {
+            let dir = dir.display();
+            let message =
+                format!("the server of {dir} isn't yet among the members of a cluster that it knows");
+            Failure::usage(message).hint(format!(
+                "start it as before, with --node-name, and with --initial-nodes or --join; if that cluster never began, \
+                 `proglog -d {dir} cluster forget` lets it find another one"
+            ))
+        })
+    }
+}
+
+/// The failure for a server that is named, but has neither a cluster nor others to find one with.
+pub(super) fn no_cluster(dir: &Path, name: Option<&String>) -> Failure {
+    let (place, name) = (dir.display(), name.map_or("NAME", |name| name));
+    if is_log(dir) {
+        let message = format!("{place} holds a log that belongs to no cluster");
+        return Failure::usage(message).hint(bring_over(dir, name));
+    }
+    let message =
+        "a server of a cluster needs --initial-nodes or --join, since its directory is empty";
+    Failure::usage(message).hint(format!(
+        "if the cluster exists, name one of its nodes with --join. For a new one, list all nodes, this one included, as in \
+         a=log-a:8401,b=log-b:8401; for a new cluster of one, run `proglog -d {place} cluster init --node-name {name}` first"
+    ))
+}

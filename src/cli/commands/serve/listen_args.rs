@@ -1,0 +1,208 @@
+//! Flags for the addresses of a server: where it listens, and where clients are told to reach it.
+
+use std::net::IpAddr;
+
+use clap::Args;
+use tokio::net::TcpListener;
+
+use super::address::ListenAddress;
+use super::http_origin::is_host_and_port;
+use super::interface::{Exposure, Interface};
+use crate::cli::reporting::failure::Failure;
+use crate::server::{Listeners, Server, reachable};
+use crate::service::CommitLog;
+
+/// The addresses.
+#[derive(Args, Clone, Debug)]
+pub(super) struct ListenArgs {
+    /// Where HTTP listens; port 0 takes any free one
+    #[arg(long, env = "PROGLOG_HTTP_ADDR", value_name = "HOST:PORT")]
+    #[arg(default_value = "127.0.0.1:8080", value_parser = ListenAddress::parse)]
+    http_addr: ListenAddress,
+
+    /// Where gRPC listens; port 0 takes any free one
+    #[arg(long, env = "PROGLOG_GRPC_ADDR", value_name = "HOST:PORT")]
+    #[arg(default_value = "127.0.0.1:8400", value_parser = ListenAddress::parse)]
+    grpc_addr: ListenAddress,
+
+    /// Where gRPC also listens, for clients outside of the servers' network, who are told other addresses
+    ///
+    /// Behind load balancers or port forwarding, servers have one address inside and another one outside. `GetServers`
+    /// answers here with those of --advertise-external-grpc.
+    #[arg(long, env = "PROGLOG_EXTERNAL_GRPC_ADDR", value_name = "HOST:PORT")]
+    #[arg(value_parser = ListenAddress::parse, requires = "advertise_external_grpc")]
+    external_grpc_addr: Option<ListenAddress>,
+
+    /// Where /livez, /startupz, /readyz and /metrics are served without TLS and login, such as 127.0.0.1:8402
+    ///
+    /// For a kubelet, load balancers and Prometheus, which have no certificate for the other ports. Everybody who can
+    /// connect sees health and metrics, but no records. Probes are answered until the log is closed.
+    #[arg(long, env = "PROGLOG_HEALTH_ADDR", value_name = "HOST:PORT")]
+    #[arg(value_parser = ListenAddress::parse)]
+    health_addr: Option<ListenAddress>,
+
+    /// Where clients reach HTTP, if not at --http-addr, such as log.example.com:8080
+    ///
+    /// `GET /v1/servers` tells clients this address. By default it is the one that the server listens on; if that is
+    /// 0.0.0.0 or [::], the name of this machine.
+    #[arg(long, env = "PROGLOG_ADVERTISE_HTTP", value_name = "HOST:PORT")]
+    #[arg(value_parser = parse_advertised)]
+    advertise_http: Option<String>,
+
+    /// Where clients reach gRPC, if not at --grpc-addr, such as log.example.com:8400
+    ///
+    /// `GetServers` and `GET /v1/servers` tell clients this address. By default it is the one that the server listens
+    /// on; if that is 0.0.0.0 or [::], the name of this machine.
+    #[arg(long, env = "PROGLOG_ADVERTISE_GRPC", value_name = "HOST:PORT")]
+    #[arg(value_parser = parse_advertised)]
+    advertise_grpc: Option<String>,
+
+    /// Where clients outside of the servers' network reach --external-grpc-addr, such as log-0.example.com:8400
+    #[arg(long, env = "PROGLOG_ADVERTISE_EXTERNAL_GRPC", value_name = "HOST:PORT")]
+    #[arg(value_parser = parse_advertised, requires = "external_grpc_addr")]
+    advertise_external_grpc: Option<String>,
+}
+
+/// Where clients reach a server, as `HOST:PORT`.
+pub(super) struct Advertised {
+    pub(super) http: Option<String>,
+    pub(super) grpc: Option<String>,
+    pub(super) external_grpc: Option<String>,
+}
+
+/// Addresses that were looked up and may be listened on.
+pub(super) struct Interfaces<'a> {
+    http: Interface<'a>,
+    grpc: Interface<'a>,
+    external_grpc: Option<Interface<'a>>,
+    health: Option<Interface<'a>>,
+}
+
+/// Everything that `serve` listens on.
+pub(super) struct Ports {
+    pub(super) clients: Listeners,
+    /// The listener of `--external-grpc-addr`.
+    pub(super) external_grpc: Option<TcpListener>,
+    /// The listener of `--health-addr`.
+    pub(super) probes: Option<TcpListener>,
+    /// That for the other servers of a cluster.
+    pub(super) peers: Option<TcpListener>,
+}
+
+impl ListenArgs {
+    /// Looks the addresses up, and refuses those that `exposure` forbids.
+    pub(super) fn look_up(&self, exposure: Exposure) -> Result<Interfaces<'_>, Failure> {
+        let health = |address| Interface::new("--health-addr", address, Exposure::OnlyHealth);
+        let external = |address| Interface::new("--external-grpc-addr", address, exposure);
+        Ok(Interfaces {
+            http: Interface::new("--http-addr", &self.http_addr, exposure)?,
+            grpc: Interface::new("--grpc-addr", &self.grpc_addr, exposure)?,
+            external_grpc: self.external_grpc_addr.as_ref().map(external).transpose()?,
+            health: self.health_addr.as_ref().map(health).transpose()?,
+        })
+    }
+
+    pub(super) fn http_host(&self) -> String {
+        self.http_addr.host().to_owned()
+    }
+
+    /// The host of `--health-addr`; empty without that.
+    pub(super) fn health_host(&self) -> String {
+        self.health_addr.as_ref().map_or("", ListenAddress::host).to_owned()
+    }
+
+    pub(super) fn advertised(&self, ports: &Ports) -> Advertised {
+        let bound = |listener: &Option<TcpListener>| {
+            listener.as_ref().and_then(|listener| listener.local_addr().ok()).map(reachable)
+        };
+        Advertised {
+            http: self.advertise_http.clone().or_else(|| bound(&ports.clients.http)),
+            grpc: self.advertise_grpc.clone().or_else(|| bound(&ports.clients.grpc)),
+            external_grpc: self.advertise_external_grpc.clone(),
+        }
+    }
+
+    /// Has the server tell clients the addresses that were given for that. `external_grpc` is the listener for those outside.
+    pub(super) fn advertise<L: CommitLog>(
+        &self,
+        mut server: Server<L>,
+        external_grpc: Option<TcpListener>,
+    ) -> Server<L> {
+        if let Some(address) = &self.advertise_http {
+            server = server.advertise_http(address);
+        }
+        if let Some(address) = &self.advertise_grpc {
+            server = server.advertise_grpc(address);
+        }
+        if let (Some(listener), Some(address)) = (external_grpc, &self.advertise_external_grpc) {
+            server = server.with_external_grpc(listener, address);
+        }
+        server
+    }
+}
+
+impl Interfaces<'_> {
+    /// How many of them take connections from clients, besides those that only ask whether the server is well.
+    pub(super) fn n_for_clients(&self) -> usize {
+        2 + usize::from(self.external_grpc.is_some())
+    }
+
+    pub(super) fn bind(&self) -> Result<Ports, Failure> {
+        let clients = Listeners { http: Some(self.http.bind()?), grpc: Some(self.grpc.bind()?) };
+        let external_grpc = self.external_grpc.as_ref().map(Interface::bind).transpose()?;
+        let probes = self.health.as_ref().map(Interface::bind).transpose()?;
+        Ok(Ports { clients, external_grpc, probes, peers: None })
+    }
+}
+
+/// Parses `HOST:PORT`, and refuses what no client can connect to.
+fn parse_advertised(text: &str) -> Result<String, String> {
+    if let Some((_, address)) = text.split_once("://") {
+        return Err(format!("`{text}` has a scheme: use {}", address.trim_end_matches('/')));
+    }
+    let parts = text.rsplit_once(':').filter(|_| is_host_and_port(text));
+    let Some((host, port)) = parts.filter(|(_, port)| !port.ends_with(']')) else {
+        return Err(format!(
+            "`{text}` is not an address: use HOST:PORT such as log.example.com:8400"
+        ));
+    };
+    if port.parse() == Ok(0_u16) {
+        return Err(format!("`{text}` has no port that clients can connect to"));
+    }
+    let address: Option<IpAddr> = host.trim_matches(['[', ']']).parse().ok();
+    if address.is_some_and(|address| address.to_canonical().is_unspecified()) {
+        return Err(format!(
+            "`{host}` leads each client to its own machine: use a name or address of this one"
+        ));
+    }
+    Ok(text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_advertised_address_is_one_that_clients_can_connect_to() {
+        for text in ["log.example.com:8400", "log-0.log:80", "10.0.0.7:8400", "[2001:db8::1]:8400"]
+        {
+            assert_eq!(parse_advertised(text).as_deref(), Ok(text));
+        }
+        for (text, said) in [
+            ("0.0.0.0:8400", "its own machine"),
+            ("[::]:8400", "its own machine"),
+            ("log:0", "no port"),
+            ("https://log.example.com:8400/", "use log.example.com:8400"),
+            ("log.example.com", "HOST:PORT"),
+            ("[::1]", "HOST:PORT"),
+            ("::1:8400", "HOST:PORT"),
+            (":8400", "HOST:PORT"),
+            ("a b:1", "HOST:PORT"),
+            ("log:70000", "HOST:PORT"),
+            ("", "HOST:PORT"),
+        ] {
+            let error = parse_advertised(text).expect_err(text);
+            assert!(error.contains(said), "{text}: {error}");
+        }
+    }
+}

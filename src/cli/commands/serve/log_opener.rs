@@ -1,0 +1,106 @@
+//! Opens the log for `serve`, while the server already listens.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tokio::net::TcpListener;
+use tokio::task;
+
+use super::served_log::ServedLog;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cluster::{Node, NodeConfig};
+use crate::log::{Log, LogConfig};
+use crate::service::{DiskUse, DiskWatch, LocalLog, LocalLogConfig, Retention};
+use crate::telemetry::Metrics;
+
+/// Opens whichever log the flags name.
+pub(super) enum LogOpener {
+    Local(LocalOpener),
+    Cluster(Box<ClusterOpener>),
+}
+
+impl LogOpener {
+    pub(super) async fn run(self) -> anyhow::Result<ServedLog> {
+        match self {
+            LogOpener::Local(opener) => Ok(ServedLog::Local(Box::new(opener.run().await?))),
+            LogOpener::Cluster(opener) => Ok(ServedLog::Cluster(Box::new(opener.run().await?))),
+        }
+    }
+}
+
+/// Everything that is needed to take part in a cluster.
+pub(super) struct ClusterOpener {
+    pub(super) listener: TcpListener,
+    pub(super) config: NodeConfig,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) disk: DiskWatch,
+    pub(super) retention: Retention,
+}
+
+impl ClusterOpener {
+    /// Returns once this server belongs to a cluster, which may take until the others are there.
+    async fn run(self) -> anyhow::Result<Node> {
+        let (dir, marks) = (self.config.dir.clone(), self.disk.watermarks);
+        self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
+        let node = Node::start(self.listener, self.config, Some(Arc::clone(&self.metrics))).await?;
+        let watched = node.log().watch_disk(self.disk);
+        watched.map_err(|error| failed("start the thread for the disk", &error))?;
+        let retained = node.log().retain(self.retention);
+        retained.map_err(|error| failed("start the thread for retention", &error))?;
+        Ok(node)
+    }
+}
+
+/// Everything that is needed to open a log of this machine and to start its upkeep.
+pub(super) struct LocalOpener {
+    pub(super) dir: PathBuf,
+    pub(super) config: LogConfig,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) disk: DiskWatch,
+    pub(super) retention: Retention,
+}
+
+impl LocalOpener {
+    /// Opens the log on a thread of its own, because recovery may take a while and blocks when it reads.
+    async fn run(self) -> anyhow::Result<LocalLog> {
+        task::spawn_blocking(|| self.open()).await.map_err(|error| {
+            Failure::new(Exit::Failed, "internal", format!("opening the log failed: {error}"))
+        })?
+    }
+
+    /// Opens the log, even if it is damaged: the sound records are served.
+    fn open(self) -> anyhow::Result<LocalLog> {
+        let max_waiting_bytes = self.config.max_waiting_bytes;
+        let log = Log::open(&self.dir, self.config)?;
+        if let Some(refusal) = log.refusal() {
+            // This is an error, so that it is printed even with --quiet.
+            tracing::error!(
+                "READ-ONLY: {refusal}; records are served, appends are answered with 503; stop the server and run \
+                 `proglog repair` to see what can be done"
+            );
+            for corruption in &log.recovery().damage {
+                tracing::warn!("damaged: {corruption}");
+            }
+        }
+        let (dir, marks) = (self.dir, self.disk.watermarks);
+        self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
+        let config = LocalLogConfig { max_waiting_bytes, ..LocalLogConfig::default() };
+        let log = LocalLog::start_metered(log, &config, &self.metrics)
+            .map_err(|error| failed("start the storage thread", &error))?;
+        keep_up(&log, self.disk, self.retention)
+            .map_err(|error| failed("start the threads for upkeep", &error))?;
+        Ok(log)
+    }
+}
+
+/// Starts the threads that watch the disk and remove old segments.
+fn keep_up(log: &LocalLog, disk: DiskWatch, retention: Retention) -> io::Result<()> {
+    log.watch_disk(disk)?;
+    if retention.keeps_all() { Ok(()) } else { log.retain(retention) }
+}
+
+fn failed(action: &str, error: &io::Error) -> Failure {
+    Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
+}

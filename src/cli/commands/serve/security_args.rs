@@ -1,0 +1,197 @@
+//! Flags for encryption, logins and permissions, and the files that they name.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+
+use super::http_origin::parse_origin;
+use crate::cli::parsing::flag_requirements;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
+use crate::security::{
+    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, TokenConfig, Verifier,
+};
+use crate::server::Protection;
+
+/// Encryption, logins and permissions.
+#[derive(Args, Clone, Debug)]
+#[command(next_help_heading = "Security")]
+pub(super) struct SecurityArgs {
+    /// The server's certificate, and those between it and its authority (PEM); turns TLS on
+    #[arg(long, env = "PROGLOG_TLS_CERT", value_name = "FILE")]
+    tls_cert: Option<PathBuf>,
+
+    /// The private key of the certificate (PEM), readable only by its owner
+    #[arg(long, env = "PROGLOG_TLS_KEY", value_name = "FILE")]
+    tls_key: Option<PathBuf>,
+
+    /// Accept only clients with a certificate from these authorities (PEM): mutual TLS
+    #[arg(long, env = "PROGLOG_TLS_CLIENT_CA", value_name = "FILE")]
+    tls_client_ca: Option<PathBuf>,
+
+    /// Accept bearer tokens that this key verifies: PEM, JWKS or a secret; repeatable
+    #[arg(long, env = "PROGLOG_TOKEN_KEY", value_name = "FILE")]
+    token_key: Vec<PathBuf>,
+
+    /// The audience that tokens have to name
+    #[arg(long, env = "PROGLOG_TOKEN_AUDIENCE", value_name = "NAME")]
+    token_audience: Option<String>,
+
+    /// The issuer that tokens have to name
+    #[arg(long, env = "PROGLOG_TOKEN_ISSUER", value_name = "NAME")]
+    token_issuer: Option<String>,
+
+    /// Who may do what: one rule per line, such as `p, root, *, produce`
+    #[arg(long, env = "PROGLOG_ACL_POLICY_FILE", value_name = "FILE")]
+    acl_policy_file: Option<PathBuf>,
+
+    /// The Casbin model of the policy [default: built in; subject, log and action have to be equal]
+    #[arg(long, env = "PROGLOG_ACL_MODEL_FILE", value_name = "FILE")]
+    acl_model_file: Option<PathBuf>,
+
+    /// The name of this log in the policy
+    #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
+    log_name: String,
+
+    /// Another host name by which HTTP clients reach the server, such as that of a proxy; repeatable
+    ///
+    /// Web pages of that host may send requests. Other clients need it only if the server listens for this machine alone
+    /// and without a login.
+    #[arg(long, env = "PROGLOG_HTTP_NAME", value_name = "NAME", value_parser = parse_host_name)]
+    pub(super) http_name: Vec<String>,
+
+    /// The origin of web pages that may send requests over HTTP and read the responses (CORS), such as
+    /// https://app.example.com; repeatable
+    #[arg(long, env = "PROGLOG_HTTP_ORIGIN", value_name = "ORIGIN", value_parser = parse_origin)]
+    pub(super) http_origin: Vec<String>,
+}
+
+impl SecurityArgs {
+    /// Whether connections are encrypted and clients have to log in, so that other machines may reach the server.
+    pub(super) fn is_protected(&self) -> bool {
+        self.tls_cert.is_some() && self.tls_key.is_some() && self.knows_callers()
+    }
+
+    fn knows_callers(&self) -> bool {
+        self.tls_client_ca.is_some() || !self.token_key.is_empty()
+    }
+
+    fn check_pairs(&self) -> Result<(), Failure> {
+        let (cert, key) = (self.tls_cert.is_some(), self.tls_key.is_some());
+        let (policy, model) = (self.acl_policy_file.is_some(), self.acl_model_file.is_some());
+        let takes_tokens = !self.token_key.is_empty();
+        flag_requirements::check(&[
+            ("--tls-cert", cert, "--tls-key", key),
+            ("--tls-key", key, "--tls-cert", cert),
+            ("--tls-client-ca", self.tls_client_ca.is_some(), "--tls-cert", cert),
+            ("--token-audience", self.token_audience.is_some(), "--token-key", takes_tokens),
+            ("--token-issuer", self.token_issuer.is_some(), "--token-key", takes_tokens),
+            ("--acl-model-file", model, "--acl-policy-file", policy),
+        ])
+    }
+
+    /// Loads the files of certificates, keys and policies.
+    pub(super) fn load(&self) -> Result<Protection, Failure> {
+        self.check_pairs()?;
+        if self.acl_policy_file.is_some() && !self.knows_callers() {
+            let message = "--acl-policy-file alone lets nobody in, because no client can log in";
+            return Err(Failure::usage(message).hint("add --tls-client-ca or --token-key"));
+        }
+        let guard = Guard::new(GuardConfig {
+            verifier: self.verifier()?,
+            access_list: self.access_list()?,
+            log_name: self.log_name.clone(),
+            has_client_ca: self.tls_client_ca.is_some(),
+        });
+        Ok(Protection { tls: self.tls()?.map(Arc::new), guard: Some(Arc::new(guard)) })
+    }
+
+    fn tls(&self) -> Result<Option<ServerTls>, Failure> {
+        let (Some(cert), Some(key)) = (self.tls_cert.clone(), self.tls_key.clone()) else {
+            return Ok(None);
+        };
+        let client_ca = self.tls_client_ca.clone();
+        let files = TlsFiles { identity: IdentityFiles { cert, key }, client_ca };
+        ServerTls::load(files).map(Some).map_err(|error| unusable("tls", &error))
+    }
+
+    fn verifier(&self) -> Result<Option<Verifier>, Failure> {
+        if self.token_key.is_empty() {
+            return Ok(None);
+        }
+        let config = TokenConfig {
+            key_files: self.token_key.clone(),
+            audience: self.token_audience.clone(),
+            issuer: self.token_issuer.clone(),
+            leeway: DEFAULT_LEEWAY,
+        };
+        Verifier::new(config).map(Some).map_err(|error| unusable("key", &error))
+    }
+
+    fn access_list(&self) -> Result<Option<AccessList>, Failure> {
+        let Some(policy_file) = self.acl_policy_file.clone() else { return Ok(None) };
+        let config = AccessListConfig { policy_file, model_file: self.acl_model_file.clone() };
+        AccessList::open(config).map(Some).map_err(|error| unusable("acl", &error))
+    }
+}
+
+/// Parses a host name, which has neither a scheme nor a port.
+fn parse_host_name(text: &str) -> Result<String, String> {
+    let is_of_a_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    if text.is_empty() || !text.bytes().all(is_of_a_name) {
+        return Err(format!(
+            "`{text}` is not a name: use a host without scheme and port, such as log.example"
+        ));
+    }
+    Ok(text.to_owned())
+}
+
+/// The failure for a file that can't be used. The server doesn't start without the protection that was asked for.
+fn unusable(code: &'static str, error: &dyn std::error::Error) -> Failure {
+    Failure::new(Exit::Usage, code, error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Only {
+        #[command(flatten)]
+        security: SecurityArgs,
+    }
+
+    fn parse(words: &str) -> SecurityArgs {
+        Only::parse_from(std::iter::once("test").chain(words.split(' '))).security
+    }
+
+    #[test]
+    fn half_of_a_pair_is_refused() {
+        for (words, missing) in [
+            ("--tls-cert a --token-key k", "--tls-key"),
+            ("--tls-key a", "--tls-cert"),
+            ("--tls-client-ca a", "--tls-cert"),
+            ("--token-audience a", "--token-key"),
+            ("--token-issuer a", "--token-key"),
+            ("--acl-model-file a", "--acl-policy-file"),
+        ] {
+            let security = parse(words);
+            assert!(!security.is_protected(), "{words}");
+            let failure = security.load().expect_err(words);
+            assert!(failure.message.ends_with(&format!(" needs {missing}")), "{failure}");
+        }
+        assert!(parse("--tls-cert a --tls-key b --token-key k").is_protected());
+    }
+
+    #[test]
+    fn a_host_name_has_no_scheme_and_no_port() {
+        assert_eq!(parse_host_name("log.example"), Ok("log.example".to_owned()));
+        for bad in ["", "log.example:443", "https://log.example", "[::1]", "a b", "a/b"] {
+            assert!(parse_host_name(bad).is_err(), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! `proglog top`: watches a server, or a log in a directory. On a terminal it redraws the screen, elsewhere it prints
+//! one line per sample.
+
+mod directory;
+mod draw;
+mod figures;
+mod grpc;
+mod http;
+mod latency;
+mod lines;
+mod rates;
+mod sample;
+mod sampler;
+mod scrape;
+mod source;
+mod terminal;
+mod view;
+
+use std::io::{self, IsTerminal, Write};
+use std::time::Duration;
+
+use clap::Args;
+
+use self::source::{SampleSource, WatchTarget};
+use self::view::View;
+use crate::cli::parsing::log_target::LogTarget;
+use crate::cli::parsing::server_args::LoginArgs;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::system::signals::stop_flag;
+use crate::text::time::parse_duration;
+use crate::text::values::parse_positive;
+
+const DETAILS: &str = "\
+On a terminal it fills the screen; q, Esc or Ctrl-C ends it. Elsewhere, or with --count or --output json,
+it prints one line per update. NO_COLOR turns colors off.
+
+Rates and latencies are those since the last update; p50 and p99 are estimates from the buckets of the
+server's histograms. A dash stands for an unknown value: a directory shows no reads and latencies, and a
+server shows them only over HTTP.
+
+If a server goes away, that is shown, and it is tried again until it is back. Of several, as in
+--http a:8080,b:8080, one is watched that can be reached, and named. With access lists, --http
+needs permission for `metrics`, and for `consume` to show the committed offset and why appends are
+refused.
+
+A directory may be in use by a writer. Nothing is written to it, and no lock is held.
+
+Examples:
+  proglog top
+  proglog top --http localhost:8080
+  proglog top --http log.example:8080 --tls-ca ca.pem --token-file token --interval 5s
+  proglog top --http localhost:8080 --output json | jq .append_records_per_s
+  proglog top --count 2";
+
+/// Watch rates, latencies, offsets and disk of a server or a directory
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct TopArgs {
+    /// Watch the server at this address over HTTP, which shows everything
+    #[arg(long, env = "PROGLOG_HTTP", value_name = "HOST:PORT")]
+    http: Option<String>,
+
+    /// Watch the server at this address over gRPC, which shows offsets, segments and appends
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT")]
+    server: Option<String>,
+
+    /// Time between two updates
+    #[arg(long, env = "PROGLOG_INTERVAL", value_name = "DURATION", default_value = "1s")]
+    #[arg(value_parser = parse_interval)]
+    interval: Duration,
+
+    /// Print this many lines, then end
+    #[arg(short = 'n', long, env = "PROGLOG_COUNT", value_name = "N", value_parser = parse_positive)]
+    count: Option<u64>,
+
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+/// The error code of a server whose log isn't open yet.
+const STARTING: &str = "starting";
+
+/// The shortest interval. A shorter one would put load on what is watched.
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
+
+fn parse_interval(text: &str) -> Result<Duration, String> {
+    let interval = parse_duration(text)?;
+    if interval < MIN_INTERVAL {
+        return Err(format!("has to be at least {MIN_INTERVAL:?}"));
+    }
+    Ok(interval)
+}
+
+impl TopArgs {
+    /// Removes the servers other than `target`.
+    pub(crate) fn choose(&mut self, target: LogTarget) {
+        if matches!(target, LogTarget::Directory | LogTarget::Server) {
+            self.http = None;
+        }
+        if matches!(target, LogTarget::Directory | LogTarget::Http) {
+            self.server = None;
+        }
+    }
+
+    fn watch_target(&self, context: &Context) -> WatchTarget {
+        match (&self.http, &self.server) {
+            (Some(address), _) => WatchTarget::Http(address.clone()),
+            (None, Some(address)) => WatchTarget::Grpc(address.clone()),
+            (None, None) => WatchTarget::Directory(context.dir.clone()),
+        }
+    }
+}
+
+/// Watches until `--count` lines are printed, the reader of standard output is gone, or the user stops it.
+pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let target = args.watch_target(context);
+    let mut source = SampleSource::open(&target, &args.login)?;
+    let first = source.sample();
+    let mut view = View::new(target, args.interval);
+    // If the first sample fails, that is an error, unless the log is just being opened. Later failures are shown, since
+    // the server may come back.
+    view.take(match first {
+        Err(failure) if failure.code != STARTING => return Err(failure.into()),
+        first => first,
+    });
+    let stopping = stop_flag()?;
+    let samples = sampler::start(source, args.interval)?;
+    let is_dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
+    let wants_lines = args.count.is_some() || context.is_json() || is_dumb;
+    if wants_lines || !io::stdout().is_terminal() {
+        lines::run(&mut view, &samples, args.count, &stopping, context.is_json(), out)?;
+    } else {
+        terminal::run(&mut view, &samples, &stopping)?;
+    }
+    Ok(Exit::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interval_is_not_too_short() {
+        assert_eq!(parse_interval("100ms"), Ok(Duration::from_millis(100)));
+        for bad in ["0s", "99ms", "-1s", "often"] {
+            assert!(parse_interval(bad).is_err(), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! Samples of a server over HTTP, from its metrics and its description of the log. One connection is kept, and replaced
+//! when it breaks.
+
+use std::collections::VecDeque;
+use std::error::Error;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
+use hyper::rt::{Read, Write};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioIo;
+use serde::Deserialize;
+use tokio::runtime::Runtime;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use tonic::codegen::http::uri::Authority;
+
+use super::STARTING;
+use super::sample::Sample;
+use super::scrape::MetricValues;
+use crate::cli::reporting::client_failure::{LOG_IN, UNAUTHENTICATED};
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::blocking_client::runtime;
+use crate::client::{ClientConfig, ClientError, Token, authority, innermost};
+use crate::net;
+use crate::security::tls::{self, Alpn, TlsConnector};
+
+/// The time limit for one sample.
+const LOOK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The size limit of a response. The ones that are requested are much shorter.
+const MAX_ANSWER_BYTES: usize = 4 << 20;
+
+type BoxError = Box<dyn Error + Send + Sync>;
+
+/// A connection that is kept for the next request.
+struct KeptConnection {
+    requests: SendRequest<Empty<Bytes>>,
+    connection: JoinHandle<hyper::Result<()>>,
+}
+
+/// A server that is watched over HTTP: of several, one that can be reached.
+pub(super) struct HttpSource {
+    runtime: Runtime,
+    /// The one that is watched comes first.
+    servers: VecDeque<Server>,
+    kept: Option<KeptConnection>,
+    /// Whether to request the description of the log. A client that may see the metrics may lack the permission for it,
+    /// and should be counted as denied only once.
+    may_ask_about: bool,
+}
+
+struct Server {
+    authority: Authority,
+    tls: Option<TlsConnector>,
+    token: Option<Token>,
+}
+
+struct Answer {
+    status: StatusCode,
+    body: Bytes,
+}
+
+/// The body of an error response.
+#[derive(Deserialize)]
+struct Problem {
+    code: String,
+    detail: String,
+    hint: String,
+}
+
+impl HttpSource {
+    pub(super) fn new(address: &str, config: &ClientConfig) -> Result<HttpSource, Failure> {
+        let connector = config.tls.as_ref().map(|tls| tls.connector(config.connect_timeout));
+        let tls = connector.map(|connector| connector.speaking(Alpn::Http1));
+        let server = |address: &str| {
+            let authority = authority(address.trim(), config)?;
+            Ok(Server { authority, tls: tls.clone(), token: config.token.clone() })
+        };
+        let servers: Result<_, ClientError> = address.split(',').map(server).collect();
+        let servers = servers.map_err(|error| match error {
+            ClientError::BadAddress { .. } => Failure::from(&error).hint("such as localhost:8080"),
+            _ => Failure::from(&error),
+        })?;
+        Ok(HttpSource { runtime: runtime()?, servers, kept: None, may_ask_about: true })
+    }
+
+    /// Takes a sample of the server that was watched before, or else of the first one that responds.
+    pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
+        let HttpSource { runtime, servers, kept, may_ask_about } = self;
+        if kept.is_some() || servers.len() == 1 {
+            let sample = runtime.block_on(look_in_time(&servers[0], kept, may_ask_about));
+            if sample.is_ok() || servers.len() == 1 {
+                return sample;
+            }
+            *kept = None;
+            servers.rotate_left(1);
+        }
+        let attempts = servers.iter().enumerate().map(async |(place, server)| {
+            let (mut kept, mut may_ask_about) = (None, true);
+            let sample = look_in_time(server, &mut kept, &mut may_ask_about).await?;
+            Ok::<_, Failure>((place, sample, kept, may_ask_about))
+        });
+        let first = runtime.block_on(net::first_success(attempts.collect()));
+        let (place, sample);
+        (place, sample, *kept, *may_ask_about) = first.map_err(|mut all| all.remove(0))?;
+        servers.rotate_left(place);
+        Ok(sample)
+    }
+}
+
+async fn look_in_time(
+    server: &Server,
+    kept: &mut Option<KeptConnection>,
+    may_ask_about: &mut bool,
+) -> Result<Sample, Failure> {
+    // A connection that has timed out isn't kept: its late response would be taken for that of the next request.
+    let sample = timeout(LOOK_TIMEOUT, look(server, kept, may_ask_about)).await;
+    let late = |_| unreached(&format!("{}: {}", server.authority, net::no_response(LOOK_TIMEOUT)));
+    Ok(Sample { address: Some(server.authority.to_string()), ..sample.map_err(late)?? })
+}
+
+fn unreached(where_and_why: &str) -> Failure {
+    Failure::new(Exit::Failed, "unavailable", format!("can't reach {where_and_why}"))
+        .hint("check that the server runs and listens there for HTTP; for gRPC use --server")
+}
+
+async fn look(
+    server: &Server,
+    kept: &mut Option<KeptConnection>,
+    may_ask_about: &mut bool,
+) -> Result<Sample, Failure> {
+    let metrics = server.get(kept, "/metrics").await?;
+    if metrics.status != StatusCode::OK {
+        return Err(server.refused(&metrics));
+    }
+    // A node without a leader is worth watching, too.
+    let path = "/v1/log?allow_unconfirmed=true";
+    let about = if *may_ask_about { Some(server.get(kept, path).await?) } else { None };
+    let is_denied = |about: &Answer| {
+        about.status == StatusCode::FORBIDDEN || about.status == StatusCode::UNAUTHORIZED
+    };
+    *may_ask_about = *may_ask_about && !about.as_ref().is_some_and(is_denied);
+    let description = about.as_ref().filter(|about| about.status == StatusCode::OK);
+    let description = description.and_then(|about| serde_json::from_slice(&about.body).ok());
+    let text = String::from_utf8_lossy(&metrics.body);
+    let scraped = MetricValues::parse(&text);
+    scraped.sample(description).ok_or_else(|| match about.as_ref().and_then(Answer::problem) {
+        _ if !scraped.is_of_proglog() => server.is_another(),
+        Some(problem) if problem.code == STARTING => problem.into_failure(),
+        _ => server.has_no_log(),
+    })
+}
+
+impl Answer {
+    fn problem(&self) -> Option<Problem> {
+        serde_json::from_slice(&self.body).ok()
+    }
+}
+
+impl Problem {
+    fn into_failure(self) -> Failure {
+        Failure::new(Exit::Failed, self.code, self.detail).hint(self.hint)
+    }
+}
+
+impl Server {
+    /// Sends a request on the connection that is kept, or on a new one if that fails.
+    async fn get(&self, kept: &mut Option<KeptConnection>, path: &str) -> Result<Answer, Failure> {
+        if let Some(mut old) = kept.take()
+            && let Ok(answer) = self.send(&mut old.requests, path).await
+        {
+            *kept = Some(old);
+            return Ok(answer);
+        }
+        let (host, port) = (self.authority.host(), self.authority.port_u16().unwrap_or_default());
+        let first = net::connect(host, port, |address| self.get_at(address, path)).await;
+        let (new, answer) = first.map_err(|failed| unreached(&failed.describe(host, port)))?;
+        *kept = Some(new);
+        Ok(answer)
+    }
+
+    async fn get_at(
+        &self,
+        address: SocketAddr,
+        path: &str,
+    ) -> Result<(KeptConnection, Answer), String> {
+        let stream = tls::open(address, self.authority.host(), self.tls.as_ref()).await;
+        let stream = TokioIo::new(stream.map_err(|error| error.to_string())?);
+        let mut new = KeptConnection::begin(stream).await.map_err(|error| innermost(&error))?;
+        match self.send(&mut new.requests, path).await {
+            Ok(answer) => Ok((new, answer)),
+            Err(error) => Err(new.why(error).await),
+        }
+    }
+
+    async fn send(
+        &self,
+        requests: &mut SendRequest<Empty<Bytes>>,
+        path: &str,
+    ) -> Result<Answer, BoxError> {
+        let mut request = Request::get(path).header(HOST, self.authority.as_str());
+        if let Some(token) = &self.token {
+            let mut value = HeaderValue::from_bytes(token.current().as_bytes())?;
+            value.set_sensitive(true);
+            request = request.header(AUTHORIZATION, value);
+        }
+        requests.ready().await?;
+        let answer = requests.send_request(request.body(Empty::new())?).await?;
+        let status = answer.status();
+        let body = Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect().await?;
+        Ok(Answer { status, body: body.to_bytes() })
+    }
+
+    /// The failure for an error response, in the server's own words if it has any.
+    fn refused(&self, answer: &Answer) -> Failure {
+        let Some(problem) = answer.problem() else { return self.is_another() };
+        let hint = match problem.code.as_str() {
+            UNAUTHENTICATED => LOG_IN.to_owned(),
+            "permission_denied" => {
+                "ask the operator of the server for permission for the action `metrics`".to_owned()
+            }
+            _ => problem.hint,
+        };
+        let detail = format!("{} shows no metrics: {}", self.authority, problem.detail);
+        Problem { detail, hint, ..problem }.into_failure()
+    }
+
+    /// The failure if the log is being opened or closed. A client that may see only the metrics can't tell which.
+    fn has_no_log(&self) -> Failure {
+        let message = format!("the log of {} isn't open now", self.authority);
+        Failure::new(Exit::Failed, STARTING, message)
+            .hint("it is being opened or closed; the server's log says more")
+    }
+
+    fn is_another(&self) -> Failure {
+        let message = format!("{} shows no metrics of a log", self.authority);
+        Failure::new(Exit::Failed, "protocol", message)
+            .hint("check that the address is that of proglog's HTTP interface")
+    }
+}
+
+impl KeptConnection {
+    async fn begin<S: Read + Write + Unpin + Send + 'static>(
+        stream: S,
+    ) -> hyper::Result<KeptConnection> {
+        let (requests, connection) = handshake(stream).await?;
+        Ok(KeptConnection { requests, connection: tokio::spawn(connection) })
+    }
+
+    /// Why a request failed. If its connection has ended, the connection knows the cause.
+    async fn why(self, error: BoxError) -> String {
+        let hyper_error = error.downcast_ref::<hyper::Error>();
+        let is_over = hyper_error.is_some_and(|error| error.is_closed() || error.is_canceled());
+        if is_over && let Ok(Err(cause)) = self.connection.await {
+            return innermost(&cause);
+        }
+        innermost(&*error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::log::LogConfig;
+    use crate::server::{Listeners, ServerConfig, run, shutdown};
+    use crate::service::{LocalLog, ProgressNote, StartingLog};
+
+    #[test]
+    fn a_log_that_is_being_opened_differs_from_no_log() {
+        let (runtime, (trigger, shutdown)) = (runtime().expect("a runtime"), shutdown());
+        let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0"));
+        let listener = listener.expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        let log: StartingLog<LocalLog> =
+            StartingLog::new(&LogConfig::default(), ProgressNote::default());
+        let listeners = Listeners { http: Some(listener), grpc: None };
+        let config = ServerConfig::for_records_of(1000);
+        let served = runtime.spawn(run(listeners, Arc::new(log), config, shutdown));
+        let mut source = HttpSource::new(&address, &ClientConfig::default()).expect("a source");
+        let failure = source.sample().expect_err("there is nothing to see");
+        assert_eq!(failure.code, STARTING);
+        source.may_ask_about = false;
+        let failure = source.sample().expect_err("there is nothing to see");
+        assert_eq!((&*failure.code, failure.message.contains("isn't open now")), (STARTING, true));
+        trigger.request();
+        runtime.block_on(served).expect("it stops");
+        assert_eq!(source.sample().expect_err("nobody is there").code, "unavailable");
+    }
+}

@@ -1,0 +1,70 @@
+//! The sources of samples: a directory, or a server by one of its interfaces.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use super::directory::DirectorySource;
+use super::grpc::GrpcSource;
+use super::http::HttpSource;
+use super::sample::Sample;
+use crate::cli::parsing::server_args::LoginArgs;
+use crate::cli::reporting::failure::Failure;
+
+/// The log that is watched.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum WatchTarget {
+    Directory(PathBuf),
+    Http(String),
+    Grpc(String),
+}
+
+impl WatchTarget {
+    /// Shows the server that has answered in the place of a list of them.
+    pub(super) fn note_answer(&mut self, answering: Option<&String>) {
+        if let (WatchTarget::Http(shown) | WatchTarget::Grpc(shown), Some(answering)) =
+            (self, answering)
+        {
+            shown.clone_from(answering);
+        }
+    }
+}
+
+/// Takes samples of the target.
+pub(super) enum SampleSource {
+    Directory(DirectorySource),
+    Http(HttpSource),
+    Grpc(GrpcSource),
+}
+
+impl fmt::Display for WatchTarget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            WatchTarget::Directory(dir) => write!(f, "directory {}", dir.display()),
+            WatchTarget::Http(address) => write!(f, "server {address} (HTTP)"),
+            WatchTarget::Grpc(address) => write!(f, "server {address} (gRPC)"),
+        }
+    }
+}
+
+impl SampleSource {
+    pub(super) fn open(target: &WatchTarget, login: &LoginArgs) -> Result<SampleSource, Failure> {
+        Ok(match target {
+            WatchTarget::Directory(dir) => SampleSource::Directory(DirectorySource::open(dir)?),
+            WatchTarget::Http(address) => {
+                SampleSource::Http(HttpSource::new(address, &login.config()?)?)
+            }
+            WatchTarget::Grpc(address) => {
+                SampleSource::Grpc(GrpcSource::connect(address, login.config()?)?)
+            }
+        })
+    }
+
+    /// Takes one sample.
+    pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
+        match self {
+            SampleSource::Directory(source) => source.sample(),
+            SampleSource::Http(source) => source.sample(),
+            SampleSource::Grpc(source) => source.sample(),
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! The terminal: shows the view on all of it, reads keys, and restores it at the end.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, TryRecvError};
+use std::time::Duration;
+
+use ratatui::DefaultTerminal;
+use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
+
+use super::draw::{Palette, draw};
+use super::lines::sampler_is_gone;
+use super::sampler::SampleResult;
+use super::view::View;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::logging::ScreenGuard;
+
+/// How long to wait for a key before checking for samples and signals.
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Draws until a key or a signal ends it. Then the terminal is restored, and also after a panic.
+pub(super) fn run(
+    view: &mut View,
+    samples: &Receiver<SampleResult>,
+    stopping: &AtomicBool,
+) -> Result<(), Failure> {
+    let palette = Palette::of_environment();
+    let _screen = ScreenGuard::begin();
+    let mut terminal = ratatui::try_init().map_err(|error| {
+        // The terminal may be half initialized.
+        let _ = ratatui::try_restore();
+        failed(&error)
+    })?;
+    let watched = watch(&mut terminal, view, samples, stopping, palette);
+    let restored = ratatui::try_restore().map_err(|error| failed(&error));
+    watched.and(restored)
+}
+
+fn watch(
+    terminal: &mut DefaultTerminal,
+    view: &mut View,
+    samples: &Receiver<SampleResult>,
+    stopping: &AtomicBool,
+    palette: Palette,
+) -> Result<(), Failure> {
+    loop {
+        terminal.draw(|frame| draw(frame, view, palette)).map_err(|error| failed(&error))?;
+        loop {
+            if stopping.load(Ordering::SeqCst) {
+                return Ok(());
+            }
+            match read_input().map_err(|error| failed(&error))? {
+                TerminalInput::Enough => return Ok(()),
+                TerminalInput::Resized => break,
+                TerminalInput::Nothing => {}
+            }
+            match samples.try_recv() {
+                Ok(taken) => {
+                    view.take(taken);
+                    break;
+                }
+                Err(TryRecvError::Empty) => {}
+                Err(TryRecvError::Disconnected) => return Err(sampler_is_gone()),
+            }
+        }
+    }
+}
+
+enum TerminalInput {
+    Enough,
+    Resized,
+    Nothing,
+}
+
+fn read_input() -> io::Result<TerminalInput> {
+    if !event::poll(CHECK_INTERVAL)? {
+        return Ok(TerminalInput::Nothing);
+    }
+    Ok(match event::read()? {
+        Event::Key(key) if is_enough(key) => TerminalInput::Enough,
+        Event::Resize(_, _) => TerminalInput::Resized,
+        _ => TerminalInput::Nothing,
+    })
+}
+
+/// Whether the key ends the program. While the terminal is in use, Ctrl-C is a key like any other.
+fn is_enough(key: KeyEvent) -> bool {
+    if key.kind == KeyEventKind::Release {
+        return false;
+    }
+    match key.code {
+        KeyCode::Char('q' | 'Q') | KeyCode::Esc => true,
+        KeyCode::Char('c') => key.modifiers.contains(KeyModifiers::CONTROL),
+        _ => false,
+    }
+}
+
+fn failed(error: &io::Error) -> Failure {
+    Failure::new(Exit::Failed, "io", format!("can't use the terminal: {error}"))
+        .hint("`proglog top --count N` prints lines instead")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_that_end_it() {
+        let key = |code, modifiers| is_enough(KeyEvent::new(code, modifiers));
+        assert!(key(KeyCode::Char('q'), KeyModifiers::NONE));
+        assert!(key(KeyCode::Esc, KeyModifiers::NONE));
+        assert!(key(KeyCode::Char('c'), KeyModifiers::CONTROL));
+        assert!(!key(KeyCode::Char('c'), KeyModifiers::NONE));
+        assert!(!key(KeyCode::Enter, KeyModifiers::NONE));
+    }
+}

@@ -1,0 +1,205 @@
+//! `proglog verify`: reads the whole log and lists what is wrong; changes nothing.
+
+use std::io::Write;
+use std::path::Path;
+
+use clap::Args;
+use serde::Serialize;
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::log_failure::replace_node;
+use crate::cli::reporting::output::{binary_bytes, counted, print_json};
+use crate::cli::reporting::progress;
+use crate::cli::system::log_dir;
+use crate::log::member::MemberLog;
+use crate::log::{self, Finding, FindingKind, Report, Verdict};
+
+const DETAILS: &str = "\
+Checks every frame, checksum, offset and timestamp, and that each index agrees with its store. Safe
+while a writer runs; records that it has not committed yet aren't checked.
+
+Exit codes: 0 sound, 7 sound but needs recovery (the next writer does it), 3 damaged.
+
+Examples:
+  proglog verify
+  proglog --dir backup verify --output json | jq .findings";
+
+/// Check the whole log and list what is wrong; changes nothing
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct VerifyArgs {}
+
+/// Prints the findings, then a summary in one line.
+pub(crate) fn run(
+    _args: VerifyArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
+    if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
+        return Err(log_dir::failure(&context.dir).into());
+    }
+    if context.is_json() {
+        print_json(out, &VerifyDocument::new(&report))?;
+    } else {
+        print_text(&report, out)?;
+        advise(&report, context);
+    }
+    Ok(match report.verdict() {
+        Verdict::Sound => Exit::Done,
+        Verdict::NeedsRecovery => Exit::NeedsRecovery,
+        Verdict::Damaged => Exit::Damaged,
+    })
+}
+
+/// Shows a progress bar while `verify` reads the whole log.
+pub(crate) fn with_progress<T>(
+    context: &Context,
+    verify: impl FnOnce(&(dyn Fn(u64) + Sync)) -> T,
+) -> T {
+    let bar = progress::of_bytes(context, "verifying", store_bytes(&context.dir));
+    let verified = verify(&|bytes| bar.inc(bytes));
+    bar.finish_and_clear();
+    verified
+}
+
+/// The size of all stores, for the progress bar. Errors are ignored, because nothing else depends on it.
+fn store_bytes(dir: &Path) -> Option<u64> {
+    let is_store = |path: &Path| path.extension().is_some_and(|extension| extension == "store");
+    let entries = dir.read_dir().ok()?.flatten();
+    Some(
+        entries
+            .filter(|entry| is_store(&entry.path()))
+            .filter_map(|entry| entry.metadata().ok())
+            .map(|metadata| metadata.len())
+            .sum(),
+    )
+}
+
+const fn word(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Sound => "sound",
+        Verdict::NeedsRecovery => "needs recovery",
+        Verdict::Damaged => "damaged",
+    }
+}
+
+fn print_text(report: &Report, out: &mut impl Write) -> std::io::Result<()> {
+    for finding in &report.findings {
+        writeln!(
+            out,
+            "segment {}, position {}, offset {}: {}: {}",
+            finding.segment,
+            finding.position,
+            finding.offset,
+            finding.kind.as_str(),
+            crate::text::printable::printable(&finding.message)
+        )?;
+    }
+    writeln!(out, "{}", sentence(report))?;
+    out.flush()
+}
+
+fn sentence(report: &Report) -> String {
+    let mut sentence = format!(
+        "{}, {}, {}: {}",
+        counted(report.segments, "segment"),
+        counted(report.records, "record"),
+        binary_bytes(report.store_bytes),
+        word(report.verdict())
+    );
+    if !report.findings.is_empty() {
+        let n_findings = report.findings.len() as u64 + report.untold;
+        sentence += &format!(", {}", counted(n_findings, "finding"));
+    }
+    if report.untold > 0 {
+        sentence += &format!(", {} of them not shown", report.untold);
+    }
+    if report.unchecksummed > 0 {
+        sentence += &format!("; {} without a checksum", report.unchecksummed);
+    }
+    if report.lost > 0 {
+        sentence += &format!("; {} given up by a repair", counted(report.lost, "record"));
+    }
+    if report.live_writer {
+        sentence += "; a writer is at work";
+    }
+    sentence
+}
+
+/// Says what can be done. `repair` refuses the log of a cluster's server.
+fn advise(report: &Report, context: &Context) {
+    let is_of_cluster = MemberLog::exists_in(&context.dir).unwrap_or(false)
+        || report.findings.iter().any(|finding| finding.kind == FindingKind::MemberFile);
+    context.note(match report.verdict() {
+        Verdict::Sound if report.findings.is_empty() => return,
+        Verdict::Sound => "move files that aren't the log's out of its directory",
+        Verdict::NeedsRecovery if is_of_cluster => "the server puts this right when it starts",
+        Verdict::NeedsRecovery => {
+            "the next append puts this right, and so does `proglog repair --yes`"
+        }
+        Verdict::Damaged if is_of_cluster => return context.note(&replace_node(&context.dir)),
+        Verdict::Damaged => "intact records stay readable; `proglog repair` shows what can be done",
+    });
+}
+
+/// The report as JSON.
+#[derive(Serialize)]
+struct VerifyDocument<'a> {
+    verdict: &'static str,
+    segments: u64,
+    records: u64,
+    bytes: u64,
+    lowest_offset: u64,
+    next_offset: u64,
+    unchecksummed: u64,
+    lost: u64,
+    live_writer: bool,
+    findings: Vec<FindingDocument<'a>>,
+    findings_not_shown: u64,
+}
+
+#[derive(Serialize)]
+struct FindingDocument<'a> {
+    kind: &'static str,
+    damage: bool,
+    segment: u64,
+    position: u64,
+    offset: u64,
+    message: &'a str,
+}
+
+impl<'a> VerifyDocument<'a> {
+    fn new(report: &'a Report) -> VerifyDocument<'a> {
+        VerifyDocument {
+            verdict: match report.verdict() {
+                Verdict::NeedsRecovery => "needs_recovery",
+                verdict => word(verdict),
+            },
+            segments: report.segments,
+            records: report.records,
+            bytes: report.store_bytes,
+            lowest_offset: report.lowest_offset.0,
+            next_offset: report.next_offset.0,
+            unchecksummed: report.unchecksummed,
+            lost: report.lost,
+            live_writer: report.live_writer,
+            findings: report.findings.iter().map(FindingDocument::new).collect(),
+            findings_not_shown: report.untold,
+        }
+    }
+}
+
+impl<'a> FindingDocument<'a> {
+    fn new(finding: &'a Finding) -> FindingDocument<'a> {
+        FindingDocument {
+            kind: finding.kind.as_str(),
+            damage: finding.kind.is_damage(),
+            segment: finding.segment.0,
+            position: finding.position.0,
+            offset: finding.offset.0,
+            message: &finding.message,
+        }
+    }
+}

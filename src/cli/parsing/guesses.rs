@@ -1,0 +1,253 @@
+//! Guesses what words mean that proglog doesn't know: `tail`, `read -10`, `verify DIR`, `append -m hello`.
+//!
+//! Only words that clap has refused come here, so a guess never changes the meaning of a valid command. A guess that
+//! only reads and has one meaning is run. Any other is suggested in the error.
+
+mod line;
+mod table;
+
+use std::ffi::{OsStr, OsString};
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use clap::Command;
+
+use self::line::{next_is_value, separated};
+use self::table::{FILTERS, FLAGS, Flag, READERS, RECORD_FLAGS, SUBCOMMANDS, Value};
+use crate::cli::reporting::output::quoted;
+use crate::cli::system::log_dir::is_log;
+use crate::text::offset_spec::OffsetSpec;
+
+/// A valid command in place of the one that was typed.
+#[derive(Debug, Default)]
+pub(crate) struct Guess {
+    /// Words that were given as files, but are probably meant as a record.
+    records: Vec<OsString>,
+    /// The words after `proglog`.
+    words: Vec<OsString>,
+    /// The program that the output is piped to, with its arguments.
+    filter: Vec<OsString>,
+    /// Whether the command only reads and nothing else can be meant, so that it may run without asking.
+    pub(crate) is_safe: bool,
+}
+
+impl Guess {
+    /// Guesses the meaning of a command line, whose first word is the program's name.
+    pub(crate) fn of(root: Command, words: &[OsString]) -> Option<Guess> {
+        let mut guess = Guess::default();
+        let mut words: Vec<OsString> =
+            words.iter().skip(1).flat_map(|word| separated(word)).collect();
+        if words.first().and_then(|word| line::value_of(&["-N"], word.to_str()?)).is_some() {
+            words.insert(0, "read".into());
+        }
+        let mut rest = words.iter().map(OsString::as_os_str);
+        let typed = loop {
+            let word = rest.next()?;
+            if !is_flag(word) {
+                break word.to_str()?;
+            }
+            guess.take_flag(word, &mut rest, &[&root], "", "")?;
+        };
+        if typed == "version" {
+            return Some(Guess { words: vec!["--version".into()], is_safe: true, ..guess });
+        }
+        if typed == "help" {
+            let typed = rest.next()?.to_str()?;
+            let (_, real, _) = SUBCOMMANDS.iter().find(|(names, ..)| names.contains(&typed))?;
+            return Some(Guess {
+                words: vec![real.into(), "--help".into()],
+                is_safe: true,
+                ..guess
+            });
+        }
+        if is_log(typed) {
+            guess.set("--dir", typed.as_ref());
+            guess.words.push("read".into());
+            return Some(guess);
+        }
+        if FILTERS.contains(&typed) {
+            return Some(guess.filtered(typed, rest));
+        }
+        let known = SUBCOMMANDS.iter().find(|(names, ..)| names.contains(&typed));
+        let (real, defaults) = known.map_or((typed, &[][..]), |(_, real, flags)| (real, flags));
+        let subcommand = root.find_subcommand(real)?;
+        guess.words.push(real.into());
+        let help = rest.clone().find(|word| *word == "--help" || *word == "-h");
+        if let Some(help) = help.filter(|_| typed != real) {
+            guess.words.push(help.into());
+            return Some(Guess { is_safe: true, ..guess });
+        }
+        guess.is_safe = READERS.contains(&real);
+        while let Some(word) = rest.next() {
+            if guess.take_flag(word, &mut rest, &[subcommand, &root], typed, real).is_none() {
+                guess.take_bare(word, real)?;
+            }
+        }
+        for (long, short, value) in defaults {
+            if !guess.has(long, short) {
+                guess.words.push(long.into());
+                guess.words.extend((!value.is_empty()).then(|| value.into()));
+            }
+        }
+        Some(guess)
+    }
+
+    /// The command that appends the words that `append` was given as files, if they neither are files nor look like it.
+    pub(crate) fn of_record(
+        root: Command,
+        words: &[OsString],
+        files: &[PathBuf],
+    ) -> Option<String> {
+        if files.is_empty() || files.iter().any(|file| file.as_os_str() == "-" || is_file(file)) {
+            return None;
+        }
+        Guess::of(root, words).map(|guess| guess.to_string())
+    }
+
+    /// The words to run, the program's name first.
+    pub(crate) fn to_words(&self) -> Vec<OsString> {
+        std::iter::once("proglog".into()).chain(self.words.iter().cloned()).collect()
+    }
+
+    /// The guess for a filter that was typed as a subcommand, such as `proglog grep -i error`: pipes the log to the
+    /// filter.
+    fn filtered<'a>(mut self, program: &str, rest: impl Iterator<Item = &'a OsStr>) -> Guess {
+        let (logs, rest): (Vec<&OsStr>, Vec<&OsStr>) = rest.partition(|word| is_log(word));
+        logs.into_iter().for_each(|log| self.set("--dir", log));
+        self.words.push("read".into());
+        self.filter =
+            std::iter::once(program.into()).chain(rest.into_iter().map(Into::into)).collect();
+        self
+    }
+
+    /// Adds a flag of proglog, or the one that `word` stands for, and its value. `None` if there is no such flag.
+    fn take_flag<'a>(
+        &mut self,
+        word: &OsStr,
+        rest: &mut (impl Iterator<Item = &'a OsStr> + Clone),
+        commands: &[&Command],
+        typed: &str,
+        real: &str,
+    ) -> Option<()> {
+        let text = word.to_str()?;
+        let fits = |flag: &&Flag| flag.0.is_empty() || flag.0 == typed || flag.0 == real;
+        let mut flags = FLAGS.iter().filter(fits);
+        if let Some((flag, attached)) =
+            flags.find_map(|flag| Some((flag, line::value_of(flag.1, text)?)))
+        {
+            let value = match (attached, flag.2) {
+                (Some(value), _) => value.to_owned(),
+                (None, Value::None) => String::new(),
+                (None, Value::Word) => rest.next()?.to_str()?.to_owned(),
+                (None, Value::Number(default)) => {
+                    let next = rest.clone().next().and_then(OsStr::to_str);
+                    match next.filter(|word| line::is_number(word)) {
+                        Some(number) => {
+                            rest.next();
+                            number.to_owned()
+                        }
+                        None => default.to_owned(),
+                    }
+                }
+            };
+            self.set(flag.3, OsStr::new(&flag.4(&value)));
+            return Some(());
+        }
+        if real == "append"
+            && let Some(attached) = line::value_of(&RECORD_FLAGS, text)
+        {
+            self.records
+                .push(attached.map_or_else(|| rest.next(), |value| Some(value.as_ref()))?.into());
+            return Some(());
+        }
+        let has_value = next_is_value(text, commands)?;
+        let next = rest.clone().next().and_then(OsStr::to_str).filter(|_| has_value);
+        if typed == "read"
+            && ["-n", "--count"].contains(&text)
+            && let Some(newest) = next.filter(|next| line::value_of(&["-N"], next).is_some())
+        {
+            rest.next();
+            self.set("--offset", newest.as_ref());
+            return Some(());
+        }
+        self.words.push(word.into());
+        self.words.extend(rest.by_ref().take(usize::from(has_value)).map(Into::into));
+        Some(())
+    }
+
+    /// Adds a word that isn't a flag. `None` if it has no meaning here.
+    fn take_bare(&mut self, word: &OsStr, real: &str) -> Option<()> {
+        let text = word.to_str().unwrap_or_default();
+        match real {
+            _ if is_flag(word) => return None,
+            "append" if is_file(Path::new(word)) => self.words.push(word.into()),
+            "append" => self.records.push(word.into()),
+            _ if text == "help" => self.words.push("--help".into()),
+            "read" if !is_log(word) && OffsetSpec::parse(text).is_ok() => {
+                // `read 5` may mean one record, or all from offset 5 on.
+                self.is_safe &= !line::is_number(text);
+                self.set("--offset", word);
+            }
+            "serve" | "repair" | "truncate" => self.set("--dir", word),
+            _ if READERS.contains(&real) => {
+                self.is_safe &= is_log(word) && !self.has("--dir", "-d");
+                self.set("--dir", word);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// Adds a flag and its value. The two ends of a range, from `--since` and `--until`, become one `--offset`.
+    fn set(&mut self, flag: &str, value: &OsStr) {
+        let is_end = |value: &OsStr| value.as_encoded_bytes().starts_with(b":");
+        let before = self.words.iter().position(|word| word == "--offset").map(|at| at + 1);
+        if flag == "--offset"
+            && let Some(before) = before.and_then(|at| self.words.get_mut(at))
+            && is_end(before) != is_end(value)
+        {
+            let (start, end) = if is_end(value) { (&**before, value) } else { (value, &**before) };
+            *before = [start, end].into_iter().collect();
+            return;
+        }
+        self.words.push(flag.into());
+        self.words.extend((!value.is_empty()).then(|| value.into()));
+    }
+
+    fn has(&self, long: &str, short: &str) -> bool {
+        let starts = |word: &OsString, start: &str| word.to_string_lossy().starts_with(start);
+        self.words.iter().any(|word| starts(word, long) || starts(word, short))
+    }
+}
+
+/// Prints the whole command line, quoted for a shell.
+impl fmt::Display for Guess {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.records.is_empty() {
+            let record = self.records.join(OsStr::new(" "));
+            let is_plain = !is_flag(&record) && !record.to_string_lossy().contains('\\');
+            let printing = if is_plain { "echo" } else { "printf '%s\\n'" };
+            write!(f, "{printing} {} | ", quoted(&record))?;
+        }
+        f.write_str("proglog")?;
+        self.words.iter().try_for_each(|word| write!(f, " {}", quoted(word)))?;
+        if !self.filter.is_empty() {
+            f.write_str(" |")?;
+        }
+        self.filter.iter().try_for_each(|word| write!(f, " {}", quoted(word)))
+    }
+}
+
+fn is_flag(word: &OsStr) -> bool {
+    word.len() > 1 && word.as_encoded_bytes().starts_with(b"-")
+}
+
+/// Whether the path names a file, or looks like a misspelled file name.
+fn is_file(path: &Path) -> bool {
+    let text = path.to_string_lossy();
+    let has_extension = path.extension().is_some_and(|extension| !extension.is_empty());
+    path.exists() || !text.contains(' ') && (has_extension || text.contains('/'))
+}
+
+#[cfg(test)]
+mod tests;

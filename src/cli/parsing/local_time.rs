@@ -1,0 +1,50 @@
+//! Times without a time zone are read as local time of this machine, and a note names the zone.
+
+use std::env;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use crate::cli::reporting::context::Context;
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::time_point::TimePoint;
+
+/// Parses the value of `--offset`.
+pub(crate) fn offset_spec(text: &str) -> Result<OffsetSpec, String> {
+    OffsetSpec::parse_in(text, zone)
+}
+
+/// Parses a time, as it follows an `@`.
+pub(crate) fn time_point(text: &str) -> Result<TimePoint, String> {
+    TimePoint::parse(text, zone)
+}
+
+/// Prints a note for each time that was read as local time.
+pub(crate) fn note(context: &Context, times: impl IntoIterator<Item = TimePoint>) {
+    for time in times {
+        if let TimePoint::InZone(micros) = time
+            && let Some(time) = in_full(micros)
+        {
+            context.note(&format!("a time without a zone is local time: {time}"));
+        }
+    }
+}
+
+/// Formats a time with its UTC offset and the name of the zone.
+fn in_full(micros: u64) -> Option<String> {
+    let time = Timestamp::from_microsecond(i64::try_from(micros).ok()?).ok()?;
+    Some(time.to_zoned(zone().ok()?).to_string())
+}
+
+fn zone() -> Result<TimeZone, String> {
+    let named = env::var("TZ").ok().filter(|name| !name.is_empty());
+    match (TimeZone::try_system(), named) {
+        (Ok(zone), _) => Ok(zone),
+        // This happens in a container without time zone files.
+        (Err(_), None) => Ok(TimeZone::UTC),
+        (Err(_), Some(name)) => Err(format!(
+            "the time zone of TZ={name} isn't known on this machine: end the time with Z or an offset such as \
+             +02:00"
+        )),
+    }
+}

@@ -1,0 +1,41 @@
+//! Subcommands and flags that a build with only the feature `directory` lacks.
+
+use clap::error::{ContextKind, ContextValue};
+
+use crate::cli::reporting::failure::Failure;
+
+/// The words that need the feature `program`. `--server` and `--http` are flags of both builds, since the environment
+/// may set them.
+const OF_PROGRAM: [&str; 12] = [
+    "top",
+    "serve",
+    "token",
+    "acl",
+    "certs",
+    "--clients",
+    "--retry-for",
+    "--tls-ca",
+    "--client-cert",
+    "--client-key",
+    "--tls-server-name",
+    "--token-file",
+];
+
+/// Whether other builds know this subcommand or flag, but not this one.
+pub(crate) fn is_missing(word: &str) -> bool {
+    !cfg!(feature = "program") && OF_PROGRAM.contains(&word)
+}
+
+/// The failure for a word that clap refuses, if only this build doesn't know it.
+pub(crate) fn failure(refusal: &clap::Error) -> Option<Failure> {
+    let kinds = [ContextKind::InvalidSubcommand, ContextKind::InvalidArg];
+    let Some(ContextValue::String(word)) = kinds.iter().find_map(|kind| refusal.get(*kind)) else {
+        return None;
+    };
+    is_missing(word).then(|| Failure::usage(sentence(word)))
+}
+
+/// Says that this build lacks a subcommand or a flag.
+pub(crate) fn sentence(word: &str) -> String {
+    format!("this build of proglog has no `{word}`: build it with default features")
+}

@@ -1,0 +1,25 @@
+//! Flags, configuration and help.
+//!
+//! - Shared flags: `log_args`, `server_args`, `log_target` (directory or server), `local_time`, `flag_requirements`.
+//! - `settings` merges the command line, the environment and the configuration file.
+//! - Usage errors: `usage_error`, `guesses` (suggestions), `missing` (features that this build lacks).
+//! - Help layout: `help_text`, `short_help`.
+
+pub(super) mod flag_requirements;
+pub(super) mod guesses;
+pub(super) mod help_text;
+pub(super) mod local_time;
+pub(super) mod log_args;
+pub(super) mod log_target;
+pub(super) mod missing;
+pub(super) mod settings;
+pub(super) mod short_help;
+pub(super) mod usage_error;
+
+#[cfg(feature = "program")]
+pub(super) mod server_args;
+
+#[cfg(not(feature = "program"))]
+pub(super) mod no_server_args;
+#[cfg(not(feature = "program"))]
+pub(super) use no_server_args as server_args;

@@ -1,0 +1,34 @@
+//! Replaces `server_args` in a build with only the feature `directory`. The flags are hidden and reject every address.
+//! Without them, `PROGLOG_SERVER` would be ignored and records would go to a directory instead.
+
+use clap::Args;
+
+use super::missing::sentence;
+
+/// An address of a server. There is none.
+#[derive(Clone, Debug)]
+pub(crate) enum Address {}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ServerArgs {
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", hide = true)]
+    #[arg(value_parser = refuse_server)]
+    pub(crate) server: Option<Address>,
+}
+
+pub(crate) use ServerArgs as CallArgs;
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct HttpArgs {
+    #[arg(long, env = "PROGLOG_HTTP", value_name = "HOST:PORT", hide = true)]
+    #[arg(value_parser = refuse_http)]
+    pub(crate) http: Option<Address>,
+}
+
+fn refuse_server(_address: &str) -> Result<Address, String> {
+    Err(sentence("--server"))
+}
+
+fn refuse_http(_address: &str) -> Result<Address, String> {
+    Err(sentence("--http"))
+}

@@ -1,0 +1,175 @@
+//! Flags that name a server to use instead of a directory, and that say how to reach it.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use tokio::runtime::Runtime;
+
+use super::flag_requirements;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::blocking_client::{BlockingClient, runtime};
+use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig, Token};
+use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
+use crate::text::time::parse_duration;
+use crate::text::values::parse_positive;
+
+/// How long a single call is tried again by default: long enough for a server that is just starting.
+const SHORT_PATIENCE: Duration = Duration::from_secs(3);
+
+/// Flags for a log that is reached through a server.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct ServerArgs {
+    /// Use the server at this address (gRPC) instead of a directory; for a cluster, list all: a:8400,b:8400
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT")]
+    pub(crate) server: Option<String>,
+
+    /// How long to try again when the server can't be reached [default: 30s once it has answered, with --follow
+    /// forever; 3s for `cluster`]
+    #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
+    retry_for: Option<Duration>,
+
+    #[command(flatten)]
+    login: LoginArgs,
+}
+
+/// Flags for measuring a server instead of this machine's disk.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct CallArgs {
+    /// Call the server at this address, over gRPC
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT")]
+    pub(crate) server: Option<String>,
+
+    /// Number of clients that call the server at once, in the second run
+    #[arg(long, env = "PROGLOG_CLIENTS", value_name = "N", default_value = "64")]
+    #[arg(value_parser = parse_positive)]
+    pub(crate) clients: u64,
+}
+
+/// The flag for measuring a server over HTTP.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct HttpArgs {
+    /// Call the server at this address, over HTTP
+    #[arg(long, env = "PROGLOG_HTTP", value_name = "HOST:PORT", conflicts_with = "server")]
+    pub(crate) http: Option<String>,
+}
+
+/// Flags by which the client identifies itself and recognizes the server.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct LoginArgs {
+    /// Connect with TLS, and accept only servers with a certificate from these authorities (PEM)
+    #[arg(long, env = "PROGLOG_TLS_CA", value_name = "FILE")]
+    tls_ca: Option<PathBuf>,
+
+    /// The client's certificate (PEM), for servers that require one
+    #[arg(long, env = "PROGLOG_CLIENT_CERT", value_name = "FILE")]
+    client_cert: Option<PathBuf>,
+
+    /// The private key of the client's certificate (PEM), readable only by its owner
+    #[arg(long, env = "PROGLOG_CLIENT_KEY", value_name = "FILE")]
+    client_key: Option<PathBuf>,
+
+    /// The name in the server's certificate, if it isn't the host of the address
+    #[arg(long, env = "PROGLOG_TLS_SERVER_NAME", value_name = "NAME")]
+    tls_server_name: Option<String>,
+
+    /// A file with a bearer token, readable only by its owner [default: the token in PROGLOG_TOKEN]
+    #[arg(long, env = "PROGLOG_TOKEN_FILE", value_name = "FILE")]
+    token_file: Option<PathBuf>,
+}
+
+impl LoginArgs {
+    fn tls(&self) -> Result<Option<Arc<ClientTls>>, Failure> {
+        let (cert, key) = (self.client_cert.is_some(), self.client_key.is_some());
+        let (ca, name) = (self.tls_ca.is_some(), self.tls_server_name.is_some());
+        flag_requirements::check(&[
+            ("--client-cert", cert, "--client-key", key),
+            ("--client-key", key, "--client-cert", cert),
+            ("--client-cert", cert, "--tls-ca", ca),
+            ("--tls-server-name", name, "--tls-ca", ca),
+        ])?;
+        let Some(ca) = self.tls_ca.clone() else { return Ok(None) };
+        let identity = self.client_cert.clone().zip(self.client_key.clone());
+        let identity = identity.map(|(cert, key)| IdentityFiles { cert, key });
+        let options = ClientTlsOptions { ca, identity, server_name: self.tls_server_name.clone() };
+        let tls = ClientTls::load(options);
+        let tls = tls.map_err(|error| Failure::new(Exit::Usage, "tls", error.to_string()))?;
+        Ok(Some(Arc::new(tls)))
+    }
+
+    fn token(&self) -> Result<Option<Token>, Failure> {
+        let variable = std::env::var("PROGLOG_TOKEN").ok().filter(|token| !token.is_empty());
+        let token = match (&self.token_file, variable) {
+            (Some(path), _) => Token::file(path),
+            (None, Some(token)) => Token::fixed(&token),
+            (None, None) => return Ok(None),
+        };
+        token.map(Some).map_err(|error| Failure::new(Exit::Usage, "token", error.to_string()))
+    }
+}
+
+impl LoginArgs {
+    /// The configuration of a client that uses these flags.
+    pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
+        let (tls, token) = (self.tls()?, self.token()?);
+        Ok(ClientConfig { tls, token, ..ClientConfig::default() })
+    }
+}
+
+impl ServerArgs {
+    /// A client of the server that the flags name, or else of the one at `default`, and the runtime for its calls.
+    pub(crate) fn client(&self, default: &str) -> Result<(Runtime, Client), Failure> {
+        let total = self.retry_for.unwrap_or(SHORT_PATIENCE);
+        let retry = RetryConfig { total, ..RetryConfig::default() };
+        let config = ClientConfig { retry, ..self.login.config()? };
+        let runtime = runtime()?;
+        let address = self.server.as_deref().unwrap_or(default);
+        let client = runtime.block_on(async { Client::lazy(address, config) });
+        Ok((runtime, client.map_err(|error| Failure::from(&error))?))
+    }
+
+    /// Connects to the server at `address`, as [`BlockingClient::connect`] says. With `follows`, later calls are
+    /// retried forever unless `--retry-for` is given.
+    pub(crate) fn connect(
+        &self,
+        address: &str,
+        follows: bool,
+        times: &[u64],
+    ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
+        let default = if follows { Duration::MAX } else { RetryConfig::default().total };
+        let total = self.retry_for.unwrap_or(default);
+        let retry = RetryConfig { total, ..RetryConfig::default() };
+        let config = ClientConfig { retry, ..self.login.config()? };
+        let connected =
+            BlockingClient::connect(address, config, self.retry_for.unwrap_or_default(), times);
+        connected.map_err(|mut failure| {
+            if failure.code == "unavailable" && self.retry_for.is_none() {
+                let hint = failure.hint.get_or_insert_default();
+                hint.push_str("; --retry-for 1m waits for a server that is being started");
+            }
+            failure
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn half_of_a_login_is_refused_wherever_it_comes_from() {
+        let file = |name: &str| Some(PathBuf::from(name));
+        let none = LoginArgs::default;
+        for (login, said) in [
+            (LoginArgs { client_cert: file("a"), tls_ca: file("b"), ..none() }, "--client-key"),
+            (LoginArgs { client_key: file("a"), tls_ca: file("b"), ..none() }, "--client-cert"),
+            (LoginArgs { client_cert: file("a"), client_key: file("b"), ..none() }, "--tls-ca"),
+            (LoginArgs { tls_server_name: Some("a".to_owned()), ..none() }, "--tls-ca"),
+        ] {
+            let failure = login.config().expect_err(said);
+            assert!(failure.message.ends_with(&format!(" needs {said}")), "{failure}");
+        }
+    }
+}

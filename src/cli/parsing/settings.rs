@@ -1,0 +1,263 @@
+//! `--config FILE`: values from a TOML file become the defaults of their flags. So the command line and the environment
+//! win over the file, and every flag has a key without any code for it.
+//!
+//! ```toml
+//! dir = "/var/lib/proglog"      # global flags at the top, by their long names
+//! [append]                      # flags of a subcommand in a table with its name
+//! fsync = "interval:1s"
+//! ```
+
+mod environment;
+mod file_text;
+pub(crate) mod home;
+mod near_misses;
+mod sources;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use clap::builder::OsStr;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, ArgAction, Command};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+pub(crate) use self::environment::{matches, name_variables};
+pub(crate) use self::near_misses::warn_of_near_misses;
+pub(crate) use self::sources::{Setting, SettingSource, Settings};
+use super::missing;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+
+/// A configuration file whose values are in use, and the lines of its keys.
+#[derive(Debug)]
+pub(crate) struct ConfigFile {
+    path: PathBuf,
+    /// Line numbers by key, with the key's table, as in `serve.http-addr`.
+    lines: BTreeMap<String, usize>,
+}
+
+/// Makes the values of the file the defaults of `command`.
+pub(crate) fn with_config_file(
+    command: Command,
+    path: &Path,
+) -> Result<(Command, ConfigFile), Failure> {
+    with_config(command, path, &file_text::read(path)?)
+}
+
+fn with_config(
+    command: Command,
+    path: &Path,
+    text: &str,
+) -> Result<(Command, ConfigFile), Failure> {
+    // Check values without the environment, so that its mistakes aren't blamed on the file.
+    let root = environment::without_environment(command.clone());
+    let mut file = ConfigReader { path: path.into(), text, root, lines: BTreeMap::new() };
+    let table = DeTable::parse(text)
+        .map_err(|error| file.malformed(error.span().unwrap_or_default(), error.message()))?;
+    let command = file.apply(command, table.get_ref(), &mut Vec::new())?;
+    Ok((command, ConfigFile { path: file.path, lines: file.lines }))
+}
+
+struct ConfigReader<'a> {
+    path: PathBuf,
+    text: &'a str,
+    /// The unchanged command, to check values with.
+    root: Command,
+    /// The lines of the keys that were applied.
+    lines: BTreeMap<String, usize>,
+}
+
+impl ConfigReader<'_> {
+    /// Applies one table to its command. `subcommands` is the path from the top to that command.
+    fn apply(
+        &mut self,
+        mut command: Command,
+        table: &DeTable<'_>,
+        subcommands: &mut Vec<String>,
+    ) -> Result<Command, Failure> {
+        for (key, value) in table {
+            let name = key.get_ref().as_ref();
+            if let DeValue::Table(table) = value.get_ref() {
+                if missing::is_missing(name) {
+                    continue;
+                }
+                let Some(subcommand) = command.find_subcommand(name).cloned() else {
+                    return Err(self.unknown(&command, key.span(), name, subcommands));
+                };
+                subcommands.push(name.to_owned());
+                let subcommand = self.apply(subcommand, table, subcommands)?;
+                subcommands.pop();
+                command = command.mut_subcommand(name, |_| subcommand);
+                continue;
+            }
+            let Some(arg) = find_arg(&command, name) else {
+                return Err(self.unknown(&command, key.span(), name, subcommands));
+            };
+            let values = self.values(arg, name, value, subcommands)?;
+            let id = arg.get_id().clone();
+            self.lines.insert(dotted(subcommands, name), self.line(&key.span()));
+            command =
+                command.mut_arg(id, |arg| arg.default_values(values.into_iter().map(OsStr::from)));
+        }
+        Ok(command)
+    }
+
+    /// The key's values as they would be written on the command line.
+    fn values(
+        &self,
+        arg: &Arg,
+        name: &str,
+        value: &Spanned<DeValue<'_>>,
+        subcommands: &[String],
+    ) -> Result<Vec<String>, Failure> {
+        let list = match value.get_ref() {
+            DeValue::Array(array) if matches!(arg.get_action(), ArgAction::Append) => {
+                array.iter().collect()
+            }
+            _ => vec![value],
+        };
+        let mut values = Vec::new();
+        for value in list {
+            let text = scalar(arg, value.get_ref()).and_then(|text| home::expanded(arg, text));
+            let text = match text {
+                Ok(text) => text,
+                Err(reason) => return Err(self.bad(value.span(), name, subcommands, &reason)),
+            };
+            if let Some(reason) = self.refusal(arg, name, &text, subcommands) {
+                return Err(self.bad(value.span(), name, subcommands, &reason));
+            }
+            values.push(text);
+        }
+        Ok(values)
+    }
+
+    /// Why the flag refuses a value, if it does. This is checked here because clap panics if a default is invalid.
+    fn refusal(&self, arg: &Arg, name: &str, text: &str, subcommands: &[String]) -> Option<String> {
+        if !arg.get_action().takes_values() {
+            return None;
+        }
+        let words = std::iter::once("proglog".to_owned())
+            .chain(subcommands.iter().cloned())
+            .chain([format!("--{name}={text}")]);
+        let error = self.root.clone().try_get_matches_from(words).err()?;
+        let Some(ContextValue::String(blamed)) = error.get(ContextKind::InvalidArg) else {
+            return None;
+        };
+        // clap names the flag as in the usage: `--fsync <POLICY>`.
+        if blamed.split([' ', '=', '[']).next()?.strip_prefix("--") != Some(name) {
+            return None;
+        }
+        match error.kind() {
+            ErrorKind::ValueValidation => Some(
+                std::error::Error::source(&error).map_or_else(String::new, ToString::to_string),
+            ),
+            ErrorKind::InvalidValue => Some(match error.get(ContextKind::ValidValue) {
+                Some(ContextValue::Strings(valid)) if !valid.is_empty() => {
+                    format!("`{text}` is not one of {}", valid.join(", "))
+                }
+                _ => format!("`{text}` is not a valid value"),
+            }),
+            _ => None,
+        }
+    }
+
+    fn unknown(
+        &self,
+        command: &Command,
+        span: Range<usize>,
+        name: &str,
+        subcommands: &[String],
+    ) -> Failure {
+        let keys: Vec<&str> = command.get_arguments().filter_map(key_of).collect();
+        let tables: Vec<String> = command
+            .get_subcommands()
+            .filter(|subcommand| has_keys(subcommand))
+            .map(|subcommand| format!("[{}]", subcommand.get_name()))
+            .collect();
+        let message = format!("unknown key `{}`", dotted(subcommands, name));
+        let known = [keys.join(", "), tables.join(", ")];
+        let known: Vec<String> = known.into_iter().filter(|names| !names.is_empty()).collect();
+        self.failure(span, &message).hint(format!("known here: {}", known.join("; ")))
+    }
+
+    fn bad(&self, span: Range<usize>, name: &str, subcommands: &[String], reason: &str) -> Failure {
+        self.failure(span, &format!("bad value for `{}`: {reason}", dotted(subcommands, name)))
+    }
+
+    /// The failure for a file that isn't valid TOML.
+    fn malformed(&self, span: Range<usize>, message: &str) -> Failure {
+        let line = self.text.lines().nth(self.line(&span) - 1).unwrap_or_default();
+        let failure = self.failure(span, message);
+        match file_text::strange_character(line) {
+            Some(hint) => failure.hint(hint),
+            None => failure,
+        }
+    }
+
+    fn failure(&self, span: Range<usize>, message: &str) -> Failure {
+        let line = self.line(&span);
+        let path = self.path.display().to_string();
+        Failure::new(Exit::Usage, "config", format!("{path}, line {line}: {message}"))
+            .field("path", path)
+            .field("line", line as u64)
+    }
+
+    fn line(&self, span: &Range<usize>) -> usize {
+        let before = self.text.get(..span.start).unwrap_or(self.text);
+        before.matches('\n').count() + 1
+    }
+}
+
+fn dotted(subcommands: &[String], name: &str) -> String {
+    subcommands.iter().map(String::as_str).chain([name]).collect::<Vec<_>>().join(".")
+}
+
+fn find_arg<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
+    command.get_arguments().find(|arg| key_of(arg) == Some(name))
+}
+
+/// The flag's key in the file. `None` for flags that only make sense on the command line.
+fn key_of(arg: &Arg) -> Option<&str> {
+    arg.get_long().filter(|long| {
+        !matches!(
+            *long,
+            "config" | "check-config" | "help" | "version" | "yes" | "accept-loss" | "force"
+        )
+    })
+}
+
+fn has_keys(command: &Command) -> bool {
+    command.get_arguments().any(|arg| key_of(arg).is_some())
+        || command.get_subcommands().any(has_keys)
+}
+
+/// A TOML value as text, if the flag can take it.
+fn scalar(arg: &Arg, value: &DeValue<'_>) -> Result<String, String> {
+    let is_switch = matches!(arg.get_action(), ArgAction::SetTrue);
+    match value {
+        DeValue::Boolean(switch) if is_switch => Ok(switch.to_string()),
+        _ if is_switch => Err("use true or false".into()),
+        DeValue::Integer(number) if matches!(arg.get_action(), ArgAction::Count) => {
+            let count: Result<u8, _> = number.to_string().parse();
+            count.map(|count| count.to_string()).map_err(|_| "use a small number".into())
+        }
+        _ if matches!(arg.get_action(), ArgAction::Count) => Err("use a small number".into()),
+        DeValue::String(text) => Ok(text.clone().into_owned()),
+        DeValue::Integer(number) => integer(number.as_str(), number.radix()),
+        DeValue::Float(number) => Ok(number.to_string()),
+        DeValue::Boolean(_) => Err("it takes a value, not true or false".into()),
+        DeValue::Datetime(_) => Err("write the time as a string".into()),
+        DeValue::Array(_) => Err("it takes one value, not a list".into()),
+        DeValue::Table(_) => Err("it takes one value, not a table".into()),
+    }
+}
+
+fn integer(digits: &str, radix: u32) -> Result<String, String> {
+    let number = i128::from_str_radix(digits, radix);
+    number.map(|number| number.to_string()).map_err(|_| format!("`{digits}` is too large"))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,25 @@
+//! What the program prints, and how it exits.
+//!
+//! - Results: `output` (text and JSON), `streams` (standard streams), `context` (the global flags).
+//! - Errors: `failure` and `exit` (exit codes); `log_failure` and `client_failure` add hints to library errors.
+//! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`.
+
+pub(super) mod context;
+pub(super) mod exit;
+pub(super) mod failure;
+pub(super) mod log_failure;
+pub(super) mod logging;
+pub(super) mod output;
+pub(super) mod progress;
+pub(super) mod recovery_notes;
+pub(super) mod streams;
+
+#[cfg(feature = "program")]
+pub(super) mod client_failure;
+#[cfg(feature = "program")]
+pub(super) mod traces;
+
+#[cfg(not(feature = "program"))]
+pub(super) mod no_traces;
+#[cfg(not(feature = "program"))]
+pub(super) use no_traces as traces;

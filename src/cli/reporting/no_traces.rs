@@ -1,0 +1,30 @@
+//! Replaces `traces` in a build with only the feature `directory`: nothing is exported.
+
+use tracing_subscriber::layer::Identity;
+
+/// The target of the log's spans, which diagnostics leave out.
+pub(crate) const SPANS: &str = "proglog::spans";
+
+/// An exporter. There is none.
+#[derive(Debug)]
+pub(crate) enum Traces {}
+
+#[derive(Debug, Default)]
+pub(crate) struct TracesSetup {
+    pub(crate) traces: Option<Traces>,
+    pub(crate) warnings: Vec<String>,
+}
+
+pub(crate) fn start() -> TracesSetup {
+    TracesSetup::default()
+}
+
+impl Traces {
+    pub(crate) fn layer(&self) -> Identity {
+        match *self {}
+    }
+
+    pub(crate) fn finish(self) {
+        match self {}
+    }
+}

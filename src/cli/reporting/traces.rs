@@ -1,0 +1,96 @@
+//! Exports traces as the variables `OTEL_*` ask for: over gRPC or HTTP, with or without TLS.
+
+mod authorities;
+mod variables;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper_util::client::legacy::connect::HttpConnector;
+use opentelemetry_otlp::{SpanExporter, WithExportConfig, WithHttpConfig, WithTonicConfig};
+use tonic::transport::Endpoint;
+
+use self::variables::{Destination, Protocol, Variables};
+use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions};
+use crate::telemetry::{HttpExport, TracesResource};
+
+pub(crate) use crate::telemetry::{SPANS, Traces};
+
+/// The export of traces, if it was started, and warnings about the variables.
+#[derive(Debug, Default)]
+pub(crate) struct TracesSetup {
+    pub(crate) traces: Option<Traces>,
+    /// A sentence for each variable that is wrong or has no effect.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// Starts to export traces if the environment says where to.
+pub(crate) fn start() -> TracesSetup {
+    let variables = Variables::of_process();
+    let destination = match variables.destination() {
+        Ok(Some(destination)) => destination,
+        Ok(None) => return TracesSetup::default(),
+        Err(reason) => {
+            return TracesSetup { traces: None, warnings: vec![without_traces(&reason)] };
+        }
+    };
+    let mut warnings = variables.not_followed();
+    let resource = if variables.name_the_service() {
+        TracesResource::FromEnvironment
+    } else {
+        TracesResource::Named("proglog")
+    };
+    let started = Traces::start_with(resource, || exporter(&destination));
+    let traces = started.inspect_err(|reason| warnings.push(without_traces(&reason.to_string())));
+    TracesSetup { traces: traces.ok(), warnings }
+}
+
+fn without_traces(reason: &str) -> String {
+    format!("no traces are sent: {reason}")
+}
+
+/// Has to be called within the runtime that will run the exporter's connections.
+fn exporter(destination: &Destination) -> Result<SpanExporter, Box<dyn std::error::Error>> {
+    let Destination { protocol, endpoint, timeout } = destination;
+    let tls = destination.is_encrypted().then(load_tls).transpose()?;
+    Ok(match (protocol, tls) {
+        (Protocol::Grpc, None) => {
+            SpanExporter::builder().with_tonic().with_endpoint(endpoint).build()?
+        }
+        (Protocol::Grpc, Some(tls)) => {
+            let channel = Endpoint::from_shared(endpoint.clone())?.timeout(*timeout);
+            let channel = channel.connect_with_connector_lazy(tls.connector(*timeout));
+            SpanExporter::builder().with_tonic().with_channel(channel).build()?
+        }
+        (Protocol::Http, None) => over_http(destination, HttpExport::new(tcp(*timeout), *timeout))?,
+        (Protocol::Http, Some(tls)) => {
+            let connector = tls.connector(*timeout).speaking(Alpn::Http1);
+            over_http(destination, HttpExport::new(connector, *timeout))?
+        }
+    })
+}
+
+fn over_http(
+    destination: &Destination,
+    client: impl opentelemetry_http::HttpClient + 'static,
+) -> Result<SpanExporter, opentelemetry_otlp::ExporterBuildError> {
+    SpanExporter::builder()
+        .with_http()
+        .with_http_client(client)
+        .with_protocol(opentelemetry_otlp::Protocol::HttpBinary)
+        .with_endpoint(&destination.endpoint)
+        .build()
+}
+
+fn tcp(timeout: Duration) -> HttpConnector {
+    let mut tcp = HttpConnector::new();
+    tcp.set_connect_timeout(Some(timeout));
+    tcp
+}
+
+fn load_tls() -> Result<Arc<ClientTls>, String> {
+    let variables = Variables::of_process();
+    let ca = variables.authorities().map_or_else(authorities::of_system, Ok)?;
+    let options = ClientTlsOptions { ca, identity: variables.identity()?, server_name: None };
+    ClientTls::load(options).map(Arc::new).map_err(|error| error.to_string())
+}

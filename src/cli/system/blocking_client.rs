@@ -1,0 +1,63 @@
+//! A gRPC client for subcommands, which aren't async: its calls block.
+
+use std::future::Future;
+use std::time::Duration;
+
+use tokio::runtime::{Builder, Runtime};
+
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
+
+/// A client and the runtime that its calls run on.
+pub(crate) struct BlockingClient {
+    runtime: Runtime,
+    pub(crate) client: Client,
+}
+
+impl BlockingClient {
+    /// Connects, and requests the state of the log and its offsets at `times`. The inner result is the server's answer,
+    /// which may be a refusal.
+    ///
+    /// While the server can't be reached, this first request is retried for `patience`. Zero reports a mistyped address
+    /// at once.
+    pub(crate) fn connect(
+        address: &str,
+        config: ClientConfig,
+        patience: Duration,
+        times: &[u64],
+    ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
+        let runtime = runtime()?;
+        let is_hasty = patience < config.retry.total;
+        let retry = RetryConfig { total: patience, ..config.retry.clone() };
+        let client = runtime.block_on(async { Client::lazy(address, config) });
+        let client = client.map_err(|error| Failure::from(&error))?;
+        let mut answer = runtime.block_on(client.with_retry(retry).info(times));
+        // The server can be reached and asks to try again later, perhaps because it is opening its log. So the usual time for
+        // retries applies.
+        if is_hasty
+            && let Err(ClientError::Refused(refusal)) = &answer
+            && refusal.retry_after.is_some()
+        {
+            answer = runtime.block_on(client.info(times));
+        }
+        if let Err(error) = &answer
+            && !matches!(error, ClientError::Refused(_))
+        {
+            return Err(Failure::from(error));
+        }
+        Ok((BlockingClient { runtime, client }, answer))
+    }
+
+    pub(crate) fn block_on<F: Future>(&self, future: F) -> F::Output {
+        self.runtime.block_on(future)
+    }
+}
+
+/// A runtime with one worker thread, which keeps the connection alive while the program waits for input.
+pub(crate) fn runtime() -> Result<Runtime, Failure> {
+    let built = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    built.map_err(|error| {
+        Failure::new(Exit::Failed, "io", format!("can't start the runtime: {error}"))
+    })
+}

@@ -1,0 +1,102 @@
+//! Whether there is a log in a directory, and the failure if there is none: `--dir` may name the wrong directory, or its
+//! volume may not be mounted.
+
+use std::fs::DirEntry;
+use std::path::{Path, PathBuf};
+
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{counted, quoted};
+use crate::log::member::MemberLog;
+use crate::log::{self, LogError, LogReader};
+
+/// The number of subdirectories that are searched for logs.
+const MAX_DIRECTORIES: usize = 1000;
+
+/// The number of names that are read in each of them.
+const MAX_NAMES: usize = 1000;
+
+/// Whether there is a log at this path: a directory with a store.
+pub(crate) fn is_log(path: impl AsRef<Path>) -> bool {
+    has_store(path.as_ref(), usize::MAX)
+}
+
+/// Fails if a directory has no segment. Every log has one, because the writer that starts it creates the first at once.
+pub(crate) fn check(log: &LogReader, dir: &Path) -> Result<(), Failure> {
+    if has_log(log) { Ok(()) } else { Err(failure(dir)) }
+}
+
+/// Checks a directory for a command that waits for records. An empty one is accepted, because a log may still be started
+/// in it. Returns whether it is empty.
+pub(crate) fn check_waiting(log: &LogReader, dir: &Path) -> Result<bool, Failure> {
+    match has_log(log) {
+        true => Ok(false),
+        false if n_other_files(dir) == 0 && logs_below(dir).is_empty() => Ok(true),
+        false => Err(failure(dir)),
+    }
+}
+
+/// Whether the reader has found a log. A running writer counts, because it may be about to create the first segment.
+fn has_log(log: &LogReader) -> bool {
+    !log.segments().is_empty() || !log.recovery().is_clean() || log.has_writer()
+}
+
+/// The number of files that belong neither to a log nor to the system. Without a segment, these are all that `verify`
+/// finds.
+fn n_other_files(dir: &Path) -> u64 {
+    log::verify(dir, &|_| {}).map_or(0, |report| report.findings.len() as u64)
+}
+
+/// The failure for a directory without a log. It names what the directory holds instead.
+pub(crate) fn failure(dir: &Path) -> Failure {
+    // A node that has lost all of its segments.
+    if let Err(error @ (LogError::NodeDamaged { .. } | LogError::MemberDamaged { .. })) =
+        MemberLog::summary(dir)
+    {
+        return Failure::from(&error);
+    }
+    let name = dir.display();
+    let (message, hint) = match (logs_below(dir).as_slice(), n_other_files(dir)) {
+        ([], 0) => (
+            format!("{name} is empty: there is no log in it"),
+            "if a volume belongs there, check that it is mounted; `proglog append` starts a new log"
+                .to_owned(),
+        ),
+        ([], n_files) => (
+            format!("{name} holds no log, but {}", counted(n_files, "other file")),
+            "name the directory of a log with --dir".to_owned(),
+        ),
+        ([log], _) => (
+            format!("{name} holds no log, but {} does", log.display()),
+            format!("name it with --dir {}", quoted(log.as_os_str())),
+        ),
+        (logs @ [first, ..], _) => (
+            format!(
+                "{name} holds no log, but {} directories in it do",
+                logs.len()
+            ),
+            format!("name the one that you mean, such as --dir {}", quoted(first.as_os_str())),
+        ),
+    };
+    Failure::new(Exit::Failed, "no_such_log", message).hint(hint).field("dir", name.to_string())
+}
+
+/// The subdirectories that hold a log. One that can't be read is skipped.
+fn logs_below(dir: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = dir.read_dir() else { return Vec::new() };
+    let below = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir());
+    let mut logs: Vec<PathBuf> =
+        below.take(MAX_DIRECTORIES).filter(|path| has_store(path, MAX_NAMES)).collect();
+    logs.sort();
+    logs
+}
+
+/// Whether a store is among the first `max_names` names in a directory.
+fn has_store(dir: &Path, max_names: usize) -> bool {
+    let is_store = |entry: DirEntry| {
+        let name = entry.file_name();
+        let base = name.to_str().and_then(|name| name.strip_suffix(".store"));
+        base.is_some_and(|base| base.parse::<u64>().is_ok())
+    };
+    dir.read_dir().is_ok_and(|entries| entries.flatten().take(max_names).any(is_store))
+}

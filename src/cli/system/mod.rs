@@ -1,0 +1,13 @@
+//! The process and its surroundings.
+//!
+//! - `signals` handles SIGINT and SIGTERM, and `file_limit` the limit on open files.
+//! - `log_dir` recognizes a log directory; `log_files` keeps a log's files from being used as input or output.
+//! - `blocking_client` wraps the async gRPC client for synchronous commands.
+
+pub(super) mod file_limit;
+pub(super) mod log_dir;
+pub(super) mod log_files;
+pub(super) mod signals;
+
+#[cfg(feature = "program")]
+pub(super) mod blocking_client;
