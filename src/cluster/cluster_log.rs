@@ -24,9 +24,9 @@ use super::runtime::machine::spawn_blocking;
 use crate::log::member::MemberLog;
 use crate::log::{CommittedLog, DEFAULT_MAX_WAITING_BYTES, Durability, LogError, Offset};
 use crate::service::{
-    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Keeper, LogDetails, LogInfo,
-    Meter, PendingAppend, PeriodicThread, Queue, QueueLimits, RETENTION_TICK, Record, Retention,
-    ScanLimits, ServiceError, read_chunk,
+    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
+    PendingAppend, PeriodicThread, Queue, QueueLimits, RETENTION_TICK, Record, Retention,
+    RetentionEnforcer, ScanLimits, ServiceError, read_chunk,
 };
 use crate::telemetry::Metrics;
 use crate::wire::peers::{self, TruncateRequest};
@@ -61,8 +61,8 @@ impl ClusterLog {
         let (queue, waiting) = Queue::new(QueueLimits {
             max_waiting_bytes: u32::try_from(DEFAULT_MAX_WAITING_BYTES).unwrap_or(u32::MAX),
             max_waiting_batches: 4096,
-            room_wait: Duration::from_secs(5),
-            answer_wait: Some(LEADER_WAIT),
+            enqueue_timeout: Duration::from_secs(5),
+            append_timeout: Some(LEADER_WAIT),
         });
         let meter = Meter::new(metrics.cloned());
         let courier = Courier::new(member.clone(), meter.clone()).run(waiting);
@@ -130,8 +130,8 @@ impl ClusterLog {
             return Ok(());
         }
         let log = LedLog { member: self.member.clone(), runtime: Handle::current() };
-        let mut keeper = Keeper::new(retention, log);
-        let work = move || keeper.tick();
+        let mut enforcer = RetentionEnforcer::new(retention, log);
+        let work = move || enforcer.tick();
         self.add_thread(PeriodicThread::start("proglog-retain", RETENTION_TICK, work)?);
         Ok(())
     }

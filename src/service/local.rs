@@ -20,7 +20,7 @@ use super::log_state::StatePublisher;
 use super::meter::Meter;
 use super::periodic::PeriodicThread;
 use super::queue::{Queue, QueueLimits};
-use super::retention::keeper::{Keeper, TICK};
+use super::retention::enforcer::{RetentionEnforcer, TICK};
 use super::writer::Answerer;
 use super::{
     Batch, Chunk, CommitLog, DiskWatch, LogDetails, LogInfo, PendingAppend, Record, Retention,
@@ -99,8 +99,8 @@ impl LocalLog {
         let (queue, waiting) = Queue::new(QueueLimits {
             max_waiting_bytes: u32::try_from(config.max_waiting_bytes).unwrap_or(u32::MAX),
             max_waiting_batches: config.max_waiting_batches.max(1),
-            room_wait: config.room_wait,
-            answer_wait: None,
+            enqueue_timeout: config.room_wait,
+            append_timeout: None,
         });
         let publisher = Arc::new(StatePublisher::new(Arc::clone(&log)));
         let (storage_log, storage_publisher) = (Arc::clone(&log), Arc::clone(&publisher));
@@ -139,8 +139,8 @@ impl LocalLog {
     /// # Errors
     /// The system can't start a thread.
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
-        let mut keeper = Keeper::new(retention, Arc::clone(&self.log));
-        let work = move || keeper.tick();
+        let mut enforcer = RetentionEnforcer::new(retention, Arc::clone(&self.log));
+        let work = move || enforcer.tick();
         self.add_upkeep(PeriodicThread::start("proglog-retain", TICK, work)?);
         Ok(())
     }

@@ -49,7 +49,7 @@ impl Observer for MetricsObserver {
 pub(crate) struct Meter(Option<Arc<Metrics>>);
 
 /// An acknowledged batch, as it is counted.
-pub(crate) struct AppendFigures {
+pub(crate) struct AppendStats {
     pub(crate) n_records: u64,
     /// Bytes of values, keys and headers.
     pub(crate) content_bytes: u64,
@@ -71,11 +71,11 @@ impl Meter {
     }
 
     /// Counts batches that are acknowledged now.
-    pub(crate) fn appended(&self, batches: impl Iterator<Item = AppendFigures>) {
+    pub(crate) fn appended(&self, batches: impl Iterator<Item = AppendStats>) {
         let Some(metrics) = self.metrics() else { return };
         let now = Instant::now();
         let mut appends = Appends::default();
-        for AppendFigures { n_records, content_bytes, started } in batches {
+        for AppendStats { n_records, content_bytes, started } in batches {
             let took_ns = started.map_or(0, |started| (now - started).as_nanos() as u64);
             appends.note(n_records, content_bytes, took_ns);
         }

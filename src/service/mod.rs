@@ -32,6 +32,9 @@ mod retention;
 mod starting;
 mod writer;
 
+pub(crate) use self::retention::enforcer::{
+    RetainedLog, RetentionEnforcer, TICK as RETENTION_TICK,
+};
 pub(crate) use append_span::AppendSpan;
 pub(crate) use chunk::read as read_chunk;
 pub use chunk::{Chunk, Missing, ScanLimits};
@@ -43,13 +46,12 @@ pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART};
 pub use info::{LogDetails, LogInfo};
 pub use local::{LocalLog, LocalLogConfig};
 pub use meter::observer;
-pub(crate) use meter::{AppendFigures, Meter};
+pub(crate) use meter::{AppendStats, Meter};
 pub use pending::{AppendAnswer, PendingAppend};
 pub(crate) use periodic::PeriodicThread;
 pub(crate) use queue::{Job, Queue, QueueLimits};
 pub use record::{Batch, BatchSize, NewRecord, Record};
 pub use retention::Retention;
-pub(crate) use retention::keeper::{Keeper, RetainedLog, TICK as RETENTION_TICK};
 pub use starting::{ProgressNote, StartingLog};
 
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};

@@ -34,9 +34,9 @@ pub(crate) struct QueueLimits {
     pub(crate) max_waiting_bytes: u32,
     pub(crate) max_waiting_batches: usize,
     /// How long a caller waits for room before it gets [`ServiceError::Busy`].
-    pub(crate) room_wait: Duration,
+    pub(crate) enqueue_timeout: Duration,
     /// How long a caller waits before its batch is worth giving up. The queue itself gives none up.
-    pub(crate) answer_wait: Option<Duration>,
+    pub(crate) append_timeout: Option<Duration>,
 }
 
 /// The room for one batch: a slot of the channel, and bytes of the semaphore.
@@ -66,7 +66,7 @@ impl Queue {
         started: Option<std::time::Instant>,
     ) -> Result<PendingAppend, ServiceError> {
         let span = AppendSpan::begin();
-        let deadline = self.limits.answer_wait.map(|wait| Instant::now() + wait);
+        let deadline = self.limits.append_timeout.map(|wait| Instant::now() + wait);
         // The storage thread goes on until the last sender is dropped, so a job sent through this one is written.
         let jobs = self.jobs.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let jobs = jobs.ok_or(ServiceError::Closed)?;
@@ -75,7 +75,7 @@ impl Queue {
         let (slot, room) = match self.try_take_room(&jobs, bytes) {
             Some(taken) => taken,
             None => {
-                let wait = timeout(self.limits.room_wait, self.take_room(jobs, bytes));
+                let wait = timeout(self.limits.enqueue_timeout, self.take_room(jobs, bytes));
                 wait.await.map_err(|_| self.busy())??
             }
         };
@@ -128,8 +128,8 @@ mod tests {
         QueueLimits {
             max_waiting_bytes: 1000,
             max_waiting_batches: 2,
-            room_wait: Duration::from_millis(20),
-            answer_wait: None,
+            enqueue_timeout: Duration::from_millis(20),
+            append_timeout: None,
         }
     }
 
@@ -166,7 +166,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_closed_queue_keeps_what_it_took_and_refuses_the_rest() {
-        let (queue, mut waiting) = Queue::new(QueueLimits { room_wait: Duration::MAX, ..limits() });
+        let (queue, mut waiting) =
+            Queue::new(QueueLimits { enqueue_timeout: Duration::MAX, ..limits() });
         queue.push(batch(900), None).await.expect("fits");
         let (blocked, ()) = tokio::join!(queue.push(batch(900), None), async { queue.close() });
         assert!(matches!(blocked, Err(ServiceError::Closed)), "{blocked:?}");

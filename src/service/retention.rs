@@ -7,7 +7,7 @@
 //! Nowhere else does the time of day decide whether records are kept. So [`clock`] checks whether it is plausible.
 
 mod clock;
-pub(super) mod keeper;
+pub(super) mod enforcer;
 
 use std::time::Duration;
 

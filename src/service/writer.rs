@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 
 use super::ServiceError;
 use super::append_span::AppendSpan;
-use super::meter::{AppendFigures, Meter};
+use super::meter::{AppendStats, Meter};
 use super::queue::Job;
 use crate::log::{self, Append, Appended, LogError};
 
@@ -114,7 +114,7 @@ impl Answerer {
 
 fn give_all(answers: Answers, meter: &Meter) {
     let acknowledged = answers.iter().filter(|(_, answer)| answer.is_ok());
-    meter.appended(acknowledged.map(|(job, _)| AppendFigures {
+    meter.appended(acknowledged.map(|(job, _)| AppendStats {
         n_records: job.batch.records.len() as u64,
         content_bytes: job.size.content_bytes,
         started: job.started,

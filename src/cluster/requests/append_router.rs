@@ -18,7 +18,7 @@ use super::in_flight::{DueVerdict, DueVerdicts};
 use crate::cluster::member::append_result::{Verdict, no_leader};
 use crate::cluster::member::local_member::Member;
 use crate::log::{Appended, Durability};
-use crate::service::{AppendFigures, AppendSpan, Batch, Job, Meter, ServiceError};
+use crate::service::{AppendSpan, AppendStats, Batch, Job, Meter, ServiceError};
 use crate::telemetry::TraceContext;
 
 /// How long a batch waits for a leader, before its client has to send it again.
@@ -209,7 +209,7 @@ impl Letter {
             Verdict::Appended(first_offset) => {
                 let content_bytes = self.job.size.content_bytes;
                 let started = self.job.started;
-                meter.appended([AppendFigures { n_records, content_bytes, started }].into_iter());
+                meter.appended([AppendStats { n_records, content_bytes, started }].into_iter());
                 let last_offset = crate::log::Offset(first_offset.0 + n_records - 1);
                 Ok(Appended { first_offset, last_offset, durability: Durability::Fsync })
             }
@@ -237,8 +237,8 @@ mod tests {
         Queue::new(QueueLimits {
             max_waiting_bytes: 100_000,
             max_waiting_batches,
-            room_wait: Duration::ZERO,
-            answer_wait: Some(LEADER_WAIT),
+            enqueue_timeout: Duration::ZERO,
+            append_timeout: Some(LEADER_WAIT),
         })
     }
 

@@ -15,8 +15,8 @@ fn queue() -> (Queue, mpsc::Receiver<Job>) {
     Queue::new(QueueLimits {
         max_waiting_bytes: 1 << 20,
         max_waiting_batches: 100,
-        room_wait: Duration::MAX,
-        answer_wait: None,
+        enqueue_timeout: Duration::MAX,
+        append_timeout: None,
     })
 }
 

@@ -9,7 +9,7 @@ use super::{Retention, SegmentFacts};
 use crate::log::{Ends, Log, LogError, Offset, Record, SegmentInfo};
 use crate::text::time::now_us;
 
-/// The time between two calls of [`Keeper::tick`].
+/// The time between two calls of [`RetentionEnforcer::tick`].
 pub(crate) const TICK: Duration = Duration::from_secs(1);
 
 /// A log whose old segments may be removed.
@@ -44,7 +44,7 @@ impl RetainedLog for Arc<Log> {
 }
 
 #[derive(Debug)]
-pub(crate) struct Keeper<L> {
+pub(crate) struct RetentionEnforcer<L> {
     retention: Retention,
     log: L,
     clock: Clock,
@@ -55,10 +55,17 @@ pub(crate) struct Keeper<L> {
     last_check: Option<(Instant, Offset)>,
 }
 
-impl<L: RetainedLog> Keeper<L> {
-    pub(crate) fn new(retention: Retention, log: L) -> Keeper<L> {
+impl<L: RetainedLog> RetentionEnforcer<L> {
+    pub(crate) fn new(retention: Retention, log: L) -> RetentionEnforcer<L> {
         let (clock, times) = (Clock::default(), BTreeMap::new());
-        Keeper { retention, log, clock, times, started: Instant::now(), last_check: None }
+        RetentionEnforcer {
+            retention,
+            log,
+            clock,
+            times,
+            started: Instant::now(),
+            last_check: None,
+        }
     }
 
     /// Checks the log if the pause is over, or if it has started a new segment since the last check.

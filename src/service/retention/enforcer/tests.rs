@@ -25,13 +25,17 @@ fn fill(log: &Log) {
     (0..20).for_each(|number| append(log, NOW_US - 10 * MINUTE_US + number / 2 * MINUTE_US));
 }
 
-fn keeper(log: &Arc<Log>, max_age: Option<Duration>, max_bytes: Option<u64>) -> Keeper<Arc<Log>> {
-    Keeper::new(Retention { max_age, max_bytes }, Arc::clone(log))
+fn enforcer(
+    log: &Arc<Log>,
+    max_age: Option<Duration>,
+    max_bytes: Option<u64>,
+) -> RetentionEnforcer<Arc<Log>> {
+    RetentionEnforcer::new(Retention { max_age, max_bytes }, Arc::clone(log))
 }
 
-fn check_at(keeper: &mut Keeper<Arc<Log>>, wall_us: u64) {
-    let reading = ClockReading { wall_us, running: keeper.started.elapsed() };
-    keeper.check(&keeper.log.segments(), reading).expect("checked");
+fn check_at(enforcer: &mut RetentionEnforcer<Arc<Log>>, wall_us: u64) {
+    let reading = ClockReading { wall_us, running: enforcer.started.elapsed() };
+    enforcer.check(&enforcer.log.segments(), reading).expect("checked");
 }
 
 const MINUTES_5: Option<Duration> = Some(Duration::from_secs(300));
@@ -42,15 +46,15 @@ fn old_segments_go_and_the_active_one_stays() {
     let log = open(&dir);
     fill(&log);
     assert_eq!(log.segments().len(), 10);
-    let mut keeper = keeper(&log, MINUTES_5, None);
+    let mut enforcer = enforcer(&log, MINUTES_5, None);
     // The newest record of the fifth segment is six minutes old, that of the sixth five.
-    check_at(&mut keeper, NOW_US);
+    check_at(&mut enforcer, NOW_US);
     assert_eq!(log.lowest_offset(), Offset(10));
-    check_at(&mut keeper, NOW_US);
+    check_at(&mut enforcer, NOW_US);
     assert_eq!(log.lowest_offset(), Offset(10));
-    check_at(&mut keeper, NOW_US + MINUTE_US);
+    check_at(&mut enforcer, NOW_US + MINUTE_US);
     assert_eq!(log.lowest_offset(), Offset(12));
-    check_at(&mut keeper, NOW_US + 50 * MINUTE_US);
+    check_at(&mut enforcer, NOW_US + 50 * MINUTE_US);
     assert_eq!((log.lowest_offset(), log.segments().len()), (Offset(18), 1));
     assert_eq!(log.read(Offset(19)).expect("kept").value, [7; 400]);
 }
@@ -60,13 +64,13 @@ fn a_clock_that_jumps_by_years_removes_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = open(&dir);
     fill(&log);
-    let mut keeper = keeper(&log, Some(Duration::from_secs(86_400)), None);
-    check_at(&mut keeper, NOW_US);
+    let mut enforcer = enforcer(&log, Some(Duration::from_secs(86_400)), None);
+    check_at(&mut enforcer, NOW_US);
     let later_us = NOW_US + 100_000 * HOUR_US;
-    check_at(&mut keeper, later_us);
+    check_at(&mut enforcer, later_us);
     append(&log, later_us);
-    check_at(&mut keeper, later_us);
-    check_at(&mut keeper, NOW_US);
+    check_at(&mut enforcer, later_us);
+    check_at(&mut enforcer, NOW_US);
     assert_eq!(log.lowest_offset(), Offset(0));
 }
 
@@ -77,7 +81,7 @@ fn the_newest_segments_that_fit_stay() {
     fill(&log);
     let max_bytes = 3 * log.size_bytes() / 10 + 10;
     // The time of day doesn't matter for a limit in bytes.
-    check_at(&mut keeper(&log, None, Some(max_bytes)), 0);
+    check_at(&mut enforcer(&log, None, Some(max_bytes)), 0);
     assert_eq!(log.lowest_offset(), Offset(14));
     assert!(log.size_bytes() <= max_bytes);
 }
@@ -87,11 +91,11 @@ fn it_checks_when_the_log_starts_a_segment() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = open(&dir);
     fill(&log);
-    let mut keeper = keeper(&log, None, Some(log.size_bytes()));
-    keeper.tick();
+    let mut enforcer = enforcer(&log, None, Some(log.size_bytes()));
+    enforcer.tick();
     assert_eq!(log.lowest_offset(), Offset(0));
     append(&log, NOW_US);
-    keeper.tick();
+    enforcer.tick();
     assert_eq!(log.lowest_offset(), Offset(2), "the time for the next check has not come");
 }
 
@@ -106,9 +110,9 @@ fn a_segment_whose_newest_record_is_damaged_goes_with_the_next() {
     let last = bytes.len() - 1;
     bytes[last] ^= 1;
     std::fs::write(&store, bytes).expect("written");
-    let mut keeper = keeper(&log, MINUTES_5, None);
-    check_at(&mut keeper, NOW_US - 4 * MINUTE_US - MINUTE_US / 2);
+    let mut enforcer = enforcer(&log, MINUTES_5, None);
+    check_at(&mut enforcer, NOW_US - 4 * MINUTE_US - MINUTE_US / 2);
     assert_eq!(log.lowest_offset(), Offset(0));
-    check_at(&mut keeper, NOW_US);
+    check_at(&mut enforcer, NOW_US);
     assert_eq!(log.lowest_offset(), Offset(10));
 }
