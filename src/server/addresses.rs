@@ -13,17 +13,17 @@ pub(super) struct Addresses {
 
 /// Where clients of one gRPC listener reach the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Entrance {
+pub(super) enum GrpcEndpoint {
     /// From the network of the servers, at this `HOST:PORT`.
     Internal(String),
     /// From outside, where addresses of that network lead nowhere.
     External(String),
 }
 
-impl Entrance {
+impl GrpcEndpoint {
     pub(super) fn address(&self) -> &str {
         match self {
-            Entrance::Internal(address) | Entrance::External(address) => address,
+            GrpcEndpoint::Internal(address) | GrpcEndpoint::External(address) => address,
         }
     }
 }

@@ -34,7 +34,7 @@ pub(super) enum Access {
 
 impl Access {
     /// Whether such requests use the log, so that it has to be open.
-    pub(super) const fn asks_the_log(self) -> bool {
+    pub(super) const fn uses_log(self) -> bool {
         matches!(self, Access::Needs(Action::Produce | Action::Consume | Action::Admin))
     }
 }
@@ -135,7 +135,7 @@ impl Caller {
     /// Attaches the caller's name to the response. While records are being streamed, checks the permission again each
     /// second, and ends the body with `end(refusal)` when it is withdrawn. Answers to appends and to administrators are
     /// never cut: their callers must learn the outcome.
-    pub(super) fn guard_response(self, mut response: Response, end: RefusalEnding) -> Response {
+    pub(super) fn guard_response(self, mut response: Response, end: RejectionTrailers) -> Response {
         if let Some(subject) = self.subject {
             response.extensions_mut().insert(subject);
         }
@@ -151,13 +151,13 @@ pub(super) fn subject_of(response: &Response) -> Option<&str> {
 }
 
 /// Makes the trailers that end a body after a refusal; the body ends with an error if there are none.
-pub(super) type RefusalEnding = fn(&Refusal) -> Option<HeaderMap>;
+pub(super) type RejectionTrailers = fn(&Refusal) -> Option<HeaderMap>;
 
 /// A body that ends when its caller loses the permission to read it.
 struct LeasedBody {
     body: Body,
     lease: Lease,
-    end: RefusalEnding,
+    end: RejectionTrailers,
     is_over: bool,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::net::TcpListener;
 
-use super::addresses::{Addresses, Entrance, public_address};
+use super::addresses::{Addresses, GrpcEndpoint, public_address};
 use super::connection::accept_loop::AcceptLoop;
 use super::limits::warnings::LimitWarnings;
 use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
@@ -134,10 +134,10 @@ impl<L: CommitLog> Server<L> {
             };
             accept_loop(Protocol::Http).run(listener, LimitWarnings::default(), serve).await;
         };
-        let grpc = async |entrance: Option<(TcpListener, Entrance)>| {
-            let Some((listener, entrance)) = entrance else { return };
+        let grpc = async |endpoint: Option<(TcpListener, GrpcEndpoint)>| {
+            let Some((listener, endpoint)) = endpoint else { return };
             let calls =
-                grpc::calls(Arc::clone(&log), &config, entrance, &metrics, shutdown.clone());
+                grpc::calls(Arc::clone(&log), &config, endpoint, &metrics, shutdown.clone());
             let (calls, config, shutdown) =
                 (Arc::new(calls), Arc::clone(&config), shutdown.clone());
             let serve = move |stream, slots| {
@@ -147,9 +147,9 @@ impl<L: CommitLog> Server<L> {
             accept_loop(Protocol::Grpc).run(listener, LimitWarnings::default(), serve).await;
         };
         let address = addresses.grpc.clone().unwrap_or_default();
-        let internal = listeners.grpc.map(|listener| (listener, Entrance::Internal(address)));
+        let internal = listeners.grpc.map(|listener| (listener, GrpcEndpoint::Internal(address)));
         let external =
-            external_grpc.map(|(listener, address)| (listener, Entrance::External(address)));
+            external_grpc.map(|(listener, address)| (listener, GrpcEndpoint::External(address)));
         tokio::join!(http, grpc(internal), grpc(external));
     }
 

@@ -7,7 +7,7 @@ use std::task::Poll;
 
 /// Runs a future; `None` if it panics. No shared state is left half-changed: the request's own state is dropped, and
 /// the log is changed on other threads.
-pub(super) async fn unless_panicked<F: Future>(future: F) -> Option<F::Output> {
+pub(super) async fn catch_panic<F: Future>(future: F) -> Option<F::Output> {
     let mut future = pin!(future);
     poll_fn(|context| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {
         Ok(Poll::Ready(output)) => Poll::Ready(Some(output)),

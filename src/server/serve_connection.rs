@@ -27,7 +27,7 @@ use tower::Service;
 
 use super::admission::Certificate;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
-use super::connection::incomplete_response::{AnswerProgress, ResettingStream};
+use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
 use super::connection::peer::{Peer, PeerStream};
 use super::connection::send_queue::TcpTransport;
 use super::connection::slot_holder::SlotHolder;
@@ -96,7 +96,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     let half_closes = client.peer.is_some();
     let tracker = RequestTracker::default();
     let (header_tracker, holder) = (tracker.clone(), Arc::clone(&slots));
-    let progress = AnswerProgress::default();
+    let progress = ResponseProgress::default();
     let stream = ResettingStream::new(stream, progress.clone());
     let service = service_fn(move |mut request: Request<Incoming>| {
         // Only reads may wait for long, and have to notice that their client has left.
@@ -111,9 +111,9 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         }
         let open = (header_tracker.begin(!request.is_end_stream()), holder.requests.begin());
         let version = request.version();
-        let answer = Arc::clone(&holder).answer(version, router.clone().call(request));
-        let (answer, progress) = (hold_until_sent(open, answer), progress.clone());
-        async move { Ok::<_, Infallible>(answer.await?.map(|body| progress.track(body))) }
+        let responding = Arc::clone(&holder).close_if_needed(version, router.clone().call(request));
+        let (responding, progress) = (hold_until_sent(open, responding), progress.clone());
+        async move { Ok::<_, Infallible>(responding.await?.map(|body| progress.track(body))) }
     });
     let stream = with_write_timeout(stream, config.write_stall_timeout);
     let deadline = HeadDeadline::new(tracker, config.header_read_timeout);
@@ -140,9 +140,9 @@ fn with_write_timeout<S: AsyncWrite>(stream: S, limit: Duration) -> Pin<Box<Time
 /// Keeps `held` until the answer's body is dropped.
 async fn hold_until_sent<T: Send + 'static, B: Body<Data = Bytes>>(
     held: T,
-    answer: impl Future<Output = Result<Response<B>, Infallible>>,
+    responding: impl Future<Output = Result<Response<B>, Infallible>>,
 ) -> Result<Response<impl Body<Data = Bytes, Error = B::Error>>, Infallible> {
-    let response = answer.await?;
+    let response = responding.await?;
     Ok(response.map(|body| {
         body.map_err(move |error| {
             let _ = &held;
@@ -211,8 +211,8 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
         }
         request.extensions_mut().insert(long_calls.clone());
         let calls = Arc::clone(&calls);
-        let answer = async move { Ok(calls.answer(request, address).await) };
-        hold_until_sent(call_counter.begin(), answer)
+        let responding = async move { Ok(calls.respond(request, address).await) };
+        hold_until_sent(call_counter.begin(), responding)
     });
     let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);

@@ -49,7 +49,7 @@ pub struct Missing {
 /// read meets the damage.
 pub(crate) fn read(mut scan: Scan, limits: &ScanLimits) -> Result<Chunk, LogError> {
     let mut builder = ChunkBuilder::new(limits);
-    while builder.has_room() && limits.end.is_none_or(|end| scan.position() < end) {
+    while builder.has_capacity() && limits.end.is_none_or(|end| scan.position() < end) {
         let is_in_range = |record: &RecordRef<'_>| limits.end.is_none_or(|end| record.offset < end);
         match scan.next_record() {
             None => break,
@@ -102,7 +102,7 @@ impl<'a> ChunkBuilder<'a> {
         ChunkBuilder { limits, buffer, n_bytes: 0, records, missing, next: None }
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.records.len() < self.limits.max_records.max(1)
             && self.missing.len() < MAX_MISSING
             && self.n_bytes < self.limits.max_bytes.max(1)

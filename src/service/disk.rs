@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_that_can_not_work_are_refused() {
+    fn invalid_watermarks_are_rejected() {
         for (high, low) in [(90, 90), (90, 91), (100, 90), (1, 0), (0, 0)] {
             let error = Watermarks::new(high, low).expect_err("refused");
             assert!(error.to_string().contains(&format!("{high} % and {low} %")), "{error}");

@@ -21,7 +21,7 @@ use super::meter::Meter;
 use super::periodic::PeriodicThread;
 use super::queue::{Queue, QueueLimits};
 use super::retention::enforcer::{RetentionEnforcer, TICK};
-use super::writer::Answerer;
+use super::writer::Acknowledger;
 use super::{
     Batch, Chunk, CommitLog, DiskWatch, LogDetails, LogInfo, PendingAppend, Record, Retention,
     ScanLimits, ServiceError, chunk, writer,
@@ -66,7 +66,7 @@ pub struct LocalLog {
     storage: Mutex<Option<JoinHandle<Result<(), LogError>>>>,
     /// The threads of the disk monitor and of retention, until `close` takes them. This field is the last one, so that
     /// they are dropped after the queue.
-    upkeep: Mutex<Vec<PeriodicThread>>,
+    background: Mutex<Vec<PeriodicThread>>,
 }
 
 impl LocalLog {
@@ -104,19 +104,20 @@ impl LocalLog {
         });
         let publisher = Arc::new(StatePublisher::new(Arc::clone(&log)));
         let (storage_log, storage_publisher) = (Arc::clone(&log), Arc::clone(&publisher));
-        let (max_group_bytes, answerer) = (config.max_group_bytes, Answerer::start(meter.clone()));
+        let (max_group_bytes, acknowledger) =
+            (config.max_group_bytes, Acknowledger::start(meter.clone()));
         let storage = writer::spawn_storage(move || {
             let publish = || storage_publisher.publish();
             let write = |group: &[Append<'_>]| storage_log.append_group(group);
-            writer::run(waiting, max_group_bytes, &answerer, write, publish);
+            writer::run(waiting, max_group_bytes, &acknowledger, write, publish);
             let closed = storage_log.close();
             if let Err(error) = &closed {
                 tracing::error!(%error, "closing the log failed");
             }
             closed
         })?;
-        let (storage, upkeep) = (Mutex::new(Some(storage)), Mutex::default());
-        Ok(LocalLog { log, queue, publisher, meter, storage, upkeep })
+        let (storage, background) = (Mutex::new(Some(storage)), Mutex::default());
+        Ok(LocalLog { log, queue, publisher, meter, storage, background })
     }
 
     /// Watches the disk from now on. Appends are refused while it is nearly full. After an append met a full disk,
@@ -130,7 +131,7 @@ impl LocalLog {
         monitor.check(&self.publisher);
         let (pause, publisher) = (monitor.pause(), Arc::clone(&self.publisher));
         let work = move || monitor.check(&publisher);
-        self.add_upkeep(PeriodicThread::start("proglog-disk", pause, work)?);
+        self.add_background(PeriodicThread::start("proglog-disk", pause, work)?);
         Ok(())
     }
 
@@ -141,12 +142,12 @@ impl LocalLog {
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
         let mut enforcer = RetentionEnforcer::new(retention, Arc::clone(&self.log));
         let work = move || enforcer.tick();
-        self.add_upkeep(PeriodicThread::start("proglog-retain", TICK, work)?);
+        self.add_background(PeriodicThread::start("proglog-retain", TICK, work)?);
         Ok(())
     }
 
-    fn add_upkeep(&self, thread: PeriodicThread) {
-        self.upkeep.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
+    fn add_background(&self, thread: PeriodicThread) {
+        self.background.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
     }
 
     /// Refuses further appends, finishes those that wait, then syncs and closes the log.
@@ -159,11 +160,12 @@ impl LocalLog {
         self.publisher.close();
         let storage = self.storage.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(storage) = storage else { return Ok(()) };
-        let upkeep = mem::take(&mut *self.upkeep.lock().unwrap_or_else(PoisonError::into_inner));
+        let background =
+            mem::take(&mut *self.background.lock().unwrap_or_else(PoisonError::into_inner));
         let join = move || {
             let closed = storage.join();
             // Dropping a thread waits for its work, but a closed log soon ends a removal of segments.
-            drop(upkeep);
+            drop(background);
             closed
         };
         match task::spawn_blocking(join).await {

@@ -22,15 +22,15 @@ impl PendingAppend {
     /// Creates both ends.
     #[must_use]
     pub fn new() -> (AppendAnswer, PendingAppend) {
-        let (answer, pending) = oneshot::channel();
-        (AppendAnswer(answer), PendingAppend(pending))
+        let (sender, pending) = oneshot::channel();
+        (AppendAnswer(sender), PendingAppend(pending))
     }
 }
 
 impl AppendAnswer {
     /// Sends the outcome to the caller, who may have stopped waiting for it.
-    pub fn give(self, answer: Result<Appended, ServiceError>) {
-        let _ = self.0.send(answer);
+    pub fn give(self, result: Result<Appended, ServiceError>) {
+        let _ = self.0.send(result);
     }
 }
 
@@ -38,7 +38,7 @@ impl Future for PendingAppend {
     type Output = Result<Appended, ServiceError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let answer = ready!(Pin::new(&mut self.0).poll(context));
-        Poll::Ready(answer.unwrap_or(Err(ServiceError::AnswerLost)))
+        let result = ready!(Pin::new(&mut self.0).poll(context));
+        Poll::Ready(result.unwrap_or(Err(ServiceError::AnswerLost)))
     }
 }

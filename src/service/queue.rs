@@ -25,7 +25,7 @@ pub(crate) struct Job {
     pub(crate) deadline: Option<Instant>,
     pub(crate) span: AppendSpan,
     /// The room that the batch takes in the queue. Dropping the job frees it.
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 /// The limits of a queue.
@@ -40,14 +40,14 @@ pub(crate) struct QueueLimits {
 }
 
 /// The room for one batch: a slot of the channel, and bytes of the semaphore.
-type Room = (mpsc::OwnedPermit<Job>, OwnedSemaphorePermit);
+type Permits = (mpsc::OwnedPermit<Job>, OwnedSemaphorePermit);
 
 /// The callers' end of the queue.
 #[derive(Debug)]
 pub(crate) struct Queue {
     /// `None` once the queue is closed. The mutex is a plain one, since nothing awaits while it is locked.
     jobs: Mutex<Option<mpsc::Sender<Job>>>,
-    room: Arc<Semaphore>,
+    capacity: Arc<Semaphore>,
     limits: QueueLimits,
 }
 
@@ -55,8 +55,8 @@ impl Queue {
     /// Creates a queue and the end that the storage thread takes jobs from.
     pub(crate) fn new(limits: QueueLimits) -> (Queue, mpsc::Receiver<Job>) {
         let (jobs, waiting) = mpsc::channel(limits.max_waiting_batches);
-        let room = Arc::new(Semaphore::new(limits.max_waiting_bytes as usize));
-        (Queue { jobs: Mutex::new(Some(jobs)), room, limits }, waiting)
+        let capacity = Arc::new(Semaphore::new(limits.max_waiting_bytes as usize));
+        (Queue { jobs: Mutex::new(Some(jobs)), capacity, limits }, waiting)
     }
 
     /// Enqueues a batch as soon as there is room.
@@ -71,48 +71,48 @@ impl Queue {
         let jobs = self.jobs.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let jobs = jobs.ok_or(ServiceError::Closed)?;
         let size = batch.size();
-        let bytes = self.room_for(&size);
-        let (slot, room) = match self.try_take_room(&jobs, bytes) {
+        let bytes = self.permits_for(&size);
+        let (slot, permit) = match self.try_reserve(&jobs, bytes) {
             Some(taken) => taken,
             None => {
-                let wait = timeout(self.limits.enqueue_timeout, self.take_room(jobs, bytes));
+                let wait = timeout(self.limits.enqueue_timeout, self.reserve(jobs, bytes));
                 wait.await.map_err(|_| self.busy())??
             }
         };
         let (answer, pending) = PendingAppend::new();
-        slot.send(Job { batch, size, answer, started, deadline, span, _room: room });
+        slot.send(Job { batch, size, answer, started, deadline, span, _permit: permit });
         Ok(pending)
     }
 
     /// Refuses further batches, including those that wait for room. Batches in the queue stay.
     pub(crate) fn close(&self) {
-        self.room.close();
+        self.capacity.close();
         self.jobs.lock().unwrap_or_else(PoisonError::into_inner).take();
     }
 
     /// The bytes of room that a batch takes. One larger than the whole queue takes all of it, since it would wait
     /// forever for more.
-    fn room_for(&self, size: &BatchSize) -> u32 {
+    fn permits_for(&self, size: &BatchSize) -> u32 {
         let bytes = u32::try_from(size.memory_bytes).unwrap_or(u32::MAX);
         bytes.min(self.limits.max_waiting_bytes)
     }
 
     /// Takes room without waiting. Mostly there is some, and then no timer has to be set.
-    fn try_take_room(&self, jobs: &mpsc::Sender<Job>, bytes: u32) -> Option<Room> {
-        let room = Arc::clone(&self.room).try_acquire_many_owned(bytes).ok()?;
+    fn try_reserve(&self, jobs: &mpsc::Sender<Job>, bytes: u32) -> Option<Permits> {
+        let permit = Arc::clone(&self.capacity).try_acquire_many_owned(bytes).ok()?;
         let slot = jobs.clone().try_reserve_owned().ok()?;
-        Some((slot, room))
+        Some((slot, permit))
     }
 
-    async fn take_room(&self, jobs: mpsc::Sender<Job>, bytes: u32) -> Result<Room, ServiceError> {
-        let room = Arc::clone(&self.room).acquire_many_owned(bytes).await;
-        let room = room.map_err(|_| ServiceError::Closed)?;
+    async fn reserve(&self, jobs: mpsc::Sender<Job>, bytes: u32) -> Result<Permits, ServiceError> {
+        let permit = Arc::clone(&self.capacity).acquire_many_owned(bytes).await;
+        let permit = permit.map_err(|_| ServiceError::Closed)?;
         let slot = jobs.reserve_owned().await.map_err(|_| ServiceError::Closed)?;
-        Ok((slot, room))
+        Ok((slot, permit))
     }
 
     fn busy(&self) -> ServiceError {
-        let free = self.room.available_permits() as u64;
+        let free = self.capacity.available_permits() as u64;
         ServiceError::Busy {
             waiting_bytes: u64::from(self.limits.max_waiting_bytes).saturating_sub(free),
         }
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_queue_without_room_in_bytes_is_busy_until_a_job_is_done() {
+    async fn a_queue_at_its_byte_limit_is_busy_until_a_job_is_done() {
         let (queue, mut waiting) = Queue::new(limits());
         queue.push(batch(900), None).await.expect("fits");
         let error = queue.push(batch(900), None).await.expect_err("no room");
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_queue_without_room_in_number_is_busy() {
+    async fn a_queue_at_its_batch_limit_is_busy() {
         let (queue, _waiting) = Queue::new(limits());
         queue.push(batch(1), None).await.expect("first");
         queue.push(batch(1), None).await.expect("second");
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_closed_queue_keeps_what_it_took_and_refuses_the_rest() {
+    async fn a_closed_queue_keeps_what_it_took_and_rejects_the_rest() {
         let (queue, mut waiting) =
             Queue::new(QueueLimits { enqueue_timeout: Duration::MAX, ..limits() });
         queue.push(batch(900), None).await.expect("fits");

@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn until_it_is_open_everything_is_refused_with_the_progress() {
+    async fn until_it_is_open_everything_is_rejected_with_the_progress() {
         let (log, note) = starting();
         note.set(RecoveryProgress { n_examined: 1, n_segments: 3, position: 10, store_bytes: 40 });
         let refusals = [
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_waits_for_it_goes_on_once_it_is_open() {
+    async fn waiters_continue_once_it_is_open() {
         let dir = tempfile::tempdir().expect("a directory");
         let (log, _) = starting();
         let ready = log.ready();

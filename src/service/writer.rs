@@ -58,69 +58,69 @@ impl Drop for AbortOnPanic {
 pub(super) fn run(
     mut waiting: mpsc::Receiver<Job>,
     max_group_bytes: u64,
-    answerer: &Answerer,
+    acknowledger: &Acknowledger,
     mut write: impl FnMut(&[Append<'_>]) -> Vec<Result<Appended, LogError>>,
     mut publish: impl FnMut(),
 ) {
     while let Some(first) = waiting.blocking_recv() {
         let mut group = take_group(first, &mut waiting, max_group_bytes);
         let commit = AppendSpan::commit(group.iter_mut().map(|job| &mut job.span));
-        let answers = commit.in_scope(|| write_group(&group, &mut write));
+        let results = commit.in_scope(|| write_group(&group, &mut write));
         drop(commit);
-        assert_eq!(answers.len(), group.len(), "a group gets one answer for each batch");
+        assert_eq!(results.len(), group.len(), "a group gets one answer for each batch");
         tracing::debug!(batches = group.len(), "appended a group");
-        let answers =
-            group.into_iter().zip(answers.into_iter().map(|a| a.map_err(ServiceError::from)));
-        answerer.give(answers.collect());
+        let results =
+            group.into_iter().zip(results.into_iter().map(|a| a.map_err(ServiceError::from)));
+        acknowledger.deliver(results.collect());
         publish();
     }
 }
 
 /// The jobs of a group, each with its outcome.
-type Answers = Vec<(Job, Result<Appended, ServiceError>)>;
+type Results = Vec<(Job, Result<Appended, ServiceError>)>;
 
 /// Answers the callers of a group. Where there is a runtime, one of its tasks does that: waking a caller from the
 /// storage thread takes a system call, and many of them would hold up the next group.
 #[derive(Debug, Default)]
-pub(super) struct Answerer {
-    task: Option<mpsc::UnboundedSender<Answers>>,
+pub(super) struct Acknowledger {
+    task: Option<mpsc::UnboundedSender<Results>>,
     meter: Meter,
 }
 
-impl Answerer {
+impl Acknowledger {
     /// Starts a task on the current runtime. Outside of any, the storage thread will answer by itself.
-    pub(super) fn start(meter: Meter) -> Answerer {
-        let Ok(runtime) = Handle::try_current() else { return Answerer { task: None, meter } };
+    pub(super) fn start(meter: Meter) -> Acknowledger {
+        let Ok(runtime) = Handle::try_current() else { return Acknowledger { task: None, meter } };
         // The channel is bounded by the queue: the jobs in it still hold their room there.
-        let (sender, mut answers) = mpsc::unbounded_channel();
+        let (sender, mut results) = mpsc::unbounded_channel();
         let task_meter = meter.clone();
         runtime.spawn(async move {
-            while let Some(answers) = answers.recv().await {
-                give_all(answers, &task_meter);
+            while let Some(results) = results.recv().await {
+                deliver_all(results, &task_meter);
             }
         });
-        Answerer { task: Some(sender), meter }
+        Acknowledger { task: Some(sender), meter }
     }
 
-    fn give(&self, answers: Answers) {
-        let give = |answers| give_all(answers, &self.meter);
+    fn deliver(&self, results: Results) {
+        let deliver = |results| deliver_all(results, &self.meter);
         match &self.task {
             // Sending fails if the runtime is shutting down and has dropped the task.
-            Some(sender) => sender.send(answers).unwrap_or_else(|unsent| give(unsent.0)),
-            None => give(answers),
+            Some(sender) => sender.send(results).unwrap_or_else(|unsent| deliver(unsent.0)),
+            None => deliver(results),
         }
     }
 }
 
-fn give_all(answers: Answers, meter: &Meter) {
-    let acknowledged = answers.iter().filter(|(_, answer)| answer.is_ok());
+fn deliver_all(results: Results, meter: &Meter) {
+    let acknowledged = results.iter().filter(|(_, result)| result.is_ok());
     meter.appended(acknowledged.map(|(job, _)| AppendStats {
         n_records: job.batch.records.len() as u64,
         content_bytes: job.size.content_bytes,
         started: job.started,
     }));
-    for (job, answer) in answers {
-        job.answer.give(answer);
+    for (job, result) in results {
+        job.answer.give(result);
     }
 }
 

@@ -76,11 +76,7 @@ pub(crate) trait MessageLimits {
 
 impl MessageLimits for v1::ProduceRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
-        refuse_headers(
-            message,
-            "record_too_large",
-            "put the contents of the headers into its value",
-        )
+        check_headers(message, "record_too_large", "put the contents of the headers into its value")
     }
 }
 
@@ -95,11 +91,11 @@ impl MessageLimits for v1::ProduceBatchRequest {
                 return Err(with_code(Code::InvalidArgument, CODE, &text, HINT));
             }
         }
-        refuse_headers(message, CODE, HINT)
+        check_headers(message, CODE, HINT)
     }
 }
 
-fn refuse_headers(message: &[u8], code: &str, hint: &str) -> Result<(), Status> {
+fn check_headers(message: &[u8], code: &str, hint: &str) -> Result<(), Status> {
     if message.len() / MIN_FIELD_BYTES <= MAX_HEADERS {
         return Ok(());
     }

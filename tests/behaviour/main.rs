@@ -5,16 +5,16 @@
 //! - `doors`: the three interfaces, as the rules use them
 //! - `nodes`: the servers of a cluster, as tests/cluster starts them
 
-mod doors;
+mod interfaces;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../cluster/nodes.rs"]
 mod nodes;
 mod rules;
 
-use doors::{Door, Grpc, Http, Library, Role};
+use interfaces::{Grpc, Http, Interface, Library, Role};
 
 /// Makes a test of each rule for each door.
-macro_rules! through_each_door {
+macro_rules! through_each_interface {
     ($($rule:ident),* $(,)?) => {
         mod library {
             $(#[tokio::test] async fn $rule() { crate::rules::$rule(&crate::Library::open().await).await; })*
@@ -70,15 +70,15 @@ macro_rules! through_each_door {
     };
 }
 
-through_each_door!(
+through_each_interface!(
     offsets_are_dense_from_0,
     a_batch_gets_offsets_in_a_row,
     a_value_comes_back_byte_for_byte,
     an_empty_value_is_a_record,
     an_expected_offset_that_holds_appends,
     an_expected_offset_that_does_not_hold_appends_nothing,
-    a_batch_of_nothing_is_refused,
-    a_record_over_the_limit_is_refused_with_its_batch,
+    a_batch_of_nothing_is_rejected,
+    a_record_over_the_limit_is_rejected_with_its_batch,
     an_offset_past_the_end_is_out_of_range,
     a_range_is_read_in_order,
     the_end_of_the_log_is_an_empty_range,

@@ -17,7 +17,7 @@ use tonic_types::StatusExt;
 
 use crate::failures;
 use crate::page::Page;
-use crate::refusing_log::RefusingLog;
+use crate::rejecting_log::RejectingLog;
 
 /// A server whose log refuses every call with one error.
 struct Server {
@@ -27,7 +27,7 @@ struct Server {
 }
 
 impl Server {
-    async fn refusing_with(error: ServiceError) -> Server {
+    async fn rejecting_with(error: ServiceError) -> Server {
         let http = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let grpc = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = |listener: &TcpListener| listener.local_addr().expect("an address");
@@ -35,26 +35,26 @@ impl Server {
         let (trigger, shutdown) = server::shutdown();
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
         let config = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
-        tokio::spawn(server::run(listeners, Arc::new(RefusingLog(error)), config, shutdown));
+        tokio::spawn(server::run(listeners, Arc::new(RejectingLog(error)), config, shutdown));
         Server { http: http_address, grpc: grpc_address, _trigger: trigger }
     }
 
     /// Appends over HTTP, and returns the code and the status of the refusal.
-    async fn http_answer(&self) -> (String, u16) {
+    async fn http_error(&self) -> (String, u16) {
         let mut stream = TcpStream::connect(self.http).await.expect("connected");
         let request = "POST /v1/records HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
                        Content-Length: 1\r\n\r\nx";
         stream.write_all(request.as_bytes()).await.expect("sent");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("an answer");
-        let (_, body) = answer.split_once("\r\n\r\n").expect("a header and a body");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.expect("an answer");
+        let (_, body) = response.split_once("\r\n\r\n").expect("a header and a body");
         let problem: serde_json::Value = serde_json::from_str(body).expect("a problem document");
         let status = problem["status"].as_u64().and_then(|status| u16::try_from(status).ok());
         (problem["code"].as_str().expect("a code").to_owned(), status.expect("a status"))
     }
 
     /// Appends over gRPC, and returns the reason, the code and the names of the numbers of the refusal.
-    async fn grpc_answer(&self) -> (String, GrpcRow) {
+    async fn grpc_error(&self) -> (String, GrpcRow) {
         let client = LogClient::connect(format!("http://{}", self.grpc)).await;
         let request = ProduceRequest { record: Some(Record::default()), ..Default::default() };
         let status = client.expect("a client").produce(request).await.expect_err("refused");
@@ -105,13 +105,13 @@ fn grpc_rows() -> BTreeMap<String, GrpcRow> {
 }
 
 #[tokio::test]
-async fn each_failure_of_a_log_is_answered_as_documented() {
+async fn each_failure_of_a_log_is_reported_as_documented() {
     let (http, grpc) = (http_rows(), grpc_rows());
     for failure in failures::all() {
-        let server = Server::refusing_with(failure).await;
-        let answer = server.http_answer().await;
-        assert!(http.contains(&answer), "docs/http.md has no row for {answer:?}");
-        let (reason, row) = server.grpc_answer().await;
+        let server = Server::rejecting_with(failure).await;
+        let response = server.http_error().await;
+        assert!(http.contains(&response), "docs/http.md has no row for {response:?}");
+        let (reason, row) = server.grpc_error().await;
         assert_eq!(grpc.get(&reason), Some(&row), "docs/grpc.md, {reason}");
     }
 }

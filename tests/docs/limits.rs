@@ -30,12 +30,12 @@ use crate::page::Page;
 use crate::recording_log::{Asked, RecordingLog};
 
 /// The figures in the row of a limit that starts with these words, with KiB and MiB as bytes.
-fn figures(what: &str) -> Vec<usize> {
+fn limits_of(what: &str) -> Vec<usize> {
     let page = Page::read("docs/reliability.md");
     let (_, row) = page.text.split_once(&format!("\n| {what}")).expect(what);
     let limit = row.split('|').nth(1).expect("a limit").replace([',', ';'], "");
     let words: Vec<_> = limit.split_whitespace().chain([""]).collect();
-    let figure = |pair: &[&str]| {
+    let parse = |pair: &[&str]| {
         let number: usize = pair[0].parse().ok()?;
         Some(match pair[1] {
             "KiB" => number << 10,
@@ -43,11 +43,11 @@ fn figures(what: &str) -> Vec<usize> {
             _ => number,
         })
     };
-    words.windows(2).filter_map(figure).collect()
+    words.windows(2).filter_map(parse).collect()
 }
 
-fn figure(what: &str) -> usize {
-    figures(what)[0]
+fn limit_of(what: &str) -> usize {
+    limits_of(what)[0]
 }
 
 /// A server with the default limits.
@@ -138,7 +138,7 @@ fn lines(n_bytes: usize) -> Vec<u8> {
 async fn of_a_record() {
     let (_dir, server) = Server::start().await;
     for (more, status, code) in AT_AND_OVER {
-        let n_bytes = figure("a record") + more;
+        let n_bytes = limit_of("a record") + more;
         assert_eq!(server.post("", RAW, &vec![7; n_bytes]).await, status);
         assert_eq!(server.produce(vec![record(n_bytes)]).await, code);
     }
@@ -148,7 +148,7 @@ async fn of_a_record() {
 async fn of_the_records_of_a_request() {
     let (_dir, server) = Server::start().await;
     for (more, status, code) in AT_AND_OVER {
-        let n_records = figure("records of one request") + more;
+        let n_records = limit_of("records of one request") + more;
         let objects = vec![r#"{"text":""}"#; n_records];
         let (lines, document) =
             (objects.join("\n"), format!(r#"{{"records":[{}]}}"#, objects.join(",")));
@@ -167,7 +167,7 @@ async fn of_the_records_of_a_request() {
 #[tokio::test]
 async fn of_the_headers_of_all_records() {
     let (_dir, server) = Server::start().await;
-    let most = figure("headers of all records");
+    let most = limit_of("headers of all records");
     for (more, status, code) in AT_AND_OVER {
         let counts = [most / 2, most - most / 2 + more];
         let line = |n| {
@@ -185,7 +185,7 @@ async fn of_the_headers_of_all_records() {
 #[tokio::test]
 async fn of_a_body() {
     let (_dir, server) = Server::start().await;
-    let [most, around] = figures("body of a request")[..] else { panic!("two figures") };
+    let [most, around] = limits_of("body of a request")[..] else { panic!("two figures") };
     for (more, status, _) in AT_AND_OVER {
         assert_eq!(server.post("?split=lines", RAW, &lines(most + more)).await, status);
     }
@@ -196,7 +196,7 @@ async fn of_a_body() {
 #[tokio::test]
 async fn of_the_header_of_a_request() {
     let (_dir, server) = Server::start().await;
-    let [n_bytes, n_fields] = figures("header of a request")[..] else { panic!("two figures") };
+    let [n_bytes, n_fields] = limits_of("header of a request")[..] else { panic!("two figures") };
     let head = |fields: &str| format!("GET /livez HTTP/1.1\r\nHost: localhost\r\n{fields}\r\n");
     for (more, status) in [(0, "200"), (1, "431")] {
         let padding = "x".repeat(n_bytes + more - head("a: \r\n").len());
@@ -237,7 +237,7 @@ async fn check_health(server: &Server, header_bytes: usize, message: &[u8]) -> h
 async fn of_the_header_of_a_call() {
     let (_dir, server) = Server::start().await;
     for (more, status) in [(0, 200), (1, 431)] {
-        let response = check_health(&server, figure("header of a call") + more, b"").await;
+        let response = check_health(&server, limit_of("header of a call") + more, b"").await;
         assert_eq!(response.status(), status);
     }
 }
@@ -246,7 +246,7 @@ async fn of_the_header_of_a_call() {
 async fn of_a_message() {
     let (_dir, server) = Server::start().await;
     for (more, code) in [(0, Code::Ok), (1, Code::ResourceExhausted)] {
-        let n_bytes = figure("message over gRPC") + more;
+        let n_bytes = limit_of("message over gRPC") + more;
         let mut request = v1::ProduceBatchRequest {
             records: vec![record(3 << 20), record(1 << 20)],
             expected_offset: None,
@@ -257,7 +257,7 @@ async fn of_a_message() {
     }
     // The message names a service that doesn't exist: NOT_FOUND says that it was read.
     for (more, code) in [(0, "5"), (1, "8")] {
-        let n_bytes = figure("message for a method") + more;
+        let n_bytes = limit_of("message for a method") + more;
         let message = tonic_health::pb::HealthCheckRequest { service: "x".repeat(n_bytes - 3) };
         assert_eq!(message.encoded_len(), n_bytes);
         let response = check_health(&server, 1000, &message.encode_to_vec()).await;
@@ -269,7 +269,7 @@ async fn of_a_message() {
 async fn of_a_batch_in_a_cluster() {
     let nodes = Nodes::found(&["a", "b"]).await;
     let follower = nodes.log(1 - nodes.leader().await);
-    let [most, per_record] = figures("a batch in a cluster")[..] else { panic!("two figures") };
+    let [most, per_record] = limits_of("a batch in a cluster")[..] else { panic!("two figures") };
     for (more, expected) in [(1, Err("batch_too_large")), (0, Ok(Offset(15)))] {
         let mut records = vec![NewRecord::new(vec![7; most / 16 - per_record]); 16];
         records[0] = NewRecord::new(vec![7; most / 16 - per_record + more]);
@@ -282,8 +282,8 @@ async fn of_a_batch_in_a_cluster() {
 #[test]
 fn of_appends_that_wait() {
     let LocalLogConfig { max_waiting_bytes, room_wait, .. } = LocalLogConfig::default();
-    let set = [max_waiting_bytes, room_wait.as_secs()].map(|figure| figure as usize);
-    assert_eq!(figures("appends that wait"), set);
+    let set = [max_waiting_bytes, room_wait.as_secs()].map(|limit| limit as usize);
+    assert_eq!(limits_of("appends that wait"), set);
 }
 
 #[tokio::test]
@@ -309,15 +309,17 @@ async fn of_calls_and_bytes_in_flight_on_a_connection() {
         }
     };
     let [_, _, _, n_streams, stream_window, ..] = settings;
-    assert_eq!(figures("sent by a client of gRPC"), [stream_window, connection_window]);
+    assert_eq!(limits_of("sent by a client of gRPC"), [stream_window, connection_window]);
     let n_endless = ServerConfig::for_records_of(1).max_concurrent_streams as usize;
-    assert_eq!(figure("calls at a time"), n_streams - n_endless);
+    assert_eq!(limit_of("calls at a time"), n_streams - n_endless);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_the_batches_of_a_stream() {
     let (mut asked, server) = Server::recording().await;
-    let [n_batches, n_bytes] = figures("batches of one `ProduceStream`")[..] else { panic!("two") };
+    let [n_batches, n_bytes] = limits_of("batches of one `ProduceStream`")[..] else {
+        panic!("two")
+    };
     // No two of these fit into a batch.
     let request = v1::ProduceRequest { record: Some(record(n_bytes / 2)), expected_offset: None };
     let requests = stream::repeat(request).take(n_batches + 10);
@@ -327,9 +329,9 @@ async fn of_the_batches_of_a_stream() {
     for offset in (0..10).map(Offset) {
         while in_flight.len() < n_batches {
             let next = timeout(PATIENCE, asked.recv()).await.expect("as many as stated");
-            let Some(Asked::Append(batch, answer)) = next else { panic!("no append") };
+            let Some(Asked::Append(batch, response)) = next else { panic!("no append") };
             assert_eq!(batch.records.len(), 1);
-            in_flight.push_back(answer);
+            in_flight.push_back(response);
         }
         // On a slow machine this may pass by mistake, but never fail.
         let one_more = timeout(std::time::Duration::from_millis(50), asked.recv()).await;
@@ -350,8 +352,10 @@ async fn of_what_a_stream_reads_at_a_time() {
         _ => panic!("no scan"),
     };
     let _stream = client.consume_stream(v1::ConsumeRequest::default()).await;
-    assert_eq!(scanned().await, figure("read at a time for one `ConsumeStream`"));
-    let [usual, most] = figures("read at a time for one `ConsumeBatch`")[..] else { panic!("two") };
+    assert_eq!(scanned().await, limit_of("read at a time for one `ConsumeStream`"));
+    let [usual, most] = limits_of("read at a time for one `ConsumeBatch`")[..] else {
+        panic!("two")
+    };
     for (max_bytes, expected) in [(0, usual), (most, most), (most + 1, most)] {
         let request = v1::ConsumeBatchRequest { max_bytes: max_bytes as u32, ..Default::default() };
         let _stream = client.consume_batch(request).await;

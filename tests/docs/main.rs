@@ -4,7 +4,7 @@
 //! - `limits`: the figures of docs/reliability.md, tried on a server
 //! - here: subcommands, pages, flags, links, source files, the README's example, the length of lines
 //!
-//! `page` reads the documentation. `failures` and `refusing_log` provoke every error. `recording_log` and
+//! `page` reads the documentation. `failures` and `rejecting_log` provoke every error. `recording_log` and
 //! `nodes` are logs for `limits`.
 
 mod errors;
@@ -17,7 +17,7 @@ mod limits;
 mod nodes;
 mod page;
 mod recording_log;
-mod refusing_log;
+mod rejecting_log;
 
 use std::collections::BTreeSet;
 use std::process::Command;

@@ -19,8 +19,8 @@ pub(crate) struct RecordingLog(pub(crate) UnboundedSender<Asked>);
 
 impl CommitLog for RecordingLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        let (answer, pending) = PendingAppend::new();
-        let _ = self.0.send(Asked::Append(batch, answer));
+        let (response, pending) = PendingAppend::new();
+        let _ = self.0.send(Asked::Append(batch, response));
         Ok(pending)
     }
 

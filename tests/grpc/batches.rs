@@ -6,7 +6,7 @@ use proglog::wire::v1;
 use tonic::{Code, Status};
 
 use crate::support::{
-    Client, Server, fill, flip_a_bit, log_dir, produce, record, refused, within_patience,
+    Client, Server, fill, flip_a_bit, log_dir, produce, record, rejected, within_patience,
 };
 
 /// Returns all messages up to the end of the stream, and the status if it ended with an error.
@@ -50,7 +50,7 @@ async fn a_range_is_read_in_messages_of_the_size_asked_for() {
     assert_eq!(offsets(&messages(&mut client, request).await.0), [0; 0]);
     let request = v1::ConsumeBatchRequest { offset: 101, ..Default::default() };
     let (_, end) = messages(&mut client, request).await;
-    refused(&end.expect("past the end"), Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
+    rejected(&end.expect("past the end"), Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
     server.stop().await;
 }
 
@@ -79,8 +79,8 @@ async fn a_batch_stream_that_follows_gets_what_comes_up_to_its_end() {
         max_records: 1,
         ..Default::default()
     };
-    let mut follower = server.client().await;
-    let following = tokio::spawn(async move { messages(&mut follower, request).await });
+    let mut reader = server.client().await;
+    let following = tokio::spawn(async move { messages(&mut reader, request).await });
     fill(&mut client, 5).await;
     let (all, end) = within_patience(following).await.expect("no panic");
     assert!(end.is_none(), "{end:?}");
@@ -109,7 +109,7 @@ async fn what_is_intact_comes_before_the_word_of_damage() {
     let mut client = server.client().await;
     let (all, end) = messages(&mut client, v1::ConsumeBatchRequest::default()).await;
     assert_eq!(offsets(&all), [0, 1, 2, 3]);
-    let numbers = refused(&end.expect("damage"), Code::DataLoss, "CORRUPT");
+    let numbers = rejected(&end.expect("damage"), Code::DataLoss, "CORRUPT");
     assert_eq!(numbers["offset"], "4");
     let read = client.consume(v1::ConsumeRequest { offset: 5 }).await.expect("it is intact");
     assert_eq!(read.into_inner().record.expect("a record").value, "record 5");
@@ -146,7 +146,7 @@ async fn readers_of_a_removed_range_learn_the_valid_one() {
     let lowest = server.log.truncate_before(Offset(9)).await.expect("truncated");
     assert!(lowest > Offset(0));
     let (_, end) = messages(&mut client, v1::ConsumeBatchRequest::default()).await;
-    let numbers = refused(&end.expect("it is gone"), Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
+    let numbers = rejected(&end.expect("it is gone"), Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
     assert_eq!((&numbers["lowest"], &*numbers["next"]), (&lowest.to_string(), "20"));
     server.stop().await;
 }

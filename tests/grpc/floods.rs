@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::followers::{connect, serve};
 use crate::serving::Serving;
 use crate::support::produce;
+use crate::tailing_readers::{connect, serve};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -54,8 +54,8 @@ fn flood(serving: &Serving, mut next: impl FnMut(u32) -> Vec<u8>) {
     let mut reading = stream.try_clone().expect("a handle");
     // Reads the answers. Otherwise the server would close the connection because they aren't taken.
     let drained = std::thread::spawn(move || {
-        let mut answer = [0; 16 << 10];
-        while matches!(reading.read(&mut answer), Ok(1..)) {}
+        let mut response = [0; 16 << 10];
+        while matches!(reading.read(&mut response), Ok(1..)) {}
     });
     let mut number = 0;
     let error = loop {
@@ -122,7 +122,7 @@ async fn empty_continuations() {
 }
 
 #[tokio::test]
-async fn pings_are_answered_but_not_hoarded() {
+async fn pings_are_acknowledged_but_not_hoarded() {
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(dir.path());
     let mut client = connect(&serving).await;

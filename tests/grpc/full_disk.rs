@@ -14,7 +14,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 use tonic_types::StatusExt;
 
-use crate::support::{Server, produce, record, refused, within_patience};
+use crate::support::{Server, produce, record, rejected, within_patience};
 
 /// Watches a disk of 100 bytes, and returns the number of those in use, which tests change.
 fn watch_a_disk(server: &Server) -> Arc<AtomicU64> {
@@ -47,7 +47,7 @@ async fn a_nearly_full_disk_is_told_and_passes() {
         used.store(full, Ordering::SeqCst);
         assert_eq!(status().await, ServingStatus::NotServing);
         let error = client.produce(produce("refused")).await.expect_err("too full");
-        let numbers = refused(&error, Code::ResourceExhausted, "DISK_NEARLY_FULL");
+        let numbers = rejected(&error, Code::ResourceExhausted, "DISK_NEARLY_FULL");
         assert_eq!(numbers.get("low_percent").map(String::as_str), Some("90"));
         let retry = error.get_details_retry_info().expect("a time").retry_delay;
         assert_eq!(retry, Some(Duration::from_secs(5)));
@@ -83,15 +83,15 @@ async fn a_stream_whose_records_are_removed_is_told_the_range_and_gets_none_cut(
     let mut next = 1;
     let end = loop {
         match take().await {
-            Ok(answer) => {
-                let record = answer.record.expect("a record");
+            Ok(response) => {
+                let record = response.record.expect("a record");
                 assert_eq!((record.offset, record.value.len()), (next, value.len()));
                 next += 1;
             }
             Err(end) => break end,
         }
     };
-    let numbers = refused(&end, Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
+    let numbers = rejected(&end, Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
     let number = |name: &str| numbers.get(name).and_then(|number| number.parse::<u64>().ok());
     // The error may have been sent while segments were still being removed, one by one.
     let reported = number("lowest").expect("the lowest offset");

@@ -32,8 +32,8 @@ async fn health_follows_the_log_and_the_server() {
     let server = Server::start().await;
     let mut health = HealthClient::new(server.channel().await);
     for service in ["", "log.v1.Log"] {
-        let answer = health.check(asking(service)).await.expect("checked").into_inner();
-        assert_eq!(answer.status(), ServingStatus::Serving, "{service}");
+        let response = health.check(asking(service)).await.expect("checked").into_inner();
+        assert_eq!(response.status(), ServingStatus::Serving, "{service}");
     }
     let unknown = health.check(asking("log.v1.Lag")).await.expect_err("no such service");
     assert_eq!(unknown.code(), Code::NotFound);
@@ -58,10 +58,11 @@ async fn reflection_names_the_services() {
         host: String::new(),
         message_request: Some(MessageRequest::ListServices(String::new())),
     };
-    let answers = reflection.server_reflection_info(stream::iter([request])).await;
-    let answer = answers.expect("answered").into_inner().next().await.expect("one").expect("one");
-    let Some(MessageResponse::ListServicesResponse(list)) = answer.message_response else {
-        panic!("a list: {answer:?}")
+    let responses = reflection.server_reflection_info(stream::iter([request])).await;
+    let response =
+        responses.expect("answered").into_inner().next().await.expect("one").expect("one");
+    let Some(MessageResponse::ListServicesResponse(list)) = response.message_response else {
+        panic!("a list: {response:?}")
     };
     let names: Vec<_> = list.service.iter().map(|service| service.name.as_str()).collect();
     assert!(names.contains(&"log.v1.Log") && names.contains(&"grpc.health.v1.Health"), "{names:?}");
@@ -77,16 +78,16 @@ async fn reflection_describes_the_details_of_errors_and_what_they_import() {
         let symbol = MessageRequest::FileContainingSymbol(format!("google.{name}"));
         let request =
             ServerReflectionRequest { host: String::new(), message_request: Some(symbol) };
-        let answers = reflection.server_reflection_info(stream::iter([request])).await;
-        let answer = answers.expect("answered").into_inner().next().await.expect("one");
-        let answer = answer.expect(name).message_response;
-        assert!(matches!(answer, Some(MessageResponse::FileDescriptorResponse(_))), "{name}");
+        let responses = reflection.server_reflection_info(stream::iter([request])).await;
+        let response = responses.expect("answered").into_inner().next().await.expect("one");
+        let response = response.expect(name).message_response;
+        assert!(matches!(response, Some(MessageResponse::FileDescriptorResponse(_))), "{name}");
     }
     server.stop().await;
 }
 
 #[tokio::test]
-async fn answers_are_compressed_for_those_who_compress() {
+async fn responses_are_compressed_for_those_who_compress() {
     let server = Server::start().await;
     let gzip = CompressionEncoding::Gzip;
     let mut client = server.client().await.send_compressed(gzip).accept_compressed(gzip);
@@ -111,8 +112,8 @@ async fn an_unknown_method_is_unimplemented() {
         let uri = Uri::from_static(path).into_parts().path_and_query.expect("a path");
         let request = tonic::Request::new(v1::ConsumeRequest { offset: 0 });
         client.ready().await.expect("ready");
-        let answer = client.unary(request, uri, codec.clone()).await;
-        assert_eq!(answer.expect_err("no such method").code(), Code::Unimplemented, "{path}");
+        let response = client.unary(request, uri, codec.clone()).await;
+        assert_eq!(response.expect_err("no such method").code(), Code::Unimplemented, "{path}");
     }
     server.stop().await;
 }
@@ -138,8 +139,8 @@ async fn health_and_calls_wait_for_a_log_that_is_being_recovered() {
     assert_eq!(next().await, ServingStatus::NotServing);
     let mut client = LogClient::new(channel);
     let request = v1::ConsumeBatchRequest { offset: 7, ..v1::ConsumeBatchRequest::default() };
-    let refused = client.consume_batch(request).await.expect_err("it isn't open");
-    assert_eq!(refused.code(), Code::Unavailable, "{refused}");
+    let rejected = client.consume_batch(request).await.expect_err("it isn't open");
+    assert_eq!(rejected.code(), Code::Unavailable, "{rejected}");
     let opened = Log::open(dir.path(), config).expect("a log");
     let opened = LocalLog::start(opened, &LocalLogConfig::default()).expect("a storage thread");
     assert!(log.open(opened).is_ok(), "it is the first");

@@ -22,7 +22,7 @@ async fn append(client: &mut Client) -> u64 {
 }
 
 #[tokio::test]
-async fn a_connection_without_a_call_makes_room_and_its_client_comes_back() {
+async fn an_idle_connection_yields_its_slot_and_its_client_reconnects() {
     let server = server_with(1).await;
     let mut clients = [server.client().await, server.client().await];
     for round in 0..3 {
@@ -36,8 +36,8 @@ async fn a_connection_without_a_call_makes_room_and_its_client_comes_back() {
 #[tokio::test]
 async fn an_open_call_keeps_its_connection() {
     let server = server_with(2).await;
-    let mut follower = server.client().await;
-    let followed = follower.consume_stream(v1::ConsumeRequest { offset: 0 }).await;
+    let mut reader = server.client().await;
+    let followed = reader.consume_stream(v1::ConsumeRequest { offset: 0 }).await;
     let mut followed = followed.expect("a stream").into_inner();
     // Each new connection waits until the one before it has been idle for too long.
     for offset in 0..3 {

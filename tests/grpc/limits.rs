@@ -14,31 +14,31 @@ use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
 use tonic::Code;
 
-use crate::support::{Server, produce, refused, within_patience};
+use crate::support::{Server, produce, rejected, within_patience};
 
 #[tokio::test]
-async fn followers_leave_room_for_other_calls_of_their_channel() {
+async fn tailing_readers_leave_capacity_for_other_calls_of_their_channel() {
     let limits = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
     let server = Server::with_limits(ServerConfig { max_concurrent_streams: 2, ..limits }).await;
     let client = server.client().await;
     let follow = async || client.clone().consume_stream(v1::ConsumeRequest { offset: 0 }).await;
-    let mut followers = Vec::new();
+    let mut readers = Vec::new();
     for _ in 0..2 {
-        followers.push(follow().await.expect("a stream").into_inner());
+        readers.push(follow().await.expect("a stream").into_inner());
     }
     let one_more = within_patience(follow()).await.expect_err("one too many");
-    refused(&one_more, Code::ResourceExhausted, "TOO_MANY_STREAMS");
+    rejected(&one_more, Code::ResourceExhausted, "TOO_MANY_STREAMS");
     let request = v1::ConsumeBatchRequest { follow: true, ..Default::default() };
     let one_more = within_patience(client.clone().consume_batch(request)).await;
-    refused(&one_more.expect_err("one too many"), Code::ResourceExhausted, "TOO_MANY_STREAMS");
+    rejected(&one_more.expect_err("one too many"), Code::ResourceExhausted, "TOO_MANY_STREAMS");
     within_patience(client.clone().produce(produce("x"))).await.expect("appended");
     let mut reader = client.clone();
     let reading = within_patience(reader.consume_batch(v1::ConsumeBatchRequest::default()));
     assert_eq!(reading.await.expect("a stream").into_inner().count().await, 1);
-    for follower in &mut followers {
-        within_patience(follower.next()).await.expect("it goes on").expect("a record");
+    for reader in &mut readers {
+        within_patience(reader.next()).await.expect("it goes on").expect("a record");
     }
-    drop(followers);
+    drop(readers);
     // The server notices the end of the streams a little later.
     within_patience(async { while follow().await.is_err() {} }).await;
     server.stop().await;
@@ -54,8 +54,8 @@ async fn status_after(server: &Server, method: &str, timeout: &str) -> String {
         .header("content-type", "application/grpc")
         .header("grpc-timeout", timeout)
         .body(Full::new(Bytes::from_static(b"\0\0\0\0\0")));
-    let answer = within_patience(requests.send_request(request.expect("a request"))).await;
-    let (head, body) = answer.expect("an answer").into_parts();
+    let response = within_patience(requests.send_request(request.expect("a request"))).await;
+    let (head, body) = response.expect("an answer").into_parts();
     let body = within_patience(body.collect()).await.expect("it ends in order");
     let status = head.headers.get("grpc-status").or_else(|| body.trailers()?.get("grpc-status"));
     status.expect("a status").to_str().expect("text").to_owned()
@@ -83,7 +83,7 @@ async fn what_the_default_limit_lets_in_can_be_read_by_default() {
     let longer = v1::Record { value: [&record.value[..], b"x"].concat().into(), ..record.clone() };
     let request = |record| v1::ProduceRequest { record: Some(record), expected_offset: None };
     client.produce(request(record)).await.expect("the longest there may be");
-    refused(
+    rejected(
         &client.produce(request(longer)).await.expect_err("one byte more"),
         Code::InvalidArgument,
         "RECORD_TOO_LARGE",

@@ -3,7 +3,7 @@
 //! - `produce`: single appends and reads, and what is refused
 //! - `streams`: streams of single records, both ways
 //! - `batches`: many records a message: bounds, ends, and damage
-//! - `followers`: a thousand of them, each of which sees every record once and in order
+//! - `tailing_readers`: a thousand of them, each of which sees every record once and in order
 //! - `full_disk`: a disk that is nearly full, and records that are removed while they are read
 //! - `limits` and `idle_connections`: what one connection may have, and for how long
 //! - `misbehaving_clients` and `floods`: broken rules and floods of frames cost the others nothing
@@ -14,7 +14,6 @@
 
 mod batches;
 mod floods;
-mod followers;
 mod full_disk;
 mod health;
 mod idle_connections;
@@ -28,3 +27,4 @@ mod serving;
 mod short_messages;
 mod streams;
 mod support;
+mod tailing_readers;

@@ -14,10 +14,10 @@ use tonic::codec::CompressionEncoding::Gzip;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-use crate::followers::{connect, serve};
 use crate::raw::Raw;
 use crate::serving::Serving;
-use crate::support::{Client, MAX_RECORD_BYTES, produce, refused, within_patience};
+use crate::support::{Client, MAX_RECORD_BYTES, produce, rejected, within_patience};
+use crate::tailing_readers::{connect, serve};
 
 async fn raw_client(serving: &Serving) -> tonic::client::Grpc<Channel> {
     let endpoint = Endpoint::from_shared(format!("http://{}", serving.grpc));
@@ -26,15 +26,15 @@ async fn raw_client(serving: &Serving) -> tonic::client::Grpc<Channel> {
 }
 
 /// Returns the status that refuses a call with `bytes` as its message.
-async fn refusal(
+async fn rejection(
     client: &mut tonic::client::Grpc<Channel>,
     path: &'static str,
     bytes: impl Into<Bytes>,
 ) -> Status {
     client.ready().await.expect("ready");
     let path = hyper::http::uri::PathAndQuery::from_static(path);
-    let answer = client.unary(tonic::Request::new(bytes.into()), path, Raw).await;
-    answer.expect_err("it can't be taken")
+    let response = client.unary(tonic::Request::new(bytes.into()), path, Raw).await;
+    response.expect_err("it can't be taken")
 }
 
 /// Opens a connection, sends `bytes`, and calls `end` with it.
@@ -48,18 +48,18 @@ fn raw_connection(serving: &Serving, bytes: &[u8], end: impl FnOnce(&TcpStream))
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 async fn works(client: &mut Client, offset: u64) {
-    let answer = client.produce(produce("sound")).await.expect("appended");
-    assert_eq!(answer.into_inner().offset, offset);
+    let response = client.produce(produce("sound")).await.expect("appended");
+    assert_eq!(response.into_inner().offset, offset);
 }
 
 #[tokio::test]
-async fn malformed_messages_are_refused_and_append_nothing() {
+async fn malformed_messages_are_rejected_and_append_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(dir.path());
     let mut client = raw_client(&serving).await;
     for bytes in [&b"\x0A\x7F"[..], b"\xFF\xFF\xFF\xFF", b"\x0A\x02\x0A\x09", b"\x08\x01"] {
         for path in ["/log.v1.Log/Produce", "/log.v1.Log/ProduceBatch"] {
-            let status = refusal(&mut client, path, bytes).await;
+            let status = rejection(&mut client, path, bytes).await;
             let is_clear = matches!(status.code(), Code::Internal | Code::InvalidArgument);
             assert!(is_clear && !status.message().is_empty(), "{path} {bytes:?}: {status:?}");
         }
@@ -98,8 +98,8 @@ async fn messages_of_nothing_but_records_or_headers_cost_little() {
         (false, "/log.v1.Log/ProduceStream", &headers, "RECORD_TOO_LARGE"),
     ] {
         let client = if is_packed { &mut packed } else { &mut plain };
-        let status = refusal(client, path, message.clone()).await;
-        refused(&status, Code::InvalidArgument, reason);
+        let status = rejection(client, path, message.clone()).await;
+        rejected(&status, Code::InvalidArgument, reason);
     }
     let grown = serving.peak_bytes() - before;
     assert!(grown < 48 << 20, "{grown} bytes more at the worst");
@@ -159,8 +159,8 @@ async fn rough_handling(serving: &Serving) {
     let stream = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await;
     drop(stream);
     let large = produce(&"x".repeat(2 * MAX_RECORD_BYTES));
-    let refused = client.produce(large).await.expect_err("too large");
-    assert_eq!(refused.code(), Code::ResourceExhausted, "{refused:?}");
+    let rejected = client.produce(large).await.expect_err("too large");
+    assert_eq!(rejected.code(), Code::ResourceExhausted, "{rejected:?}");
 }
 
 /// Returns the HTTP status of a request with this type.
@@ -176,8 +176,8 @@ async fn status_of(serving: &Serving, content_type: Option<&str>) -> u16 {
     }
     // The message is a record with a value of one byte.
     let body = Full::new(Bytes::from_static(b"\0\0\0\0\x05\x0a\x03\x0a\x01A"));
-    let answer = requests.send_request(request.body(body).expect("a request")).await;
-    answer.expect("an answer").status().as_u16()
+    let response = requests.send_request(request.body(body).expect("a request")).await;
+    response.expect("an answer").status().as_u16()
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use tonic::Code;
 
 use crate::serving::Serving;
-use crate::support::{MAX_RECORD_BYTES, Server, produce, record, refused};
+use crate::support::{MAX_RECORD_BYTES, Server, produce, record, rejected};
 
 #[tokio::test]
 async fn a_record_comes_back_whole() {
@@ -33,64 +33,64 @@ async fn a_record_comes_back_whole() {
 }
 
 #[tokio::test]
-async fn a_time_in_another_unit_than_its_field_says_is_refused() {
+async fn a_time_in_another_unit_than_its_field_says_is_rejected() {
     let server = Server::start().await;
     let mut client = server.client().await;
     let in_seconds = v1::Record { timestamp_us: 1_797_674_400, ..record("x") };
     let request = v1::ProduceRequest { record: Some(in_seconds), expected_offset: None };
-    let refusal = client.produce(request).await.expect_err("it would be of 1970");
-    refused(&refusal, Code::InvalidArgument, "TIMESTAMP_UNIT");
-    assert!(refusal.message().contains("2026-12-19T10:00:00"), "{}", refusal.message());
+    let rejection = client.produce(request).await.expect_err("it would be of 1970");
+    rejected(&rejection, Code::InvalidArgument, "TIMESTAMP_UNIT");
+    assert!(rejection.message().contains("2026-12-19T10:00:00"), "{}", rejection.message());
     server.stop().await;
 }
 
 #[tokio::test]
-async fn refusals_have_a_code_a_reason_and_numbers() {
+async fn rejections_have_a_code_a_reason_and_numbers() {
     let server = Server::start().await;
     let mut client = server.client().await;
     client.produce(produce("one")).await.expect("appended");
 
     let past = client.consume(v1::ConsumeRequest { offset: 1 }).await.expect_err("past the end");
-    let numbers = refused(&past, Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
+    let numbers = rejected(&past, Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
     assert_eq!((&*numbers["offset"], &*numbers["lowest"], &*numbers["next"]), ("1", "0", "1"));
 
     let request = v1::ProduceRequest { expected_offset: Some(4), ..produce("two") };
     let mismatch = client.produce(request).await.expect_err("the log is shorter");
-    let numbers = refused(&mismatch, Code::FailedPrecondition, "OFFSET_MISMATCH");
+    let numbers = rejected(&mismatch, Code::FailedPrecondition, "OFFSET_MISMATCH");
     assert_eq!((&*numbers["expected"], &*numbers["next"]), ("4", "1"));
 
     let request = v1::ProduceRequest { record: None, expected_offset: None };
     let missing = client.produce(request).await.expect_err("there is no record");
-    refused(&missing, Code::InvalidArgument, "MISSING_RECORD");
+    rejected(&missing, Code::InvalidArgument, "MISSING_RECORD");
 
     let empty = client.produce_batch(v1::ProduceBatchRequest::default()).await;
-    refused(&empty.expect_err("an empty batch"), Code::InvalidArgument, "EMPTY_BATCH");
+    rejected(&empty.expect_err("an empty batch"), Code::InvalidArgument, "EMPTY_BATCH");
 
     let records = vec![v1::Record::default(); 100_001];
     let request = v1::ProduceBatchRequest { records, expected_offset: None };
     let too_many = client.produce_batch(request).await.expect_err("too many records");
-    refused(&too_many, Code::InvalidArgument, "BATCH_TOO_LARGE");
+    rejected(&too_many, Code::InvalidArgument, "BATCH_TOO_LARGE");
 
     let ahead = v1::Record { timestamp_us: u64::MAX / 2, ..record("x") };
     let request = v1::ProduceRequest { record: Some(ahead.clone()), expected_offset: None };
     let single = client.produce(request.clone()).await.expect_err("it is of the far future");
-    let numbers = refused(&single, Code::InvalidArgument, "TIMESTAMP_AHEAD");
+    let numbers = rejected(&single, Code::InvalidArgument, "TIMESTAMP_AHEAD");
     assert_eq!(numbers["timestamp_us"], (u64::MAX / 2).to_string());
     let records = vec![record("x"), ahead];
     let batch = v1::ProduceBatchRequest { records, expected_offset: None };
     let batch = client.produce_batch(batch).await.expect_err("one of them is");
-    refused(&batch, Code::InvalidArgument, "TIMESTAMP_AHEAD");
+    rejected(&batch, Code::InvalidArgument, "TIMESTAMP_AHEAD");
     // Records of a stream before the refused one are appended.
     let requests = futures_util::stream::iter([produce("two"), request, produce("never")]);
-    let mut answers = client.produce_stream(requests).await.expect("a stream").into_inner();
-    assert_eq!(answers.message().await.expect("appended").expect("an answer").offset, 1);
-    let third = answers.message().await.expect_err("the second one is");
-    refused(&third, Code::InvalidArgument, "TIMESTAMP_AHEAD");
+    let mut responses = client.produce_stream(requests).await.expect("a stream").into_inner();
+    assert_eq!(responses.message().await.expect("appended").expect("an answer").offset, 1);
+    let third = responses.message().await.expect_err("the second one is");
+    rejected(&third, Code::InvalidArgument, "TIMESTAMP_AHEAD");
 
     let reserved = v1::Record { r#type: proglog::log::TYPE_LOST, ..record("x") };
     let request = v1::ProduceRequest { record: Some(reserved), expected_offset: None };
     let reserved = client.produce(request).await.expect_err("the type is reserved");
-    refused(&reserved, Code::InvalidArgument, "RESERVED_TYPE");
+    rejected(&reserved, Code::InvalidArgument, "RESERVED_TYPE");
     assert_eq!(server.log_next().await, 2, "nothing else was appended");
     server.stop().await;
 }
@@ -107,7 +107,7 @@ async fn a_record_at_the_limit_is_taken_and_one_above_is_not() {
     let read = client.consume(v1::ConsumeRequest { offset: 0 }).await.expect("read").into_inner();
     assert_eq!(read.record.expect("a record").value.len(), MAX_RECORD_BYTES);
     let above = client.produce(of_bytes(MAX_RECORD_BYTES + 1)).await.expect_err("above it");
-    refused(&above, Code::InvalidArgument, "RECORD_TOO_LARGE");
+    rejected(&above, Code::InvalidArgument, "RECORD_TOO_LARGE");
     // The message is too long to be decoded, which is no error about a record.
     let far_above = client.produce(of_bytes(2 * MAX_RECORD_BYTES)).await.expect_err("far above it");
     assert_eq!(far_above.code(), Code::ResourceExhausted, "{far_above:?}");

@@ -5,7 +5,7 @@ use proglog::service::{CommitLog, Offset};
 use proglog::wire::v1;
 use tonic::{Code, Status};
 
-use crate::support::{MAX_RECORD_BYTES, Server, fill, produce, refused, within_patience};
+use crate::support::{MAX_RECORD_BYTES, Server, fill, produce, rejected, within_patience};
 
 /// Sends these requests in one stream, and returns the offsets that were acknowledged, and the status if there was an
 /// error.
@@ -13,11 +13,11 @@ async fn produced(
     server: &Server,
     requests: Vec<v1::ProduceRequest>,
 ) -> (Vec<u64>, Option<Status>) {
-    let answers = server.client().await.produce_stream(stream::iter(requests)).await;
-    let (mut answers, mut offsets) = (answers.expect("a stream").into_inner(), Vec::new());
-    while let Some(answer) = within_patience(answers.next()).await {
-        match answer {
-            Ok(answer) => offsets.push(answer.offset),
+    let responses = server.client().await.produce_stream(stream::iter(requests)).await;
+    let (mut responses, mut offsets) = (responses.expect("a stream").into_inner(), Vec::new());
+    while let Some(response) = within_patience(responses.next()).await {
+        match response {
+            Ok(response) => offsets.push(response.offset),
             Err(status) => return (offsets, Some(status)),
         }
     }
@@ -49,20 +49,21 @@ async fn an_append_is_acknowledged_before_the_next_one_is_sent() {
     let requests = stream::unfold(requests, async |mut requests| {
         requests.recv().await.map(|request| (request, requests))
     });
-    let answers = server.client().await.produce_stream(requests).await.expect("a stream");
-    let mut answers = answers.into_inner();
+    let responses = server.client().await.produce_stream(requests).await.expect("a stream");
+    let mut responses = responses.into_inner();
     for offset in 0..3 {
         sender.send(produce("x")).await.expect("the stream is open");
-        let answer = within_patience(answers.next()).await.expect("an answer").expect("appended");
-        assert_eq!(answer.offset, offset);
+        let response =
+            within_patience(responses.next()).await.expect("an answer").expect("appended");
+        assert_eq!(response.offset, offset);
     }
     drop(sender);
-    assert!(within_patience(answers.next()).await.is_none());
+    assert!(within_patience(responses.next()).await.is_none());
     server.stop().await;
 }
 
 #[tokio::test]
-async fn nothing_after_a_refused_append_is_appended() {
+async fn nothing_after_a_rejected_append_is_appended() {
     let too_large = "x".repeat(MAX_RECORD_BYTES + 1);
     // An empty header counts as two bytes.
     let empty_headers = vec![v1::Header::default(); MAX_RECORD_BYTES / 2 + 1];
@@ -81,7 +82,7 @@ async fn nothing_after_a_refused_append_is_appended() {
         requests.extend(vec![produce("after"); 10]);
         let (offsets, end) = produced(&server, requests).await;
         assert_eq!(offsets, (0..10).collect::<Vec<_>>(), "{reason}");
-        refused(&end.expect("refused"), code, reason);
+        rejected(&end.expect("refused"), code, reason);
         assert_eq!(server.log_next().await, 10, "{reason}");
         server.stop().await;
     }
@@ -107,8 +108,8 @@ async fn a_stream_waits_for_records_and_for_its_first_offset() {
         client.consume_stream(v1::ConsumeRequest { offset: 4 }).await.expect("a stream");
     let mut all = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await.expect("a stream");
     let next = async |stream: &mut tonic::Streaming<v1::ConsumeResponse>| {
-        let answer = within_patience(stream.next()).await.expect("it goes on").expect("a record");
-        answer.record.expect("a record").offset
+        let response = within_patience(stream.next()).await.expect("it goes on").expect("a record");
+        response.record.expect("a record").offset
     };
     assert_eq!((next(all.get_mut()).await, next(all.get_mut()).await), (0, 1));
     let mut writer = server.client().await;
@@ -126,9 +127,9 @@ async fn streams_end_when_the_server_is_asked_to_stop() {
     server.ask_to_stop();
     let (mut reading, mut appending) = (reading.into_inner(), appending.into_inner());
     let read = within_patience(reading.next()).await.expect("a word of why").expect_err("the end");
-    refused(&read, Code::Unavailable, "CLOSED");
+    rejected(&read, Code::Unavailable, "CLOSED");
     let appended = within_patience(appending.next()).await.expect("a word of why");
-    refused(&appended.expect_err("the end"), Code::Unavailable, "CLOSED");
+    rejected(&appended.expect_err("the end"), Code::Unavailable, "CLOSED");
     server.stop().await;
 }
 

@@ -117,7 +117,7 @@ pub(crate) async fn fill(client: &mut Client, n_records: usize) {
 }
 
 /// Checks code and reason of a refusal, and returns its numbers.
-pub(crate) fn refused(
+pub(crate) fn rejected(
     status: &Status,
     code: Code,
     reason: &str,

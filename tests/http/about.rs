@@ -7,7 +7,7 @@ use crate::process::serve_command;
 use crate::serving::Serving;
 use crate::support::{JSON, Server, defaults};
 
-fn truncate(server: &Server, content_type: &str, body: &str) -> crate::support::Answer {
+fn truncate(server: &Server, content_type: &str, body: &str) -> crate::support::Response {
     server.send_with("POST", "/v1/log/truncate", &[("Content-Type", content_type)], body)
 }
 
@@ -44,16 +44,16 @@ fn a_log_tells_what_it_holds_and_takes() {
 }
 
 #[test]
-fn segments_below_an_offset_are_given_up() {
+fn segments_below_an_offset_are_removed() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
     let server = Server::with_limits(dir.path(), log, defaults());
     for _ in 0..20 {
         server.append_lines(format!("{{\"text\":\"{}\"}}", "x".repeat(500)));
     }
-    let answer = truncate(&server, JSON, "{\"before\":10}");
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    let lowest = answer.json()["lowest_offset"].as_u64().expect("an offset");
+    let response = truncate(&server, JSON, "{\"before\":10}");
+    assert_eq!(response.status, 200, "{}", response.text());
+    let lowest = response.json()["lowest_offset"].as_u64().expect("an offset");
     assert!((1..=10).contains(&lowest), "{lowest}");
     assert_eq!(server.send("GET", "/v1/log", "").json()["lowest_offset"], lowest);
     server.send("GET", "/v1/records/0", "").problem(410, "offset_out_of_range");
@@ -63,7 +63,7 @@ fn segments_below_an_offset_are_given_up() {
 }
 
 #[test]
-fn records_are_given_up_only_by_who_says_so_plainly() {
+fn truncation_needs_an_explicit_request() {
     let dir = tempfile::tempdir().expect("a directory");
     let server = Server::of_dir(dir.path());
     for body in

@@ -4,7 +4,7 @@ use proglog::log::{LogConfig, LogError};
 use proglog::service::{Offset, ServiceError};
 use serde_json::json;
 
-use crate::support::{Answer, BYTES, Fake, JSON, NDJSON, Server, defaults, request};
+use crate::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults, request};
 
 pub(crate) fn started() -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -12,7 +12,7 @@ pub(crate) fn started() -> (tempfile::TempDir, Server) {
     (dir, server)
 }
 
-pub(crate) fn post(server: &Server, content_type: &str, body: impl AsRef<[u8]>) -> Answer {
+pub(crate) fn post(server: &Server, content_type: &str, body: impl AsRef<[u8]>) -> Response {
     server.send_with("POST", "/v1/records", &[("Content-Type", content_type)], body)
 }
 
@@ -55,14 +55,14 @@ fn any_body_that_is_not_json_is_one_record_as_it_is() {
 #[test]
 fn a_batch_in_json_gets_offsets_in_a_row() {
     let (_dir, server) = started();
-    let answer = post(&server, NDJSON, "{\"text\":\"a\",\"offset\":9}\n{\"value\":\"/w==\"}");
-    assert_eq!((answer.json()["first_offset"].as_u64(), answer.status), (Some(0), 201));
-    assert_eq!(answer.json()["last_offset"], 1);
+    let response = post(&server, NDJSON, "{\"text\":\"a\",\"offset\":9}\n{\"value\":\"/w==\"}");
+    assert_eq!((response.json()["first_offset"].as_u64(), response.status), (Some(0), 201));
+    assert_eq!(response.json()["last_offset"], 1);
     let document =
         r#"{"records":[{"text":"b","key":{"value":"/w=="}},{"text":"c","headers":{"h":"1"}}]}"#;
-    let answer = post(&server, "application/json; charset=utf-8", document);
+    let response = post(&server, "application/json; charset=utf-8", document);
     assert_eq!(
-        (&answer.json()["first_offset"], &answer.json()["last_offset"]),
+        (&response.json()["first_offset"], &response.json()["last_offset"]),
         (&2.into(), &3.into())
     );
     let expected = [
@@ -78,8 +78,8 @@ fn a_batch_in_json_gets_offsets_in_a_row() {
 #[test]
 fn blank_lines_are_skipped() {
     let (_dir, server) = started();
-    let answer = post(&server, NDJSON, "\n{\"text\":\"a\"}\r\n\r\n \t\n{\"text\":\"b\"}\n\n");
-    assert_eq!(answer.status, 201, "{}", answer.text());
+    let response = post(&server, NDJSON, "\n{\"text\":\"a\"}\r\n\r\n \t\n{\"text\":\"b\"}\n\n");
+    assert_eq!(response.status, 201, "{}", response.text());
     let expected = [json!({"offset": 0, "text": "a"}), json!({"offset": 1, "text": "b"})];
     assert_eq!(records(&server), expected);
     post(&server, NDJSON, "\n\n").problem(400, "empty_batch");
@@ -108,7 +108,7 @@ fn a_bad_record_keeps_its_whole_batch_out_and_is_named() {
 }
 
 #[test]
-fn a_type_that_cannot_be_understood_is_refused_with_what_can() {
+fn a_type_that_cannot_be_understood_is_rejected_with_what_can() {
     let (_dir, server) = started();
     for (content_type, way) in [
         ("json", NDJSON),
@@ -164,7 +164,7 @@ fn an_expected_offset_makes_a_retry_safe() {
 }
 
 #[test]
-fn what_is_too_large_is_refused_whole() {
+fn what_is_too_large_is_rejected_whole() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = LogConfig { max_record_bytes: 1000, ..LogConfig::default() };
     let server = Server::with_limits(dir.path(), log, defaults());
@@ -182,7 +182,7 @@ fn what_is_too_large_is_refused_whole() {
 }
 
 #[test]
-fn a_time_far_in_the_future_is_refused_with_its_batch() {
+fn a_time_far_in_the_future_is_rejected_with_its_batch() {
     let (_dir, server) = started();
     let lines = "{\"text\":\"a\"}\n{\"text\":\"b\",\"timestamp\":\"2999-01-01T00:00:00Z\"}\n";
     let problem = post(&server, NDJSON, lines).problem(400, "timestamp_ahead");
@@ -232,10 +232,10 @@ fn a_log_that_takes_nothing_says_why_and_when_to_come_back() {
             None,
         ),
     ] {
-        let server = Server::over(Fake::answering(Err(error)), defaults());
-        let answer = server.send("POST", "/v1/records", "x");
-        answer.problem(status, code);
-        assert_eq!(answer.header("retry-after"), retry_after, "{code}");
+        let server = Server::over(Fake::responding(Err(error)), defaults());
+        let response = server.send("POST", "/v1/records", "x");
+        response.problem(status, code);
+        assert_eq!(response.header("retry-after"), retry_after, "{code}");
         server.stop();
     }
 }

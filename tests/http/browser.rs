@@ -1,13 +1,13 @@
 //! What people see who open an address of the server in a browser, or try it with curl.
 
-use crate::support::{Answer, NDJSON, Server};
+use crate::support::{NDJSON, Response, Server};
 
 const BROWSER: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,image/webp,*/*;q=0.8";
 
-fn visit(server: &Server, path: &str) -> Answer {
-    let answer = server.send_with("GET", path, &[("Accept", BROWSER)], "");
-    assert_eq!(answer.status, 200, "{path}: {}", answer.text());
-    answer
+fn visit(server: &Server, path: &str) -> Response {
+    let response = server.send_with("GET", path, &[("Accept", BROWSER)], "");
+    assert_eq!(response.status, 200, "{path}: {}", response.text());
+    response
 }
 
 #[test]

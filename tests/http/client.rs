@@ -30,15 +30,20 @@ impl Client {
         self.stream.get_mut().write_all(bytes.as_ref())
     }
 
-    pub(crate) fn send(&mut self, method: &str, path: &str, body: impl AsRef<[u8]>) -> Answer {
+    pub(crate) fn send(&mut self, method: &str, path: &str, body: impl AsRef<[u8]>) -> Response {
         self.write(request(method, path, body.as_ref()));
-        self.answer(method)
+        self.response(method)
     }
 
     /// Sends a request like [`Client::send`], and returns the error if the server closes the connection.
-    pub(crate) fn try_send(&mut self, method: &str, path: &str, body: &str) -> io::Result<Answer> {
+    pub(crate) fn try_send(
+        &mut self,
+        method: &str,
+        path: &str,
+        body: &str,
+    ) -> io::Result<Response> {
         self.try_write(request(method, path, body.as_bytes()))?;
-        self.try_answer(method)
+        self.try_response(method)
     }
 
     /// Sends a request with headers, and reads the answer.
@@ -48,37 +53,37 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: impl AsRef<[u8]>,
-    ) -> Answer {
+    ) -> Response {
         self.write(request_with(method, path, headers, body.as_ref()));
-        self.answer(method)
+        self.response(method)
     }
 
     /// Reads the answer to a request with this method.
-    pub(crate) fn answer(&mut self, method: &str) -> Answer {
-        self.try_answer(method).expect("an answer")
+    pub(crate) fn response(&mut self, method: &str) -> Response {
+        self.try_response(method).expect("an answer")
     }
 
-    /// Reads an answer like [`Client::answer`], and returns the error if the server closes the connection before its
+    /// Reads an answer like [`Client::response`], and returns the error if the server closes the connection before its
     /// end.
-    pub(crate) fn try_answer(&mut self, method: &str) -> io::Result<Answer> {
-        let mut answer = self.try_head()?;
-        if method == "HEAD" || answer.status < 200 || matches!(answer.status, 204 | 304) {
-            return Ok(answer);
+    pub(crate) fn try_response(&mut self, method: &str) -> io::Result<Response> {
+        let mut response = self.try_head()?;
+        if method == "HEAD" || response.status < 200 || matches!(response.status, 204 | 304) {
+            return Ok(response);
         }
-        if answer.header("transfer-encoding") == Some("chunked") {
+        if response.header("transfer-encoding") == Some("chunked") {
             while let Some(chunk) = self.try_chunk()? {
-                answer.body.extend(chunk);
+                response.body.extend(chunk);
             }
-            return Ok(answer);
+            return Ok(response);
         }
-        let length = answer.header("content-length").expect("a length");
-        answer.body = vec![0; length.parse().expect("a number")];
-        self.stream.read_exact(&mut answer.body)?;
-        Ok(answer)
+        let length = response.header("content-length").expect("a length");
+        response.body = vec![0; length.parse().expect("a number")];
+        self.stream.read_exact(&mut response.body)?;
+        Ok(response)
     }
 
     /// Reads an answer up to its body.
-    pub(crate) fn try_head(&mut self) -> io::Result<Answer> {
+    pub(crate) fn try_head(&mut self) -> io::Result<Response> {
         let status_line = self.line()?;
         let status = status_line.split(' ').nth(1).and_then(|status| status.parse().ok());
         let status = status.unwrap_or_else(|| panic!("not a status line: {status_line:?}"));
@@ -88,7 +93,7 @@ impl Client {
             let Some((name, value)) = line.split_once(": ") else { break };
             headers.push((name.to_ascii_lowercase(), value.to_owned()));
         }
-        Ok(Answer { status, headers, body: Vec::new() })
+        Ok(Response { status, headers, body: Vec::new() })
     }
 
     /// Reads the next chunk of a body; `None` is the end.
@@ -154,13 +159,13 @@ pub(crate) fn request_with(
 }
 
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
 }
 
-impl Answer {
+impl Response {
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }

@@ -9,7 +9,7 @@ use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
-use crate::support::{Answer, BYTES, NDJSON, Server, defaults, request_with};
+use crate::support::{BYTES, NDJSON, Response, Server, defaults, request_with};
 
 fn gzip(body: &[u8]) -> Vec<u8> {
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
@@ -36,7 +36,7 @@ fn server_with(config: ServerConfig) -> (tempfile::TempDir, Server) {
     (dir, server)
 }
 
-fn post(server: &Server, coding: &str, content_type: &str, body: impl AsRef<[u8]>) -> Answer {
+fn post(server: &Server, coding: &str, content_type: &str, body: impl AsRef<[u8]>) -> Response {
     let headers = [("Content-Encoding", coding), ("Content-Type", content_type)];
     server.send_with("POST", "/v1/records", &headers, body)
 }
@@ -141,6 +141,6 @@ fn a_body_that_takes_long_to_decompress_holds_up_nobody_else() {
     clients.iter_mut().for_each(|client| client.write(&slow));
     assert_eq!(server.send("GET", "/livez", "").status, 200);
     assert!(clients.iter_mut().any(|client| client.is_silent()), "they were quick");
-    assert!(clients.iter_mut().all(|client| client.answer("POST").status == 201));
+    assert!(clients.iter_mut().all(|client| client.response("POST").status == 201));
     server.stop();
 }

@@ -34,10 +34,10 @@ fn json_lines_have_many_names() {
         "application/vnd.example+x-ndjson; compatible-with=8",
         "application/vnd.example+jsonl",
     ] {
-        let answer = post(&server, content_type, lines);
-        let answer = answer.json();
-        let (first, last) = (answer["first_offset"].as_u64(), answer["last_offset"].as_u64());
-        assert_eq!(first.map(|first| first + 1), last, "{content_type}: {answer}");
+        let response = post(&server, content_type, lines);
+        let response = response.json();
+        let (first, last) = (response["first_offset"].as_u64(), response["last_offset"].as_u64());
+        assert_eq!(first.map(|first| first + 1), last, "{content_type}: {response}");
     }
     post(&server, "text/json", lines).problem(400, "malformed_body");
     let marked = format!("\u{FEFF}{lines}");

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use proglog::log::{Append, DEFAULT_MAX_RECORD_BYTES, Header, Log, LogConfig, NewRecord};
 
-use crate::support::{Answer, BYTES, JSON, NDJSON, Server};
+use crate::support::{BYTES, JSON, NDJSON, Response, Server};
 
 const MAX_RECORD_BYTES: usize = DEFAULT_MAX_RECORD_BYTES as usize;
 
@@ -16,14 +16,14 @@ fn source_and_target(dir: &Path, records: &[NewRecord<'_>]) -> (Server, Server) 
     (Server::of_dir(&dir.join("source")), Server::of_dir(&dir.join("target")))
 }
 
-fn get(server: &Server, path: &str, accepted: &str) -> Answer {
+fn get(server: &Server, path: &str, accepted: &str) -> Response {
     server.send_with("GET", path, &[("Accept", accepted)], "")
 }
 
 /// Posts a response as it came, with its type.
-fn post(target: &Server, path: &str, answer: &Answer) {
-    let of_type = [("Content-Type", answer.header("content-type").expect("a type"))];
-    let posted = target.send_with("POST", path, &of_type, &answer.body);
+fn post(target: &Server, path: &str, response: &Response) {
+    let of_type = [("Content-Type", response.header("content-type").expect("a type"))];
+    let posted = target.send_with("POST", path, &of_type, &response.body);
     assert!(matches!(posted.status, 200 | 201), "{}", posted.text());
 }
 

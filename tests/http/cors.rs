@@ -3,7 +3,7 @@
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 
-use crate::support::{Answer, Server, defaults};
+use crate::support::{Response, Server, defaults};
 
 const PAGE: &str = "https://app.example.com";
 
@@ -15,12 +15,12 @@ fn started() -> (tempfile::TempDir, Server) {
     (dir, server)
 }
 
-fn allowed(answer: &Answer) -> Option<&str> {
-    answer.header("access-control-allow-origin")
+fn allowed(response: &Response) -> Option<&str> {
+    response.header("access-control-allow-origin")
 }
 
 #[test]
-fn a_named_page_sees_every_answer() {
+fn a_named_page_sees_every_response() {
     let (_dir, server) = started();
     for page in [PAGE, "http://shop.example"] {
         for (method, path, body, status) in [
@@ -32,15 +32,19 @@ fn a_named_page_sees_every_answer() {
             ("DELETE", "/v1/records", "", 405),
         ] {
             let headers = [("Origin", page), ("Content-Type", "text/plain")];
-            let answer = server.send_with(method, path, &headers, body);
-            assert_eq!((answer.status, allowed(&answer)), (status, Some(page)), "{method} {path}");
-            let exposed = answer.header("access-control-expose-headers").unwrap_or_default();
+            let response = server.send_with(method, path, &headers, body);
+            assert_eq!(
+                (response.status, allowed(&response)),
+                (status, Some(page)),
+                "{method} {path}"
+            );
+            let exposed = response.header("access-control-expose-headers").unwrap_or_default();
             assert!(exposed.contains("ETag") && exposed.contains("Retry-After"), "{exposed}");
-            assert_eq!(answer.header("access-control-allow-credentials"), Some("true"));
+            assert_eq!(response.header("access-control-allow-credentials"), Some("true"));
         }
     }
-    let varying = |answer: &Answer| {
-        answer.headers.iter().any(|(name, value)| name == "vary" && value == "Origin")
+    let varying = |response: &Response| {
+        response.headers.iter().any(|(name, value)| name == "vary" && value == "Origin")
     };
     let unasked = server.send("GET", "/v1/records/0", "");
     assert_eq!(allowed(&unasked), None);
@@ -58,11 +62,11 @@ fn a_browser_that_asks_first_is_told_what_may_be_sent() {
         ("Access-Control-Request-Headers", asked),
     ];
     for path in ["/v1/records", "/v1/log/truncate", "/"] {
-        let answer = server.send_with("OPTIONS", path, &headers, "");
-        assert_eq!((answer.status, allowed(&answer)), (204, Some(PAGE)), "{}", answer.text());
-        assert_eq!(answer.header("access-control-allow-headers"), Some(asked));
-        assert_eq!(answer.header("access-control-allow-methods"), Some("GET, HEAD, POST"));
-        assert_eq!(answer.header("access-control-allow-private-network"), None);
+        let response = server.send_with("OPTIONS", path, &headers, "");
+        assert_eq!((response.status, allowed(&response)), (204, Some(PAGE)), "{}", response.text());
+        assert_eq!(response.header("access-control-allow-headers"), Some(asked));
+        assert_eq!(response.header("access-control-allow-methods"), Some("GET, HEAD, POST"));
+        assert_eq!(response.header("access-control-allow-private-network"), None);
     }
     headers.push(("Access-Control-Request-Private-Network", "true"));
     let private = server.send_with("OPTIONS", "/v1/records", &headers, "");
@@ -80,9 +84,9 @@ fn other_pages_are_told_nothing() {
     {
         for method in ["OPTIONS", "POST"] {
             let headers = [("Origin", page), ("Access-Control-Request-Method", "POST")];
-            let answer = server.send_with(method, "/v1/records", &headers, "x");
-            answer.problem(403, "foreign_origin");
-            assert_eq!(allowed(&answer), None, "{page}");
+            let response = server.send_with(method, "/v1/records", &headers, "x");
+            response.problem(403, "foreign_origin");
+            assert_eq!(allowed(&response), None, "{page}");
         }
     }
     assert_eq!(server.send("GET", "/v1/log", "").json()["next_offset"], 0);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{Answer, Client, EVENTS, JSON, NDJSON, Server, request_with};
+use crate::support::{Client, EVENTS, JSON, NDJSON, Response, Server, request_with};
 
 /// Flips a bit of the record with this value.
 pub(crate) fn flip_a_bit(dir: &Path, value: &[u8]) {
@@ -43,7 +43,7 @@ pub(crate) fn with_damage() -> (tempfile::TempDir, Server) {
     (dir, server)
 }
 
-fn get(server: &Server, query: &str, accept: &str) -> Answer {
+fn get(server: &Server, query: &str, accept: &str) -> Response {
     server.send_with("GET", &format!("/v1/records{query}"), &[("Accept", accept)], "")
 }
 

@@ -17,9 +17,9 @@ pub(crate) struct Fake {
 
 impl Fake {
     /// Creates a log that gives each append this answer, and has nothing to read.
-    pub(crate) fn answering(answer: Result<Appended, ServiceError>) -> Fake {
+    pub(crate) fn responding(response: Result<Appended, ServiceError>) -> Fake {
         Fake {
-            append: Box::new(move |waiting| waiting.give(answer.clone())),
+            append: Box::new(move |waiting| waiting.give(response.clone())),
             read: |_| Err(ServiceError::Closed),
             refusal: None,
         }
@@ -32,7 +32,7 @@ impl Fake {
             let gate = gate.clone();
             Box::new(move |waiting| gate.let_in(waiting))
         };
-        (Fake { append, ..Fake::answering(APPENDED) }, gate)
+        (Fake { append, ..Fake::responding(APPENDED) }, gate)
     }
 }
 
@@ -55,18 +55,18 @@ impl Gate {
         waiting.into_iter().flatten().for_each(|waiting| waiting.give(APPENDED));
     }
 
-    fn let_in(&self, answer: AppendAnswer) {
+    fn let_in(&self, response: AppendAnswer) {
         match &mut *self.0.lock().expect("no panic") {
-            Some(waiting) => waiting.push(answer),
-            None => answer.give(APPENDED),
+            Some(waiting) => waiting.push(response),
+            None => response.give(APPENDED),
         }
     }
 }
 
 impl CommitLog for Fake {
     async fn submit(&self, _: Batch) -> Result<PendingAppend, ServiceError> {
-        let (answer, pending) = PendingAppend::new();
-        (self.append)(answer);
+        let (response, pending) = PendingAppend::new();
+        (self.append)(response);
         Ok(pending)
     }
 

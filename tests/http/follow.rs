@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jiff::{SignedDuration, Timestamp};
 use proglog::server::ServerConfig;
 
-use crate::support::{Answer, Client, EVENTS, JSON, Server, defaults, request_with};
+use crate::support::{Client, EVENTS, JSON, Response, Server, defaults, request_with};
 
 fn started() -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -49,12 +49,12 @@ fn event(offset: u64, value: &str) -> String {
     )
 }
 
-fn poll(server: &Server, query: &str) -> Answer {
+fn poll(server: &Server, query: &str) -> Response {
     server.send_with("GET", &format!("/v1/records?{query}"), &[("Accept", JSON)], "")
 }
 
 #[test]
-fn a_long_poll_is_answered_by_an_append() {
+fn a_long_poll_returns_at_an_append() {
     let (_dir, server) = started();
     append(&server, "first");
     assert_eq!(
@@ -67,20 +67,20 @@ fn a_long_poll_is_answered_by_an_append() {
     lines.write(request_with("GET", "/v1/records?offset=end&wait=5m", &[], b""));
     assert!(waiting.is_silent());
     append(&server, "second");
-    let page = waiting.answer("GET").json();
+    let page = waiting.response("GET").json();
     assert_eq!((&page["records"][0]["text"], &page["next_offset"]), (&"second".into(), &2.into()));
-    assert!(lines.answer("GET").text().contains("second"));
+    assert!(lines.response("GET").text().contains("second"));
     server.stop();
 }
 
 #[test]
-fn a_long_poll_whose_time_is_up_is_answered_with_nothing() {
+fn a_long_poll_that_times_out_is_empty() {
     let (_dir, server) = started();
     let begun = Instant::now();
-    let answer = poll(&server, "wait=200ms");
+    let response = poll(&server, "wait=200ms");
     assert!(begun.elapsed() >= Duration::from_millis(200));
     assert_eq!(
-        (answer.status, answer.text().as_str()),
+        (response.status, response.text().as_str()),
         (200, "{\"records\":[],\"next_offset\":0}\n")
     );
     assert_eq!(server.send("GET", "/v1/records?wait=1ms", "").body, b"");
@@ -90,13 +90,13 @@ fn a_long_poll_whose_time_is_up_is_answered_with_nothing() {
 }
 
 #[test]
-fn a_shutdown_answers_long_polls_at_once() {
+fn a_shutdown_completes_long_polls_at_once() {
     let (_dir, server) = started();
     let mut waiting = server.connect();
     waiting.write(request_with("GET", "/v1/records?wait=5m", &[("Accept", JSON)], b""));
     assert!(waiting.is_silent());
     server.trigger.request();
-    assert_eq!(waiting.answer("GET").text(), "{\"records\":[],\"next_offset\":0}\n");
+    assert_eq!(waiting.response("GET").text(), "{\"records\":[],\"next_offset\":0}\n");
     assert!(waiting.until_closed().is_empty());
     server.stop();
 }
@@ -115,12 +115,12 @@ fn a_long_poll_does_not_outlive_its_client() {
 }
 
 #[test]
-fn a_long_poll_is_answered_when_its_client_closes_its_end() {
+fn a_long_poll_returns_when_its_client_half_closes() {
     let (_dir, server) = started();
     let mut client = server.connect();
     client.write(request_with("GET", "/v1/records?wait=5m", &[], b""));
     client.close_write();
-    assert_eq!(client.answer("GET").body, b"");
+    assert_eq!(client.response("GET").body, b"");
     server.stop();
 }
 
@@ -179,21 +179,21 @@ fn a_client_that_comes_back_keeps_its_range_and_its_limit() {
     ] {
         let last = last.to_string();
         let headers = [("Accept", EVENTS), ("Last-Event-ID", last.as_str())];
-        let answer = server.send_with("GET", &format!("/v1/records?{query}"), &headers, "");
-        let text = answer.text();
+        let response = server.send_with("GET", &format!("/v1/records?{query}"), &headers, "");
+        let text = response.text();
         let ids: Vec<u64> = text
             .lines()
             .filter_map(|line| line.strip_prefix("id: "))
             .map(|id| id.parse().expect("an offset"))
             .collect();
         assert_eq!(ids, expected.clone().collect::<Vec<_>>(), "{query} after {last}: {text}");
-        assert_eq!(answer.status, if expected.is_empty() { 204 } else { 200 }, "{query}");
+        assert_eq!(response.status, if expected.is_empty() { 204 } else { 200 }, "{query}");
     }
     server.stop();
 }
 
 #[test]
-fn a_range_that_ends_in_the_future_goes_on_until_then() {
+fn a_range_that_ends_in_the_future_continues_until_then() {
     let (_dir, server) = started();
     append(&server, "now");
     let until =
@@ -315,7 +315,7 @@ fn nothing_comes_before_a_start_that_no_record_has_reached() {
         let resumed = follow(&server, &query, &[("Last-Event-ID", "0")]);
         append_at(&server, now, start - 1);
         append_at(&server, now, start);
-        let polled = polls.map(|mut client| client.answer("GET").text());
+        let polled = polls.map(|mut client| client.response("GET").text());
         for seen in [first, resumed].map(|mut client| events(&mut client, 1)).iter().chain(&polled)
         {
             assert_eq!(seen.matches("\"text\"").count(), 1, "{seen}");

@@ -2,7 +2,7 @@
 
 use proglog::server::ServerConfig;
 
-use crate::support::{Answer, Server, defaults, produce_body};
+use crate::support::{Response, Server, defaults, produce_body};
 
 fn started(http_names: &[&str]) -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -13,7 +13,7 @@ fn started(http_names: &[&str]) -> (tempfile::TempDir, Server) {
 }
 
 /// Sends a request as a browser does without asking the server first.
-fn send(server: &Server, method: &str, path: &str, host: &str, origin: Option<&str>) -> Answer {
+fn send(server: &Server, method: &str, path: &str, host: &str, origin: Option<&str>) -> Response {
     let body = produce_body("QQ==");
     let origin = origin.map_or_else(String::new, |origin| format!("Origin: {origin}\r\n"));
     let mut client = server.connect();
@@ -22,7 +22,7 @@ fn send(server: &Server, method: &str, path: &str, host: &str, origin: Option<&s
          Content-Length: {}\r\n\r\n{body}",
         body.len()
     ));
-    client.answer(method)
+    client.response(method)
 }
 
 #[test]

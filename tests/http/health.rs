@@ -20,7 +20,7 @@ fn read_only(reason: ServiceError) -> Fake {
             record_type: 0,
         })
     };
-    Fake { read, refusal: Some(reason.clone()), ..Fake::answering(Err(reason)) }
+    Fake { read, refusal: Some(reason.clone()), ..Fake::responding(Err(reason)) }
 }
 
 fn damaged() -> LogError {
@@ -44,18 +44,18 @@ fn a_log_that_takes_appends_is_ready() {
     let dir = tempfile::tempdir().expect("a directory");
     let server = Server::of_dir(dir.path());
     for path in ["/livez", "/readyz"] {
-        let answer = server.send("GET", path, "");
-        assert_eq!((answer.status, answer.text().as_str()), (200, "ok"), "{path}");
+        let response = server.send("GET", path, "");
+        assert_eq!((response.status, response.text().as_str()), (200, "ok"), "{path}");
         assert_eq!(server.send("HEAD", path, "").status, 200, "{path}");
-        let refused = server.send("POST", path, "");
-        refused.problem(405, "method_not_allowed");
-        assert_eq!(refused.header("allow"), Some("GET, HEAD"), "{path}");
+        let rejected = server.send("POST", path, "");
+        rejected.problem(405, "method_not_allowed");
+        assert_eq!(rejected.header("allow"), Some("GET, HEAD"), "{path}");
     }
     server.stop();
 }
 
 #[test]
-fn a_log_that_refuses_appends_is_alive_but_not_ready() {
+fn a_log_that_rejects_appends_is_alive_but_not_ready() {
     let failed = LogError::Failed { cause: Box::new(LogError::Closed) };
     let full = LogError::Failed { cause: Box::new(disk_full()) };
     let nearly_full = ServiceError::DiskNearlyFull { used_percent: 97, low_percent: 90 };

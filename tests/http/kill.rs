@@ -66,9 +66,9 @@ fn post_values(
         let value = format!("{name} value {n}");
         let body = produce_body(&STANDARD.encode(&value));
         client.try_write(request("POST", "/", body.as_bytes()))?;
-        let answer = client.try_answer("POST")?;
-        assert_eq!(answer.status, 200, "{}", answer.text());
-        let offset = answer.json()["offset"].as_u64().expect("an offset");
+        let response = client.try_response("POST")?;
+        assert_eq!(response.status, 200, "{}", response.text());
+        let offset = response.json()["offset"].as_u64().expect("an offset");
         acknowledged.send((offset, value)).expect("the test still listens");
     }
     Ok(())
@@ -95,18 +95,18 @@ fn run_until_killed(serving: Serving, run: u64, n_acknowledged: u64) -> Acknowle
     let (code, said) = serving.end();
     assert_eq!(code, None, "{said}");
     assert!(acknowledged.len() as u64 >= n_acknowledged, "it ended by itself: {said}");
-    let n_answers = acknowledged.len();
+    let n_responses = acknowledged.len();
     let acknowledged: Acknowledged = acknowledged.into_iter().collect();
-    assert_eq!(acknowledged.len(), n_answers, "an offset was given out twice");
+    assert_eq!(acknowledged.len(), n_responses, "an offset was given out twice");
     acknowledged
 }
 
 /// Checks over HTTP that all values are there.
 fn assert_served(serving: &Serving, acknowledged: &Acknowledged) {
     for (offset, value) in acknowledged {
-        let answer = serving.send("GET", "/", &format!("{{\"offset\":{offset}}}"));
-        assert_eq!(answer.status, 200, "{offset} is lost: {}", answer.text());
-        assert_eq!(answer.json()["record"]["value"], STANDARD.encode(value), "at {offset}");
+        let response = serving.send("GET", "/", &format!("{{\"offset\":{offset}}}"));
+        assert_eq!(response.status, 200, "{offset} is lost: {}", response.text());
+        assert_eq!(response.json()["record"]["value"], STANDARD.encode(value), "at {offset}");
     }
 }
 

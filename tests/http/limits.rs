@@ -35,7 +35,7 @@ fn a_header_that_begins_together_with_the_request_before_is_cut_off_as_soon() {
     let (_dir, server) = server_with(ServerConfig { header_read_timeout: SOON, ..defaults() });
     let mut slow = server.connect();
     slow.write("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\nGET /livez HTTP/1.1\r\nHo");
-    assert_eq!(slow.answer("GET").status, 200);
+    assert_eq!(slow.response("GET").status, 200);
     assert!(slow.until_closed().is_empty());
     server.stop();
 }
@@ -80,17 +80,17 @@ fn one_address_can_not_take_all_connections() {
     let mut other = connect_from([127, 0, 0, 2], &server);
     other.set_read_timeout(Some(PATIENCE)).expect("a time-out");
     other.write_all(b"GET /livez HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("sent");
-    let mut answer = String::new();
-    other.read_to_string(&mut answer).expect("an answer");
-    assert!(answer.contains(" 200 "), "{answer}");
+    let mut response = String::new();
+    other.read_to_string(&mut response).expect("an answer");
+    assert!(response.contains(" 200 "), "{response}");
     drop(kept.pop());
-    assert_eq!(waiting[0].answer("GET").status, 200);
+    assert_eq!(waiting[0].response("GET").status, 200);
     drop((kept, waiting));
     server.stop();
 }
 
 #[test]
-fn a_client_that_gives_up_waiting_appends_nothing() {
+fn a_queued_client_that_disconnects_appends_nothing() {
     for config in [
         ServerConfig { max_connections_per_address: 1, ..defaults() },
         ServerConfig { max_connections: 1, ..defaults() },
@@ -122,7 +122,7 @@ fn a_client_that_reads_slowly_keeps_nobody_else_from_making_way() {
     assert!(waiting.is_silent());
     // The answer announces that the connection will end, but this client delays that.
     slow.write(request("GET", "/v1/records/0", b""));
-    assert_eq!(waiting.answer("GET").status, 200);
+    assert_eq!(waiting.response("GET").status, 200);
     assert!(idle.until_closed().is_empty());
     drop((slow, waiting));
     server.stop();
@@ -134,14 +134,14 @@ fn a_client_of_http_1_0_is_told_that_its_connection_ends() {
     let mut busy = server.connect();
     let kept = "GET /livez HTTP/1.0\r\nHost: localhost\r\nConnection: keep-alive\r\n\r\n";
     busy.write(kept);
-    assert_eq!(busy.answer("GET").header("connection"), Some("keep-alive"));
+    assert_eq!(busy.response("GET").header("connection"), Some("keep-alive"));
     let mut waiting = server.connect();
     waiting.write(request("GET", "/livez", b""));
     assert!(waiting.is_silent());
     busy.write(kept);
     let last = String::from_utf8(busy.until_closed()).expect("text").to_lowercase();
     assert!(last.contains("connection: close") && !last.contains("keep-alive"), "{last}");
-    assert_eq!(waiting.answer("GET").status, 200);
+    assert_eq!(waiting.response("GET").status, 200);
     drop(waiting);
     server.stop();
 }
@@ -155,15 +155,15 @@ fn an_idle_connection_makes_way_for_one_that_waits() {
         let (_dir, server) = server_with(config);
         let mut idle = server.connect();
         assert_eq!(idle.send("GET", "/livez", "").status, 200);
-        let answer = server.send("GET", "/livez", "");
-        assert_eq!(answer.status, 200);
+        let response = server.send("GET", "/livez", "");
+        assert_eq!(response.status, 200);
         assert!(idle.until_closed().is_empty());
         server.stop();
     }
 }
 
 #[test]
-fn a_busy_connection_ends_with_an_answer_if_another_one_waits() {
+fn a_busy_connection_ends_after_a_response_if_another_one_waits() {
     let (_dir, server) = server_with(ServerConfig { max_connections_per_address: 1, ..defaults() });
     let mut busy = server.connect();
     assert_eq!(busy.send("GET", "/livez", "").header("connection"), None);
@@ -174,23 +174,23 @@ fn a_busy_connection_ends_with_an_answer_if_another_one_waits() {
         assert!(started.elapsed() < PATIENCE);
     }
     assert!(busy.until_closed().is_empty());
-    assert_eq!(waiting.answer("GET").header("connection"), None);
+    assert_eq!(waiting.response("GET").header("connection"), None);
     drop(waiting);
     server.stop();
 }
 
 #[test]
-fn a_body_that_never_ends_is_answered_and_cut_off() {
+fn a_body_that_never_ends_is_rejected_and_disconnected() {
     let (_dir, server) = server_with(ServerConfig { body_read_timeout: SOON, ..defaults() });
     let mut slow = server.connect();
     slow.write("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{\"record\"");
-    slow.answer("POST").problem(408, "body_too_slow");
+    slow.response("POST").problem(408, "body_too_slow");
     slow.until_closed();
     server.stop();
 }
 
 #[test]
-fn a_client_that_takes_no_answer_is_dropped() {
+fn a_client_that_reads_no_response_is_dropped() {
     let (_dir, server) =
         server_with(ServerConfig { write_stall_timeout: SOON, max_connections: 1, ..defaults() });
     server.produce(&"AAAA".repeat(1 << 20));
@@ -212,13 +212,13 @@ fn connections_beyond_the_limit_wait_for_their_turn() {
     second.write(request("GET", "/livez", b""));
     assert!(second.is_silent());
     drop(first);
-    assert_eq!(second.answer("GET").status, 200);
+    assert_eq!(second.response("GET").status, 200);
     drop(second);
     server.stop();
 }
 
 #[test]
-fn a_body_over_the_limit_is_refused_however_it_comes() {
+fn a_body_over_the_limit_is_rejected_however_it_comes() {
     let (_dir, server) = server_with(ServerConfig { max_body_bytes: 1000, ..defaults() });
     let body = produce_body(&"AAAA".repeat(300));
     server.send("POST", "/", &body).problem(413, "body_too_large");
@@ -226,13 +226,13 @@ fn a_body_over_the_limit_is_refused_however_it_comes() {
     let mut chunked = server.connect();
     chunked.write("POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n");
     chunked.write(format!("{:x}\r\n{body}\r\n0\r\n\r\n", body.len()));
-    chunked.answer("POST").problem(413, "body_too_large");
+    chunked.response("POST").problem(413, "body_too_large");
 
     let mut asking = server.connect();
     asking.write(
         "POST / HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9999\r\n\r\n",
     );
-    asking.answer("POST").problem(413, "body_too_large");
+    asking.response("POST").problem(413, "body_too_large");
     assert_eq!(server.produce("QQ=="), 0, "nothing was appended before");
     server.stop();
 }
@@ -242,22 +242,22 @@ fn bodies_hold_no_more_memory_together_than_allowed() {
     let (log, gate) = Fake::gated();
     let config = ServerConfig { max_body_bytes: 1000, max_bodies_bytes: 1000, ..defaults() };
     let server = Server::over(log, config);
-    let (answered, answers) = mpsc::channel();
+    let (responded, responses) = mpsc::channel();
     thread::scope(|scope| {
         for _ in 0..2 {
-            let answered = answered.clone();
+            let responded = responded.clone();
             let server = &server;
             scope.spawn(move || {
-                let answer = server.send("POST", "/", produce_body(&"AAAA".repeat(200)));
-                answered.send(answer).expect("the test listens");
+                let response = server.send("POST", "/", produce_body(&"AAAA".repeat(200)));
+                responded.send(response).expect("the test listens");
             });
         }
         // The first body stays in memory while the log doesn't answer, so there is no room for the second.
-        let refused = answers.recv().expect("an answer");
-        refused.problem(503, "busy");
-        assert_eq!(refused.header("retry-after"), Some("1"));
+        let rejected = responses.recv().expect("an answer");
+        rejected.problem(503, "busy");
+        assert_eq!(rejected.header("retry-after"), Some("1"));
         gate.open();
-        assert_eq!(answers.recv().expect("an answer").status, 200);
+        assert_eq!(responses.recv().expect("an answer").status, 200);
     });
     assert_eq!(server.produce(&"AAAA".repeat(200)), 0, "the room is given back");
     server.stop();
@@ -268,19 +268,19 @@ fn records_of_version_1_share_the_memory_for_bodies() {
     let (log, gate) = Fake::gated();
     let config = ServerConfig { max_body_bytes: 1000, max_bodies_bytes: 1000, ..defaults() };
     let server = Server::over(log, config);
-    let (answered, answers) = mpsc::channel();
+    let (responded, responses) = mpsc::channel();
     let lines = [("Content-Type", NDJSON)];
     thread::scope(|scope| {
         for _ in 0..2 {
-            let (answered, server) = (answered.clone(), &server);
+            let (responded, server) = (responded.clone(), &server);
             scope.spawn(move || {
                 let body = vec![b'x'; 800];
-                answered.send(server.send("POST", "/v1/records", body)).expect("the test listens");
+                responded.send(server.send("POST", "/v1/records", body)).expect("the test listens");
             });
         }
-        let refused = answers.recv().expect("an answer");
-        refused.problem(503, "busy");
-        assert_eq!(refused.header("retry-after"), Some("1"));
+        let rejected = responses.recv().expect("an answer");
+        rejected.problem(503, "busy");
+        assert_eq!(rejected.header("retry-after"), Some("1"));
         // Small records and headers need more memory than the body that they came in.
         for body in [
             "{\"text\":\"\"}\n".repeat(5),
@@ -289,7 +289,7 @@ fn records_of_version_1_share_the_memory_for_bodies() {
             server.send_with("POST", "/v1/records", &lines, &body).problem(503, "busy");
         }
         gate.open();
-        assert_eq!(answers.recv().expect("an answer").status, 201);
+        assert_eq!(responses.recv().expect("an answer").status, 201);
     });
     let many = server.send_with("POST", "/v1/records", &lines, "{\"text\":\"\"}\n".repeat(50));
     assert_eq!(many.status, 201, "the memory is given back, and one request may take all of it");
@@ -297,25 +297,25 @@ fn records_of_version_1_share_the_memory_for_bodies() {
 }
 
 #[test]
-fn a_header_over_the_limit_is_refused() {
+fn a_header_over_the_limit_is_rejected() {
     let (_dir, server) = server_with(defaults());
     let mut client = server.connect();
     // The server may answer and close before it has read everything.
     let _ = client.try_write("GET / HTTP/1.1\r\nHost: localhost\r\nX-Long: ");
     let _ = client.try_write("x".repeat(70_000));
-    let answered = String::from_utf8(client.until_closed()).expect("text");
-    assert!(answered.is_empty() || answered.starts_with("HTTP/1.1 431 "), "{answered}");
+    let responded = String::from_utf8(client.until_closed()).expect("text");
+    assert!(responded.is_empty() || responded.starts_with("HTTP/1.1 431 "), "{responded}");
     assert_eq!(server.send("GET", "/livez", "").status, 200);
     server.stop();
 }
 
 #[test]
-fn a_client_that_has_sent_all_it_wants_to_still_gets_its_answer() {
+fn a_client_that_half_closes_still_gets_its_response() {
     let (_dir, server) = server_with(defaults());
     let mut client = server.connect();
     client.write(request("POST", "/", produce_body("QQ==").as_bytes()));
     client.close_write();
-    assert_eq!(client.answer("POST").text(), "{\"offset\":0}\n");
+    assert_eq!(client.response("POST").text(), "{\"offset\":0}\n");
     assert!(client.until_closed().is_empty());
     server.stop();
 }

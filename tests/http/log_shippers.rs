@@ -7,7 +7,7 @@ use flate2::write::GzEncoder;
 
 use proglog::service::ServiceError;
 
-use crate::support::{Answer, BYTES, Fake, JSON, NDJSON, Server, defaults};
+use crate::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -17,7 +17,7 @@ fn started() -> (tempfile::TempDir, Server) {
     (dir, server)
 }
 
-fn post(server: &Server, split: &str, content_type: &str, body: &str) -> Answer {
+fn post(server: &Server, split: &str, content_type: &str, body: &str) -> Response {
     let path = format!("/v1/records?split={split}");
     server.send_with("POST", &path, &[("Content-Type", content_type)], body)
 }
@@ -117,9 +117,9 @@ fn each_event_of_a_shipper_is_a_record_as_it_came() {
     let (_dir, server) = started();
     let mut next = 0;
     for ShipperRequest { by, split, content_type, body, events } in REQUESTS {
-        let answer = post(&server, split, content_type, body);
-        assert_eq!(answer.status, 201, "{by}: {}", answer.text());
-        assert_eq!(answer.json()["first_offset"], next, "{by}");
+        let response = post(&server, split, content_type, body);
+        assert_eq!(response.status, 201, "{by}: {}", response.text());
+        assert_eq!(response.json()["first_offset"], next, "{by}");
         for event in *events {
             assert_eq!(value(&server, next), *event, "{by}");
             next += 1;
@@ -142,20 +142,20 @@ fn a_collector_packs_its_body_and_sends_it_in_pieces() {
         "POST /v1/records?split=json HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
          Content-Encoding: gzip\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n",
     );
-    assert_eq!(client.answer("POST").status, 100);
+    assert_eq!(client.response("POST").status, 100);
     for piece in packed.chunks(20) {
         client.write(format!("{:x}\r\n", piece.len()));
         client.write(piece);
         client.write("\r\n");
     }
     client.write("0\r\n\r\n");
-    assert_eq!(client.answer("POST").status, 201);
+    assert_eq!(client.response("POST").status, 201);
     assert_eq!(value(&server, 0), export);
     server.stop();
 }
 
 #[test]
-fn an_event_without_a_split_is_refused_with_the_way() {
+fn an_event_without_a_split_is_rejected_with_a_hint() {
     let (_dir, server) = started();
     for (content_type, body) in [
         (JSON, r#"[{"message":"a"}]"#),
@@ -163,9 +163,9 @@ fn an_event_without_a_split_is_refused_with_the_way() {
         (NDJSON, "{\"message\":\"a\"}\n"),
         ("application/vnd.example+json", "{\"message\":\"a\"}\n{\"message\":\"b\"}\n"),
     ] {
-        let answer =
+        let response =
             server.send_with("POST", "/v1/records", &[("Content-Type", content_type)], body);
-        let problem = answer.problem(400, "malformed_body");
+        let problem = response.problem(400, "malformed_body");
         assert!(
             problem["hint"].as_str().is_some_and(|hint| hint.contains("?split=json")),
             "{problem}"
@@ -187,12 +187,12 @@ fn an_event_without_a_split_is_refused_with_the_way() {
 }
 
 #[test]
-fn what_can_pass_later_is_answered_so_that_shippers_try_again() {
+fn transient_errors_get_a_status_that_shippers_retry() {
     let nearly_full = ServiceError::DiskNearlyFull { used_percent: 97, low_percent: 90 };
-    let server = Server::over(Fake::answering(Err(nearly_full)), defaults());
-    let answer = post(&server, "lines", "text/plain", "a");
-    answer.problem(503, "disk_nearly_full");
-    assert_eq!(answer.header("retry-after"), Some("5"));
+    let server = Server::over(Fake::responding(Err(nearly_full)), defaults());
+    let response = post(&server, "lines", "text/plain", "a");
+    response.problem(503, "disk_nearly_full");
+    assert_eq!(response.header("retry-after"), Some("5"));
     server.send("POST", "/v1/records", "a").problem(507, "disk_nearly_full");
     server.stop();
 }
@@ -215,8 +215,8 @@ fn the_largest_batches_that_the_settings_of_the_manual_allow_are_accepted() {
         (setting("chunk_limit_size") << 20, setting("chunk_limit_records")),
     ] {
         let event = format!("{{\"m\":\"{}\"}}\n", "x".repeat(n_bytes / n_events));
-        let answer = post(&server, "json", NDJSON, &event.repeat(n_events));
-        assert_eq!(answer.status, 201, "{}", answer.text());
+        let response = post(&server, "json", NDJSON, &event.repeat(n_events));
+        assert_eq!(response.status, 201, "{}", response.text());
     }
     server.stop();
 }

@@ -13,7 +13,7 @@
 //! - `content_types` and `content_codings`: what a body is taken for, and how it was packed
 //! - `odd_paths`: doubled and trailing slashes
 //! - `log_shippers`: what Fluent Bit, Vector and the like send
-//! - `broken_off_answers`: an answer that can't be finished is never taken for whole
+//! - `aborted_responses`: an answer that can't be finished is never taken for whole
 //! - `browser`, `cors` and `foreign_pages`: people, pages that are allowed, and pages that aren't
 //! - `openapi` and `health`: `/openapi.json`, `/livez` and `/readyz`
 //!
@@ -28,9 +28,9 @@
 //!
 //! `client`, `fake_log` and `support` are what these tests are made with.
 
+mod aborted_responses;
 mod about;
 mod append;
-mod broken_off_answers;
 mod browser;
 mod client;
 mod content_codings;

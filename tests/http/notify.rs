@@ -96,7 +96,7 @@ fn monotonic_usec() -> u128 {
 }
 
 #[test]
-fn a_server_that_reports_to_be_ready_answers() {
+fn a_server_that_reports_to_be_ready_responds() {
     let manager = Manager::new();
     let service = manager.start(&[], &[]);
     let messages = manager.until("READY=1");

@@ -11,9 +11,9 @@ const METHODS: [&str; 8] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 fn with_document() -> (tempfile::TempDir, Server, Value) {
     let dir = tempfile::tempdir().expect("a directory");
     let server = Server::of_dir(dir.path());
-    let answer = server.send("GET", "/openapi.json", "");
-    assert_eq!((answer.status, answer.header("content-type")), (200, Some(JSON)));
-    let document = answer.json();
+    let response = server.send("GET", "/openapi.json", "");
+    assert_eq!((response.status, response.header("content-type")), (200, Some(JSON)));
+    let document = response.json();
     (dir, server, document)
 }
 
@@ -48,13 +48,13 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
             .filter_map(|(known, method, _)| (known == path).then_some(method))
             .collect();
         for method in METHODS {
-            let answer = server.send(method, &path.replace("{offset}", "0"), "");
-            let is_taken = !matches!(answer.status, 404 | 405);
+            let response = server.send(method, &path.replace("{offset}", "0"), "");
+            let is_taken = !matches!(response.status, 404 | 405);
             let is_described = described.contains(method);
-            assert_eq!(is_taken, is_described, "{method} {path}: {}", answer.text());
+            assert_eq!(is_taken, is_described, "{method} {path}: {}", response.text());
             if !is_taken {
                 let allow = described.iter().cloned().collect::<Vec<_>>().join(", ");
-                assert_eq!(answer.header("allow"), Some(allow.as_str()), "{method} {path}");
+                assert_eq!(response.header("allow"), Some(allow.as_str()), "{method} {path}");
             }
         }
     }

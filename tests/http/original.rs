@@ -10,7 +10,7 @@ use proglog::service::{Offset, ServiceError};
 use crate::support::{Fake, Server, defaults, produce_body};
 
 #[test]
-fn an_offset_past_the_end_is_answered_with_the_range() {
+fn an_offset_past_the_end_is_rejected_with_the_range() {
     let dir = tempfile::tempdir().expect("a directory");
     let server = Server::of_dir(dir.path());
     server.produce("QQ==");
@@ -49,8 +49,8 @@ fn one_connection_carries_many_requests() {
     let server = Server::of_dir(dir.path());
     let mut client = server.connect();
     for offset in 0..10 {
-        let answer = client.send("POST", "/", produce_body("QQ=="));
-        assert_eq!(answer.text(), format!("{{\"offset\":{offset}}}\n"));
+        let response = client.send("POST", "/", produce_body("QQ=="));
+        assert_eq!(response.text(), format!("{{\"offset\":{offset}}}\n"));
         assert_eq!(client.send("POST", "/", "not JSON").status, 400);
         assert_eq!(client.send("DELETE", "/", "").status, 405);
     }
@@ -84,22 +84,22 @@ fn a_restarted_server_has_the_same_records() {
     server.stop();
     let server = Server::of_dir(dir.path());
     for (offset, value) in (0..).zip(values) {
-        let answer = server.consume(offset);
+        let response = server.consume(offset);
         let expected = format!("{{\"record\":{{\"value\":\"{value}\",\"offset\":{offset}}}}}\n");
-        assert_eq!(answer.text(), expected);
+        assert_eq!(response.text(), expected);
     }
     assert_eq!(server.produce("QQ=="), 3);
     server.stop();
 }
 
 #[test]
-fn a_record_over_the_limit_is_refused_and_one_at_the_limit_is_not() {
+fn a_record_over_the_limit_is_rejected_and_one_at_the_limit_is_not() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = LogConfig { max_record_bytes: 3000, ..LogConfig::default() };
     let server = Server::with_limits(dir.path(), log, defaults());
     assert_eq!(server.produce(&"AAAA".repeat(1000)), 0);
-    let answer = server.send("POST", "/", produce_body(&"AAAA".repeat(1001)));
-    answer.problem(413, "record_too_large");
+    let response = server.send("POST", "/", produce_body(&"AAAA".repeat(1001)));
+    response.problem(413, "record_too_large");
     server.stop();
 }
 
@@ -109,7 +109,7 @@ fn broken() -> Fake {
         Offset(0) => Err(ServiceError::Lost { offset }),
         _ => panic!("on purpose"),
     };
-    Fake { read, ..Fake::answering(Err(ServiceError::Busy { waiting_bytes: 5 })) }
+    Fake { read, ..Fake::responding(Err(ServiceError::Busy { waiting_bytes: 5 })) }
 }
 
 #[test]
@@ -124,14 +124,14 @@ fn a_panic_costs_its_request_and_not_the_connection_or_the_server() {
 #[test]
 fn a_busy_log_says_when_to_come_back() {
     let server = Server::over(broken(), defaults());
-    let answer = server.send("POST", "/", produce_body("QQ=="));
-    answer.problem(503, "busy");
-    assert_eq!(answer.header("retry-after"), Some("1"));
+    let response = server.send("POST", "/", produce_body("QQ=="));
+    response.problem(503, "busy");
+    assert_eq!(response.header("retry-after"), Some("1"));
     server.stop();
 }
 
 #[test]
-fn a_record_given_up_by_a_repair_is_gone() {
+fn a_record_discarded_by_a_repair_is_gone() {
     let server = Server::over(broken(), defaults());
     server.consume(0).problem(410, "lost");
     server.stop();

@@ -74,7 +74,7 @@ fn a_server_that_demands_certificates_is_probed_without_one() {
 }
 
 #[test]
-fn probes_are_answered_until_the_server_has_stopped() {
+fn probes_are_served_until_the_server_has_stopped() {
     let dir = tempfile::tempdir().expect("a directory");
     let flags = ["--health-addr", "127.0.0.1:0", "--grace", "1h"];
     let serving = Serving::start(serve_command(dir.path()).args(flags));
@@ -86,7 +86,7 @@ fn probes_are_answered_until_the_server_has_stopped() {
     let mut client = Client::connect(serving.http);
     client.write("POST / HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n");
     client.write(format!("Content-Length: {}\r\n\r\n", body.len()));
-    assert_eq!(client.answer("POST").status, 100);
+    assert_eq!(client.response("POST").status, 100);
     serving.signal(Signal::TERM);
     while TcpStream::connect(serving.http).is_ok() {
         thread::yield_now();
@@ -99,14 +99,14 @@ fn probes_are_answered_until_the_server_has_stopped() {
         }
     }
     client.write(&body);
-    assert_eq!(client.answer("POST").status, 200, "the append is finished");
+    assert_eq!(client.response("POST").status, 200, "the append is finished");
     let (code, said) = serving.end();
     assert_eq!(code, Some(0), "{said}");
     assert!(probes.until_closed().is_empty());
 }
 
 #[test]
-fn probes_are_answered_while_the_log_is_recovered_also_in_a_crowd() {
+fn probes_are_served_during_recovery_also_under_load() {
     let log = StartingLog::<LocalLog>::new(&LogConfig::default(), ProgressNote::default());
     let runtime = Runtime::new().expect("a runtime");
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
@@ -132,10 +132,10 @@ fn probes_are_answered_while_the_log_is_recovered_also_in_a_crowd() {
     assert_eq!(client.send("GET", "/livez", "").status, 200, "it has its place");
     drop(crowd);
     // The places of the crowd are free as soon as the server has noticed that it left.
-    let answer = iter::repeat_with(|| Client::connect(port))
+    let response = iter::repeat_with(|| Client::connect(port))
         .take_while(|_| started.elapsed() < PATIENCE)
         .find_map(|mut client| client.try_send("GET", "/livez", "").ok());
-    assert_eq!(answer.expect("others are answered after it").status, 200);
+    assert_eq!(response.expect("others are answered after it").status, 200);
     end.request();
     runtime.block_on(serving).expect("it ends well");
 }

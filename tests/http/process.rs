@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::damage::flip_a_bit;
 use crate::serving::Serving;
-use crate::support::{Answer, Client, PATIENCE, produce_body};
+use crate::support::{Client, PATIENCE, Response, produce_body};
 
 const PROGLOG: &str = env!("CARGO_BIN_EXE_proglog");
 
@@ -31,11 +31,11 @@ pub(crate) fn serve_command(dir: &Path) -> Command {
 }
 
 impl Serving {
-    pub(crate) fn send(&self, method: &str, path: &str, body: &str) -> Answer {
+    pub(crate) fn send(&self, method: &str, path: &str, body: &str) -> Response {
         Client::connect(self.http).send(method, path, body)
     }
 
-    fn produce(&self, base64: &str) -> Answer {
+    fn produce(&self, base64: &str) -> Response {
         self.send("POST", "/", &produce_body(base64))
     }
 
@@ -72,7 +72,7 @@ fn a_second_signal_ends_it_at_once() {
     let mut client = Client::connect(serving.http);
     client.write("POST / HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n");
     client.write("Content-Length: 100\r\n\r\n");
-    assert_eq!(client.answer("POST").status, 100);
+    assert_eq!(client.response("POST").status, 100);
     serving.signal(Signal::TERM);
     while TcpStream::connect(serving.http).is_ok() {
         thread::yield_now();
@@ -172,7 +172,7 @@ fn running_out_of_files_is_survived() {
     last.write("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
     assert!(last.is_silent(), "there is no file left for it");
     drop(crowd);
-    assert_eq!(last.answer("GET").status, 200);
+    assert_eq!(last.response("GET").status, 200);
     assert_eq!(serving.produce("aGVsbG8=").status, 200);
     drop(last);
     let (code, said) = serving.stop(Signal::TERM);
@@ -195,14 +195,14 @@ fn serve_with_short_files(dir: &Path, options: &[&str]) -> Serving {
 }
 
 /// Appends until that fails. Returns the number of acknowledged records, and the last answer.
-fn append_until_refused(serving: &Serving) -> (u64, Answer) {
+fn append_until_rejected(serving: &Serving) -> (u64, Response) {
     let value = "AAAA".repeat(1 << 18);
     let mut n_appended = 0;
     loop {
-        let answer = serving.produce(&value);
-        if answer.status != 200 {
-            assert!(n_appended > 0, "{}", answer.text());
-            return (n_appended, answer);
+        let response = serving.produce(&value);
+        if response.status != 200 {
+            assert!(n_appended > 0, "{}", response.text());
+            return (n_appended, response);
         }
         n_appended += 1;
     }
@@ -210,12 +210,12 @@ fn append_until_refused(serving: &Serving) -> (u64, Answer) {
 
 /// Appends until the disk is full, and returns the number of acknowledged records.
 fn fill(serving: &Serving) -> u64 {
-    let (n_appended, refused) = append_until_refused(serving);
-    refused.problem(507, "disk_full");
+    let (n_appended, rejected) = append_until_rejected(serving);
+    rejected.problem(507, "disk_full");
     n_appended
 }
 
-fn wait_until_readyz(serving: &Serving, says: fn(&Answer) -> bool) {
+fn wait_until_readyz(serving: &Serving, says: fn(&Response) -> bool) {
     let deadline = Instant::now() + PATIENCE;
     while !says(&serving.send("GET", "/readyz", "")) {
         assert!(Instant::now() < deadline, "/readyz never says so");
@@ -223,19 +223,19 @@ fn wait_until_readyz(serving: &Serving, says: fn(&Answer) -> bool) {
 }
 
 /// Fills the disk of a server, and makes room again.
-fn fill_and_make_room(dir: &Path, options: &[&str]) {
+fn fill_and_free_disk(dir: &Path, options: &[&str]) {
     let serving = serve_with_short_files(dir, options);
     let n_appended = fill(&serving);
     serving.produce("aGVsbG8=").problem(507, "disk_full");
-    wait_until_readyz(&serving, |answer| answer.text().contains("disk_full"));
+    wait_until_readyz(&serving, |response| response.text().contains("disk_full"));
     let no_limit = Rlimit { current: None, maximum: None };
     prlimit(Some(serving.pid()), Resource::Fsize, no_limit).expect("raised");
-    wait_until_readyz(&serving, |answer| answer.status == 200);
-    let answer = serving.produce("aGVsbG8=");
-    assert_eq!(answer.text(), format!("{{\"offset\":{n_appended}}}\n"));
+    wait_until_readyz(&serving, |response| response.status == 200);
+    let response = serving.produce("aGVsbG8=");
+    assert_eq!(response.text(), format!("{{\"offset\":{n_appended}}}\n"));
     for offset in 0..=n_appended {
-        let answer = serving.send("GET", "/", &format!("{{\"offset\":{offset}}}"));
-        assert_eq!(answer.status, 200, "what was acknowledged is readable");
+        let response = serving.send("GET", "/", &format!("{{\"offset\":{offset}}}"));
+        assert_eq!(response.status, 200, "what was acknowledged is readable");
     }
     let (code, said) = serving.stop(Signal::TERM);
     assert_eq!(code, Some(0), "{said}");
@@ -245,9 +245,9 @@ fn fill_and_make_room(dir: &Path, options: &[&str]) {
 }
 
 #[test]
-fn a_full_disk_with_room_again_is_written_on_without_a_restart() {
+fn appends_resume_after_a_full_disk_without_a_restart() {
     let dir = tempfile::tempdir().expect("a directory");
-    fill_and_make_room(dir.path(), &[]);
+    fill_and_free_disk(dir.path(), &[]);
 }
 
 fn begin_cluster(dir: &Path) {
@@ -257,10 +257,10 @@ fn begin_cluster(dir: &Path) {
 }
 
 #[test]
-fn the_only_server_of_a_cluster_goes_on_after_a_full_disk() {
+fn the_only_node_of_a_cluster_resumes_after_a_full_disk() {
     let dir = tempfile::tempdir().expect("a directory");
     begin_cluster(dir.path());
-    fill_and_make_room(dir.path(), &["--peer-addr", "127.0.0.1:0"]);
+    fill_and_free_disk(dir.path(), &["--peer-addr", "127.0.0.1:0"]);
 }
 
 #[test]
@@ -272,9 +272,9 @@ fn readers_at_the_end_do_not_wait_for_the_full_disk_of_the_only_voter() {
     let peers = voter.peers.expect("an address").to_string();
     let join = ["--peer-addr", "127.0.0.1:0", "--node-name", "b", "--join", &peers];
     let follower = serve_with_short_files(dir_without_vote.path(), &join);
-    wait_until_readyz(&follower, |answer| answer.status == 200);
-    append_until_refused(&voter);
-    wait_until_readyz(&voter, |answer| answer.text().contains("disk_full"));
+    wait_until_readyz(&follower, |response| response.status == 200);
+    append_until_rejected(&voter);
+    wait_until_readyz(&voter, |response| response.text().contains("disk_full"));
     voter.send("GET", "/", "{\"offset\":1000}").problem(507, "disk_full");
 }
 
@@ -286,12 +286,12 @@ fn a_file_that_may_not_grow_is_a_full_disk() {
     serving.produce("aGVsbG8=").problem(507, "disk_full");
     serving.send("GET", "/readyz", "").problem(503, "disk_full");
     for offset in 0..n_appended {
-        let answer = serving.send("GET", "/", &format!("{{\"offset\":{offset}}}"));
-        assert_eq!(answer.status, 200, "what was acknowledged is readable");
+        let response = serving.send("GET", "/", &format!("{{\"offset\":{offset}}}"));
+        assert_eq!(response.status, 200, "what was acknowledged is readable");
     }
     serving.stop(Signal::TERM);
     let serving = Serving::start(&mut serve_command(dir.path()));
-    let answer = serving.produce("aGVsbG8=");
-    assert_eq!(answer.text(), format!("{{\"offset\":{n_appended}}}\n"), "it goes on with room");
+    let response = serving.produce("aGVsbG8=");
+    assert_eq!(response.text(), format!("{{\"offset\":{n_appended}}}\n"), "it goes on with room");
     serving.stop(Signal::TERM);
 }

@@ -3,7 +3,7 @@
 use proglog::log::LogConfig;
 use serde_json::Value;
 
-use crate::support::{Answer, JSON, NDJSON, Server, defaults};
+use crate::support::{JSON, NDJSON, Response, Server, defaults};
 
 /// Starts a server with the records 0 to 9, each with its offset as text.
 fn with_ten() -> (tempfile::TempDir, Server) {
@@ -14,7 +14,7 @@ fn with_ten() -> (tempfile::TempDir, Server) {
     (dir, server)
 }
 
-fn get(server: &Server, query: &str, accept: &str) -> Answer {
+fn get(server: &Server, query: &str, accept: &str) -> Response {
     server.send_with("GET", &format!("/v1/records{query}"), &[("Accept", accept)], "")
 }
 
@@ -22,10 +22,10 @@ fn offsets(records: &[Value]) -> Vec<u64> {
     records.iter().map(|record| record["offset"].as_u64().expect("an offset")).collect()
 }
 
-fn offsets_of_lines(answer: &Answer) -> Vec<u64> {
-    assert_eq!(answer.header("content-type"), Some(NDJSON), "{}", answer.text());
+fn offsets_of_lines(response: &Response) -> Vec<u64> {
+    assert_eq!(response.header("content-type"), Some(NDJSON), "{}", response.text());
     let line = |line: &str| serde_json::from_str::<Value>(line).expect("a line of JSON");
-    offsets(&answer.text().lines().map(line).collect::<Vec<_>>())
+    offsets(&response.text().lines().map(line).collect::<Vec<_>>())
 }
 
 #[test]
@@ -48,9 +48,9 @@ fn an_offset_is_any_place_that_the_command_line_knows() {
         ("?max_bytes=3", 0..3),
         ("?offset=4&max_bytes=1&limit=5", 4..5),
     ] {
-        let answer = get(&server, query, "*/*");
-        assert_eq!(answer.status, 200, "{query}: {}", answer.text());
-        assert_eq!(offsets_of_lines(&answer), expected.clone().collect::<Vec<_>>(), "{query}");
+        let response = get(&server, query, "*/*");
+        assert_eq!(response.status, 200, "{query}: {}", response.text());
+        assert_eq!(offsets_of_lines(&response), expected.clone().collect::<Vec<_>>(), "{query}");
         let page = get(&server, query, JSON).json();
         let records = page["records"].as_array().expect("a list");
         assert_eq!(offsets(records), expected.clone().collect::<Vec<_>>(), "{query}");
@@ -60,7 +60,7 @@ fn an_offset_is_any_place_that_the_command_line_knows() {
 }
 
 #[test]
-fn an_offset_that_is_not_there_is_refused_with_the_range() {
+fn an_offset_that_is_not_there_is_rejected_with_the_range() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
     let server = Server::with_limits(dir.path(), log, defaults());
@@ -68,8 +68,8 @@ fn an_offset_that_is_not_there_is_refused_with_the_range() {
         server.append_lines(format!("{{\"text\":\"{}\"}}", "x".repeat(500)));
     }
     let truncate = [("Content-Type", JSON)];
-    let answer = server.send_with("POST", "/v1/log/truncate", &truncate, "{\"before\":6}");
-    let lowest = answer.json()["lowest_offset"].as_u64().expect("an offset");
+    let response = server.send_with("POST", "/v1/log/truncate", &truncate, "{\"before\":6}");
+    let lowest = response.json()["lowest_offset"].as_u64().expect("an offset");
     assert!(lowest > 0, "segments are small");
     for (accept, query, status) in [
         (NDJSON, "?offset=0", 410),
@@ -116,10 +116,10 @@ fn the_client_chooses_the_form() {
         ("text/html, application/json;q=0.9, */*;q=0.8", JSON),
         ("application/*;q=0.1", NDJSON),
     ] {
-        let answer = get(&server, "", accept);
-        assert_eq!(answer.header("content-type"), Some(expected), "{accept}");
-        assert_eq!(answer.header("vary"), Some("Accept"));
-        assert_eq!(answer.header("cache-control"), Some("no-store"));
+        let response = get(&server, "", accept);
+        assert_eq!(response.header("content-type"), Some(expected), "{accept}");
+        assert_eq!(response.header("vary"), Some("Accept"));
+        assert_eq!(response.header("cache-control"), Some("no-store"));
     }
     let problem = get(&server, "", "text/html").problem(406, "not_acceptable");
     assert!(problem["hint"].as_str().is_some_and(|hint| hint.contains(NDJSON)), "{problem}");
@@ -205,7 +205,7 @@ fn a_client_that_reads_nothing_costs_others_nothing() {
     assert_eq!(gone.try_head().expect("a head").status, 200);
     drop(gone);
     assert_eq!(get(&server, "?offset=-1", JSON).json()["next_offset"], 20_000);
-    let read = stuck.answer("GET");
+    let read = stuck.response("GET");
     assert_eq!(offsets_of_lines(&read).len(), 20_000, "it gets all once it reads");
     server.stop();
 }

@@ -11,7 +11,7 @@ const RECORDED: &str = include_str!("../data/http/original.jsonl");
 
 /// Requests that the original accepted and proglog refuses: each would append something that nobody meant, or ignore a
 /// part of the body.
-const REFUSED: [&str; 6] = [
+const REJECTED: [&str; 6] = [
     "POST null",
     "POST {}",
     "POST record null",
@@ -27,7 +27,7 @@ struct Exchange {
     path: String,
     body: String,
     status: u16,
-    answer: Option<String>,
+    response: Option<String>,
 }
 
 impl Exchange {
@@ -38,47 +38,48 @@ impl Exchange {
     }
 
     /// Returns the recorded answer, with an offset that is lower by the number of refused appends.
-    fn answer(&self, n_refused: u64) -> Option<String> {
-        let answer = self.answer.clone()?;
-        let offset = answer.strip_prefix("{\"offset\":").and_then(|rest| rest.strip_suffix("}\n"));
+    fn response(&self, n_rejected: u64) -> Option<String> {
+        let response = self.response.clone()?;
+        let offset =
+            response.strip_prefix("{\"offset\":").and_then(|rest| rest.strip_suffix("}\n"));
         Some(match offset {
             Some(offset) => {
                 let offset: u64 = offset.parse().expect("an offset");
-                format!("{{\"offset\":{}}}\n", offset - n_refused)
+                format!("{{\"offset\":{}}}\n", offset - n_rejected)
             }
-            None => answer,
+            None => response,
         })
     }
 }
 
 #[test]
-fn every_request_is_answered_as_by_the_original() {
+fn every_request_gets_the_response_of_the_original() {
     let dir = tempfile::tempdir().expect("a directory");
     let server = Server::of_dir(dir.path());
-    let mut not_met: HashSet<&str> = REFUSED.into();
-    let mut n_refused = 0;
+    let mut not_met: HashSet<&str> = REJECTED.into();
+    let mut n_rejected = 0;
     for line in RECORDED.lines() {
         let recorded: Exchange = serde_json::from_str(line).expect("a recorded exchange");
         let name = recorded.name.as_str();
-        let answer = server.send(&recorded.method, &recorded.path, recorded.body());
+        let response = server.send(&recorded.method, &recorded.path, recorded.body());
         if not_met.remove(name) {
             assert_eq!(recorded.status, 200, "{name}: the original took it");
-            answer.problem(400, "malformed_body");
-            n_refused += 1;
+            response.problem(400, "malformed_body");
+            n_rejected += 1;
             continue;
         }
-        assert_eq!(answer.status, recorded.status, "{name}: {}", answer.text());
-        match answer.status {
+        assert_eq!(response.status, recorded.status, "{name}: {}", response.text());
+        match response.status {
             200 => {
-                assert_eq!(Some(answer.text()), recorded.answer(n_refused), "{name}");
-                assert_eq!(answer.header("content-type"), Some("application/json"), "{name}");
+                assert_eq!(Some(response.text()), recorded.response(n_rejected), "{name}");
+                assert_eq!(response.header("content-type"), Some("application/json"), "{name}");
             }
-            301 => assert_eq!(answer.header("location"), Some("/"), "{name}"),
-            405 => assert_eq!(answer.header("allow"), Some("GET, POST"), "{name}"),
+            301 => assert_eq!(response.header("location"), Some("/"), "{name}"),
+            405 => assert_eq!(response.header("allow"), Some("GET, POST"), "{name}"),
             _ => (),
         }
-        if answer.status >= 400 {
-            let content_type = answer.header("content-type");
+        if response.status >= 400 {
+            let content_type = response.header("content-type");
             assert_eq!(content_type, Some("application/problem+json"), "{name}");
         }
     }

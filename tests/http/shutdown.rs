@@ -15,7 +15,7 @@ fn start_append(server: &Server, body: &str) -> Client {
     client.write(format!(
         "POST / HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {length}\r\n\r\n"
     ));
-    assert_eq!(client.answer("POST").status, 100);
+    assert_eq!(client.response("POST").status, 100);
     client
 }
 
@@ -34,8 +34,8 @@ fn a_request_in_flight_is_finished_and_kept() {
     server.trigger.request();
     until_refused(&server);
     client.write(&body);
-    let answer = client.answer("POST");
-    assert_eq!((answer.status, answer.text().as_str()), (200, "{\"offset\":0}\n"));
+    let response = client.response("POST");
+    assert_eq!((response.status, response.text().as_str()), (200, "{\"offset\":0}\n"));
     assert!(client.until_closed().is_empty(), "the connection ends with its request");
     server.stop();
     let server = Server::of_dir(dir.path());

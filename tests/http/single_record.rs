@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use crate::support::{Answer, BYTES, JSON, Server};
+use crate::support::{BYTES, JSON, Response, Server};
 
 fn with_one() -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -11,12 +11,12 @@ fn with_one() -> (tempfile::TempDir, Server) {
     (dir, server)
 }
 
-fn get(server: &Server, headers: &[(&str, &str)]) -> Answer {
+fn get(server: &Server, headers: &[(&str, &str)]) -> Response {
     server.send_with("GET", "/v1/records/0", headers, "")
 }
 
-fn tag(answer: &Answer) -> String {
-    answer.header("etag").expect("an entity tag").to_owned()
+fn tag(response: &Response) -> String {
+    response.header("etag").expect("an entity tag").to_owned()
 }
 
 #[test]
@@ -29,9 +29,9 @@ fn a_record_is_json_or_bytes() {
     let bytes = get(&server, &[("Accept", BYTES)]);
     assert_eq!((bytes.status, bytes.header("content-type")), (200, Some(BYTES)));
     assert_eq!(bytes.body, b"\0\x01\xFE\xFF");
-    for answer in [&object, &bytes] {
-        assert_eq!(answer.header("cache-control"), Some("no-cache"));
-        assert_eq!(answer.header("vary"), Some("Accept"));
+    for response in [&object, &bytes] {
+        assert_eq!(response.header("cache-control"), Some("no-cache"));
+        assert_eq!(response.header("vary"), Some("Accept"));
     }
     assert_ne!(tag(&object), tag(&bytes), "a strong tag belongs to one form");
     get(&server, &[("Accept", "text/html")]).problem(406, "not_acceptable");
@@ -58,9 +58,13 @@ fn what_the_client_has_already_is_not_sent_again() {
     let (_dir, server) = with_one();
     let tag = tag(&get(&server, &[]));
     for known in [tag.clone(), format!("\"x\", W/{tag}"), "*".to_owned()] {
-        let answer = get(&server, &[("If-None-Match", &known)]);
-        assert_eq!((answer.status, answer.header("etag")), (304, Some(tag.as_str())), "{known}");
-        assert_eq!(answer.header("cache-control"), Some("no-cache"));
+        let response = get(&server, &[("If-None-Match", &known)]);
+        assert_eq!(
+            (response.status, response.header("etag")),
+            (304, Some(tag.as_str())),
+            "{known}"
+        );
+        assert_eq!(response.header("cache-control"), Some("no-cache"));
     }
     assert_eq!(get(&server, &[("If-None-Match", "\"x\"")]).status, 200);
     let other_form = [("If-None-Match", tag.as_str()), ("Accept", BYTES)];
@@ -95,8 +99,8 @@ fn nothing_has_no_parts() {
     server.append_lines(r#"{"text":""}"#);
     for range in ["bytes=0-", "bytes=0-0", "bytes=-1", "bytes=5-9"] {
         let headers = [("Accept", BYTES), ("Range", range)];
-        let answer = server.send_with("GET", "/v1/records/1", &headers, "");
-        assert_eq!((answer.status, answer.body.as_slice()), (200, &b""[..]), "{range}");
+        let response = server.send_with("GET", "/v1/records/1", &headers, "");
+        assert_eq!((response.status, response.body.as_slice()), (200, &b""[..]), "{range}");
     }
     server.stop();
 }
@@ -112,15 +116,19 @@ fn a_part_of_the_bytes_may_be_had() {
         ("bytes=3-99", b"\xFF", "bytes 3-3/4"),
         ("bytes=-100", b"\0\x01\xFE\xFF", "bytes 0-3/4"),
     ] {
-        let answer = part(range);
-        assert_eq!((answer.status, answer.header("content-range")), (206, Some(served)), "{range}");
-        assert_eq!(answer.body, expected, "{range}");
-        assert!(answer.header("etag").is_some());
+        let response = part(range);
+        assert_eq!(
+            (response.status, response.header("content-range")),
+            (206, Some(served)),
+            "{range}"
+        );
+        assert_eq!(response.body, expected, "{range}");
+        assert!(response.header("etag").is_some());
     }
     for range in ["bytes=4-", "bytes=99-100"] {
-        let answer = part(range);
-        answer.problem(416, "range_not_satisfiable");
-        assert_eq!(answer.header("content-range"), Some("bytes */4"), "{range}");
+        let response = part(range);
+        response.problem(416, "range_not_satisfiable");
+        assert_eq!(response.header("content-range"), Some("bytes */4"), "{range}");
     }
     for range in [
         "bytes=0-0,2-3",
@@ -131,8 +139,8 @@ fn a_part_of_the_bytes_may_be_had() {
         "lines=1-2",
         "bytes=x-y",
     ] {
-        let answer = part(range);
-        assert_eq!((answer.status, answer.body.len()), (200, 4), "{range} gets the whole");
+        let response = part(range);
+        assert_eq!((response.status, response.body.len()), (200, 4), "{range} gets the whole");
     }
     assert_eq!(get(&server, &[("Range", "bytes=0-1")]).status, 200, "JSON comes whole");
     server.stop();
@@ -152,7 +160,7 @@ fn a_part_of_something_else_is_never_given() {
 }
 
 #[test]
-fn an_offset_that_is_malformed_or_not_there_is_refused() {
+fn an_offset_that_is_malformed_or_not_there_is_rejected() {
     let (_dir, server) = with_one();
     server.send("GET", "/v1/records/7", "").problem(416, "offset_out_of_range");
     for path in ["/v1/records/x", "/v1/records/-1", "/v1/records/18446744073709551616"] {

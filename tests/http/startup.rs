@@ -22,7 +22,7 @@ const REQUESTS: [(&str, &str); 6] = [
 ];
 
 #[test]
-fn requests_for_the_log_are_refused_with_the_progress_of_its_recovery() {
+fn requests_for_the_log_are_rejected_with_the_progress_of_its_recovery() {
     let progress = ProgressNote::default();
     let recovery = observer(&Arc::new(Metrics::new()), progress.clone());
     let log = StartingLog::<LocalLog>::new(&LogConfig::default(), progress);
@@ -41,9 +41,9 @@ fn requests_for_the_log_are_refused_with_the_progress_of_its_recovery() {
         assert_eq!(problem["store_bytes"], 1 << 30, "{method} {path}");
     }
     server.send("POST", "/", produce_body("QQ==")).problem(503, "starting");
-    let refused = server.consume(7);
-    refused.problem(503, "starting");
-    assert_eq!(refused.header("retry-after"), Some("1"));
+    let rejected = server.consume(7);
+    rejected.problem(503, "starting");
+    assert_eq!(rejected.header("retry-after"), Some("1"));
     for path in ["/livez", "/metrics", "/openapi.json"] {
         assert_eq!(server.send("GET", path, "").status, 200, "{path}");
     }
@@ -62,15 +62,15 @@ fn once_the_log_is_open_it_is_asked_on_the_same_connection() {
     let opened = LocalLog::start(opened, &LocalLogConfig::default()).expect("a storage thread");
     assert!(log.open(opened).is_ok(), "it is the first");
     assert_eq!(client.send("GET", "/startupz", "").status, 200);
-    let answer = client.send("POST", "/", produce_body("QQ=="));
-    assert_eq!(answer.status, 200, "{}", answer.text());
+    let response = client.send("POST", "/", produce_body("QQ=="));
+    assert_eq!(response.status, 200, "{}", response.text());
     assert_eq!(log.info().next, Offset(1));
     drop(client);
     server.stop();
 }
 
 #[test]
-fn an_event_stream_waits_for_the_log_and_goes_on_with_it() {
+fn an_event_stream_waits_for_the_log_and_then_continues() {
     let dir = tempfile::tempdir().expect("a directory");
     let config = LogConfig::default();
     let log = Arc::new(StartingLog::<LocalLog>::new(&config, ProgressNote::default()));
@@ -102,7 +102,7 @@ fn an_event_stream_begins_without_a_leader_so_that_browsers_come_back() {
         ((|_| Err(ServiceError::Failed(LogError::NoLeader))) as fn(_) -> _, "no_leader"),
         (|_| Err(ServiceError::Failed(LogError::CatchingUp)), "catching_up"),
     ] {
-        let log = Fake { read, ..Fake::answering(Err(ServiceError::Closed)) };
+        let log = Fake { read, ..Fake::responding(Err(ServiceError::Closed)) };
         let server = Server::over(log, defaults());
         let mut client = server.connect();
         client.write(request_with("GET", "/v1/records", &[("Accept", EVENTS)], b""));

@@ -13,7 +13,7 @@ use proglog::service::{CommitLog, LocalLog, LocalLogConfig};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-pub(crate) use crate::client::{Answer, Client, request, request_with};
+pub(crate) use crate::client::{Client, Response, request, request_with};
 pub(crate) use crate::fake_log::Fake;
 
 pub(crate) const NDJSON: &str = "application/x-ndjson";
@@ -86,7 +86,7 @@ impl Server {
     }
 
     /// Sends a request on a new connection.
-    pub(crate) fn send(&self, method: &str, path: &str, body: impl AsRef<[u8]>) -> Answer {
+    pub(crate) fn send(&self, method: &str, path: &str, body: impl AsRef<[u8]>) -> Response {
         self.connect().send(method, path, body)
     }
 
@@ -97,26 +97,26 @@ impl Server {
         path: &str,
         headers: &[(&str, &str)],
         body: impl AsRef<[u8]>,
-    ) -> Answer {
+    ) -> Response {
         self.connect().send_with(method, path, headers, body)
     }
 
     /// Appends NDJSON, and returns the first offset.
     pub(crate) fn append_lines(&self, lines: impl AsRef<[u8]>) -> u64 {
-        let answer =
+        let response =
             self.send_with("POST", "/v1/records", &[("Content-Type", NDJSON)], lines.as_ref());
-        assert_eq!(answer.status, 201, "{}", answer.text());
-        answer.json()["first_offset"].as_u64().expect("an offset")
+        assert_eq!(response.status, 201, "{}", response.text());
+        response.json()["first_offset"].as_u64().expect("an offset")
     }
 
     /// Appends a value in base64, and returns its offset.
     pub(crate) fn produce(&self, base64: &str) -> u64 {
-        let answer = self.send("POST", "/", produce_body(base64));
-        assert_eq!(answer.status, 200, "{}", answer.text());
-        answer.json()["offset"].as_u64().expect("an offset")
+        let response = self.send("POST", "/", produce_body(base64));
+        assert_eq!(response.status, 200, "{}", response.text());
+        response.json()["offset"].as_u64().expect("an offset")
     }
 
-    pub(crate) fn consume(&self, offset: u64) -> Answer {
+    pub(crate) fn consume(&self, offset: u64) -> Response {
         self.send("GET", "/", format!("{{\"offset\":{offset}}}"))
     }
 

@@ -27,7 +27,7 @@ use crate::telemetry::{Metrics, Protocol};
 const HANG_UP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The pause after the system has refused to accept a connection, for want of files or memory.
-const EXHAUSTED_PAUSE: Duration = Duration::from_millis(500);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Accepts the connections of one interface.
 #[derive(Clone, Debug)]
@@ -72,7 +72,7 @@ impl AcceptLoop {
             }
             let claim = address_slots.of(address.ip()).claim();
             self.report(&claim, address, &mut warnings);
-            if matches!(claim, SlotClaim::Refused) {
+            if matches!(claim, SlotClaim::Rejected) {
                 continue;
             }
             let (accept_loop, serve) = (self.clone(), serve.clone());
@@ -113,7 +113,7 @@ impl AcceptLoop {
                 self.metrics.requests.connection_delayed(self.protocol);
                 warnings.address_waits(self.protocol, address, &self.config);
             }
-            SlotClaim::Refused => {
+            SlotClaim::Rejected => {
                 self.metrics.requests.connection_refused(self.protocol);
                 warnings.address_closed(self.protocol, address, &self.config);
             }
@@ -132,7 +132,7 @@ impl AcceptLoop {
         let ticket = match claim {
             SlotClaim::Slot(slot) => return Some(slot),
             SlotClaim::Queued(ticket) => ticket,
-            SlotClaim::Refused => return None,
+            SlotClaim::Rejected => return None,
         };
         let mut shutdown = self.shutdown.clone();
         tokio::select! {
@@ -180,7 +180,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
                 }
                 return (stream, address);
             }
-            Err(error) if is_of_one_client(&error) => {
+            Err(error) if is_connection_error(&error) => {
                 tracing::debug!(%error, "a client closed its connection before it was accepted");
             }
             Err(error) => {
@@ -188,7 +188,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
                     %error,
                     "can't take connections; trying again shortly (too many open files? see `ulimit -n`)"
                 );
-                sleep(EXHAUSTED_PAUSE).await;
+                sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
@@ -196,7 +196,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
 
 /// Whether an error of `accept` concerns one connection only. Any other error, such as too many open files, would come
 /// again at once, so it needs a pause.
-fn is_of_one_client(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted
@@ -226,8 +226,8 @@ mod tests {
 
     #[test]
     fn only_errors_of_one_client_need_no_pause() {
-        assert!(is_of_one_client(&io::ErrorKind::ConnectionAborted.into()));
+        assert!(is_connection_error(&io::ErrorKind::ConnectionAborted.into()));
         let too_many_open_files = io::Error::from_raw_os_error(24);
-        assert!(!is_of_one_client(&too_many_open_files));
+        assert!(!is_connection_error(&too_many_open_files));
     }
 }

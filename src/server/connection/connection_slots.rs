@@ -48,7 +48,7 @@ pub(crate) enum SlotClaim {
     Slot(ConnectionSlot),
     Queued(QueueTicket),
     /// No slot is free, and the queue is full.
-    Refused,
+    Rejected,
 }
 
 impl SlotClaim {
@@ -57,7 +57,7 @@ impl SlotClaim {
         match self {
             SlotClaim::Slot(slot) => slot,
             SlotClaim::Queued(ticket) => ticket.slot().await,
-            SlotClaim::Refused => std::future::pending().await,
+            SlotClaim::Rejected => std::future::pending().await,
         }
     }
 }
@@ -78,7 +78,7 @@ impl ConnectionSlots {
             return SlotClaim::Slot(self.slot());
         }
         if state.queue.len() >= self.max_queued {
-            return SlotClaim::Refused;
+            return SlotClaim::Rejected;
         }
         let (sender, slot) = oneshot::channel();
         state.queue.push_back(sender);
@@ -207,7 +207,7 @@ mod tests {
         let first = slot(&slots);
         let mut second = pin!(ticket(&slots).slot());
         let mut third = pin!(ticket(&slots).slot());
-        assert!(matches!(slots.claim(), SlotClaim::Refused));
+        assert!(matches!(slots.claim(), SlotClaim::Rejected));
         assert!(second.as_mut().now_or_never().is_none(), "it waits");
         drop(first);
         assert!(third.as_mut().now_or_never().is_none(), "it isn't its turn");
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn another_connection_has_to_end_for_one_that_goes_on() {
+    fn another_connection_has_to_end_for_one_that_stays_open() {
         let slots = ConnectionSlots::new(2, 1);
         let (mut first, mut second) = (slot(&slots), slot(&slots));
         let _waiting = ticket(&slots);

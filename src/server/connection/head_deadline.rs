@@ -18,7 +18,7 @@ pub(crate) struct RequestTracker(Arc<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    is_answering: AtomicBool,
+    is_responding: AtomicBool,
     n_requests: AtomicU64,
     /// Whether the newest request has a body.
     has_body: AtomicBool,
@@ -34,14 +34,14 @@ impl RequestTracker {
     pub(crate) fn begin(&self, has_body: bool) -> TrackedRequest {
         self.0.has_body.store(has_body, Ordering::Release);
         self.0.n_requests.fetch_add(1, Ordering::AcqRel);
-        self.0.is_answering.store(true, Ordering::Release);
+        self.0.is_responding.store(true, Ordering::Release);
         TrackedRequest(self.clone())
     }
 }
 
 impl Drop for TrackedRequest {
     fn drop(&mut self) {
-        self.0.0.is_answering.store(false, Ordering::Release);
+        self.0.0.is_responding.store(false, Ordering::Release);
     }
 }
 
@@ -91,7 +91,7 @@ impl DeadlineRule for HeadDeadline {
             (self.n_requests, self.deadline) = (n_requests, None);
         }
         self.note(received);
-        if self.tracker.0.is_answering.load(Ordering::Acquire) {
+        if self.tracker.0.is_responding.load(Ordering::Acquire) {
             return None;
         }
         if !received.is_empty() || self.has_begun() {
@@ -153,17 +153,17 @@ mod tests {
             assert!(silence.is_err(), "it waits");
             client.write_all(b"h").await.expect("sent");
             server.read_exact(&mut byte).await.expect("a header");
-            let answer = tracker.begin(true);
+            let tracked = tracker.begin(true);
             let silence = tokio::time::timeout(3 * LIMIT, server.read(&mut byte)).await;
             assert!(silence.is_err(), "it waits");
             client.write_all(b"b").await.expect("sent");
             server.read_exact(&mut byte).await.expect("a body");
-            drop(answer);
+            drop(tracked);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_at_once_leaves_no_deadline_behind() {
+    async fn an_immediate_response_leaves_no_deadline_behind() {
         let (mut client, server) = duplex(100);
         let tracker = RequestTracker::default();
         let mut server = bounded(server, &tracker);
@@ -188,10 +188,10 @@ mod tests {
             let sent = [b"GET / HTTP/1.1\r\n\r\n", begun].concat();
             client.write_all(&sent).await.expect("sent");
             server.read_exact(&mut vec![0; sent.len()]).await.expect("it is there");
-            let answer = tracker.begin(false);
+            let tracked = tracker.begin(false);
             let silence = tokio::time::timeout(3 * LIMIT, server.read(&mut [0; 1])).await;
             assert!(silence.is_err(), "an answer may take its time");
-            drop(answer);
+            drop(tracked);
             let error = server.read(&mut [0; 1]).await.expect_err("too slow");
             assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         }

@@ -31,9 +31,9 @@ const MAY_RESET: u8 = 4;
 
 /// The state of the answer that a connection is sending. The connection's stream and the answer's body share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AnswerProgress(Arc<AtomicU8>);
+pub(crate) struct ResponseProgress(Arc<AtomicU8>);
 
-impl AnswerProgress {
+impl ResponseProgress {
     fn get(&self) -> u8 {
         self.0.load(Ordering::Acquire)
     }
@@ -43,25 +43,25 @@ impl AnswerProgress {
     }
 
     /// Wraps the body of the next answer, to follow its state.
-    pub(crate) fn track<B: Body>(&self, body: B) -> AnswerBody<B> {
+    pub(crate) fn track<B: Body>(&self, body: B) -> TrackedBody<B> {
         // A client that knows the length notices by itself that something is missing.
         if body.size_hint().exact().is_none() {
             self.set(SENDING);
         }
-        AnswerBody { body, failure: None, progress: self.clone() }
+        TrackedBody { body, failure: None, progress: self.clone() }
     }
 }
 
 /// The body of an answer. It holds a failure back until all that came before is sent: hyper ends the connection at a
 /// failure, and drops what it has yet to send.
 #[derive(Debug)]
-pub(crate) struct AnswerBody<B: Body> {
+pub(crate) struct TrackedBody<B: Body> {
     body: B,
     failure: Option<B::Error>,
-    progress: AnswerProgress,
+    progress: ResponseProgress,
 }
 
-impl<B: Body> Drop for AnswerBody<B> {
+impl<B: Body> Drop for TrackedBody<B> {
     fn drop(&mut self) {
         // If the whole connection is dropped, nothing is written after this, so the reset stays set.
         if self.progress.get() == SENDING {
@@ -70,7 +70,7 @@ impl<B: Body> Drop for AnswerBody<B> {
     }
 }
 
-impl<B: Body<Error: Unpin> + Unpin> Body for AnswerBody<B> {
+impl<B: Body<Error: Unpin> + Unpin> Body for TrackedBody<B> {
     type Data = B::Data;
     type Error = B::Error;
 
@@ -106,13 +106,13 @@ impl<B: Body<Error: Unpin> + Unpin> Body for AnswerBody<B> {
 #[derive(Debug)]
 pub(crate) struct ResettingStream<S> {
     stream: S,
-    progress: AnswerProgress,
+    progress: ResponseProgress,
     /// Whether the socket is set to end with a reset.
     resets: bool,
 }
 
 impl<S: TcpTransport> ResettingStream<S> {
-    pub(crate) const fn new(stream: S, progress: AnswerProgress) -> ResettingStream<S> {
+    pub(crate) const fn new(stream: S, progress: ResponseProgress) -> ResettingStream<S> {
         ResettingStream { stream, progress, resets: false }
     }
 

@@ -32,7 +32,7 @@ const MIN_GRPC_AGE: Duration = Duration::from_secs(2);
 const MIN_UNUSED_GRPC_AGE: Duration = Duration::from_secs(5);
 
 /// The longest answer that the system's buffers take at once, however slowly its client reads.
-const MAX_SHORT_ANSWER_BYTES: u64 = 16 << 10;
+const MAX_SHORT_RESPONSE_BYTES: u64 = 16 << 10;
 
 /// The slots of one connection, and its open requests.
 #[derive(Debug)]
@@ -58,16 +58,16 @@ impl SlotHolder {
     }
 
     /// Adds `Connection: close` to an answer of HTTP if another connection waits for a slot.
-    pub(crate) async fn answer<B: Body>(
+    pub(crate) async fn close_if_needed<B: Body>(
         self: Arc<Self>,
         version: Version,
-        answer: impl Future<Output = Result<Response<B>, Infallible>>,
+        responding: impl Future<Output = Result<Response<B>, Infallible>>,
     ) -> Result<Response<B>, Infallible> {
-        let mut response = answer.await?;
+        let mut response = responding.await?;
         // An answer of unknown length may go on for ever, and a long one for as long as its client reads slowly. Then
         // another connection has to end, too.
         let n_bytes = response.body().size_hint().exact();
-        let ends_soon = n_bytes.is_some_and(|n_bytes| n_bytes <= MAX_SHORT_ANSWER_BYTES);
+        let ends_soon = n_bytes.is_some_and(|n_bytes| n_bytes <= MAX_SHORT_RESPONSE_BYTES);
         let is_last = if ends_soon { self.must_end() } else { self.has_demand() };
         if is_last {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

@@ -19,14 +19,14 @@ use tracing::{Instrument, Level};
 use super::access;
 use super::call_metrics::{CallMetrics, MeteredBody};
 use super::deadline::Deadline;
-use super::early_response::answer_early;
-use super::log_service::{AnswerSummary, LogService};
+use super::early_response::respond_early;
+use super::log_service::{LogService, ResponseSummary};
 use super::messages::MessageLimits;
 use super::rejections::AppendCall;
 use super::status::status;
 use crate::server::admission::{Access, Action, Admission, subject_of};
 use crate::server::limits::response_budget::ReservationSlot;
-use crate::server::panics::unless_panicked;
+use crate::server::panics::catch_panic;
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::CommitLog;
 use crate::wire::v1::log_server::LogServer;
@@ -55,7 +55,7 @@ pub(in crate::server) struct Calls<L> {
 impl<L: CommitLog> Calls<L> {
     /// Answers a call, even if it panics. The line in the log is written when the answer begins, since a stream may
     /// never end.
-    pub(in crate::server) async fn answer<B>(
+    pub(in crate::server) async fn respond<B>(
         &self,
         request: Request<B>,
         client: Option<ClientAddress>,
@@ -69,14 +69,14 @@ impl<L: CommitLog> Calls<L> {
         let response = async {
             let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
             // Boxed, because hyper copies the future of a call several times, and this is the largest part of it.
-            let answered = unless_panicked(Box::pin(self.answer_in_time(request))).await;
-            let mut response = answered.unwrap_or_else(|| {
+            let outcome = catch_panic(Box::pin(self.respond_by_deadline(request))).await;
+            let mut response = outcome.unwrap_or_else(|| {
                 let message = "internal error in the server; please report it";
                 Status::internal(message).into_http()
             });
             correct_size_code(response.headers_mut());
             let code = response.headers().get(STATUS);
-            let summary = response.extensions().get::<AnswerSummary>();
+            let summary = response.extensions().get::<ResponseSummary>();
             tracing::info!(
                 method = path,
                 code = ?code.map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes())),
@@ -92,25 +92,26 @@ impl<L: CommitLog> Calls<L> {
             }
         };
         let response = response.instrument(span).await;
-        call.answered_by(response)
+        call.track_response(response)
     }
 
-    async fn answer_in_time<B>(&self, request: Request<B>) -> Response
+    async fn respond_by_deadline<B>(&self, request: Request<B>) -> Response
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
     {
         match Deadline::of(request.headers()) {
-            Ok(deadline) => deadline.bound(self.answer_or_refuse(request)).await,
-            Err(status) => answer_early(request, status.into_http()).await,
+            Ok(deadline) => deadline.bound(self.respond_or_reject(request)).await,
+            Err(status) => respond_early(request, status.into_http()).await,
         }
     }
 
-    async fn answer_or_refuse<B>(&self, mut request: Request<B>) -> Response
+    async fn respond_or_reject<B>(&self, mut request: Request<B>) -> Response
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
     {
         if !is_grpc(request.headers()) {
-            return answer_early(request, StatusCode::UNSUPPORTED_MEDIA_TYPE.into_response()).await;
+            return respond_early(request, StatusCode::UNSUPPORTED_MEDIA_TYPE.into_response())
+                .await;
         }
         match_compression(request.headers_mut());
         let access = access::access(request.uri().path());
@@ -118,25 +119,25 @@ impl<L: CommitLog> Calls<L> {
         let caller = match self.admission.admit(access.unwrap_or(Access::Known), &request) {
             Ok(caller) => caller,
             Err(refusal) => {
-                return answer_early(request, access::status(&refusal).into_http()).await;
+                return respond_early(request, access::status(&refusal).into_http()).await;
             }
         };
         let Some(access) = access else {
             let status =
                 Status::unimplemented("there is no such method; reflection lists all methods");
-            return answer_early(request, status.into_http()).await;
+            return respond_early(request, status.into_http()).await;
         };
-        if access.asks_the_log()
+        if access.uses_log()
             && let Some(starting) = self.log.starting()
         {
-            return answer_early(request, status(&starting).into_http()).await;
+            return respond_early(request, status(&starting).into_http()).await;
         }
         let (mut request, _memory) = self.limits.apply(request, access, caller.lease());
         let slot = (access == Access::Needs(Action::Consume)).then(ReservationSlot::default);
         if let Some(slot) = &slot {
             request.extensions_mut().insert(slot.clone());
         }
-        let response = self.answer_by_method(request).await;
+        let response = self.dispatch(request).await;
         let response = match slot {
             Some(slot) => response.map(|body| slot.attach_to(body)),
             None => response,
@@ -144,7 +145,7 @@ impl<L: CommitLog> Calls<L> {
         caller.guard_response(response, access::trailers)
     }
 
-    async fn answer_by_method<B>(&self, request: Request<B>) -> Response
+    async fn dispatch<B>(&self, request: Request<B>) -> Response
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + 'static,
     {
@@ -198,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_compressed_for_those_who_do_it_and_accept_it() {
+    fn responses_are_compressed_if_the_request_is_and_the_client_accepts_it() {
         for (encoding, accepted, expected) in [
             (Some("gzip"), Some("identity, deflate,gzip"), Some("gzip")),
             (Some("gzip"), Some("identity"), None),
@@ -210,8 +211,8 @@ mod tests {
             headers.extend(encoding.map(|name| (ENCODING, HeaderValue::from_static(name))));
             headers.extend(accepted.map(|name| (ACCEPT_ENCODING, HeaderValue::from_static(name))));
             match_compression(&mut headers);
-            let answered = headers.get(ACCEPT_ENCODING).map(|name| name.to_str().expect("text"));
-            assert_eq!(answered, expected, "{encoding:?}, {accepted:?}");
+            let outcome = headers.get(ACCEPT_ENCODING).map(|name| name.to_str().expect("text"));
+            assert_eq!(outcome, expected, "{encoding:?}, {accepted:?}");
         }
     }
 }

@@ -61,7 +61,7 @@ impl MeteredCall {
     }
 
     /// Notes that the answer begins. Its body then carries the call to the end.
-    pub(super) fn answered_by(mut self, response: Response) -> Response<MeteredBody> {
+    pub(super) fn track_response(mut self, response: Response) -> Response<MeteredBody> {
         self.metrics.took(self.age());
         self.note(response.headers());
         response.map(|body| MeteredBody { body, call: self })

@@ -12,7 +12,7 @@ use tonic::Status;
 
 use super::status::status;
 use crate::server::Shutdown;
-use crate::server::limits::response_budget::{AnswerBudget, ReservationSlot};
+use crate::server::limits::response_budget::{ReservationSlot, ResponseBudget};
 use crate::service::{Chunk, CommitLog, Offset, ScanLimits, ServiceError};
 use crate::wire::v1;
 
@@ -38,7 +38,7 @@ pub(super) type Records<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send
 /// What a stream needs to read from the log.
 pub(super) struct LogSource<L> {
     pub(super) log: Arc<L>,
-    pub(super) answers: Arc<AnswerBudget>,
+    pub(super) response_budget: Arc<ResponseBudget>,
     /// Takes the reservation for each message.
     pub(super) slot: ReservationSlot,
     pub(super) shutdown: Shutdown,
@@ -114,7 +114,7 @@ fn bytes_of(chunk: &Chunk) -> usize {
 
 /// Puts off a long record to the next message, if a list of missing records before it would make this message too long
 /// for most clients.
-fn put_off_long_record(mut chunk: Chunk) -> Chunk {
+fn defer_large_record(mut chunk: Chunk) -> Chunk {
     let missing_bytes =
         chunk.missing.iter().map(|missing| missing.reason.len() + BYTES_PER_MISSING).sum::<usize>();
     if let [first, ..] = &*chunk.records
@@ -156,8 +156,8 @@ impl<L: CommitLog> ChunkReader<L> {
                 }
             }
             let scan = || self.source.log.scan(self.next, self.limits);
-            let (chunk, reservation) = self.source.answers.read(scan, bytes_of).await?;
-            let chunk = put_off_long_record(chunk);
+            let (chunk, reservation) = self.source.response_budget.read(scan, bytes_of).await?;
+            let chunk = defer_large_record(chunk);
             self.source.slot.put(reservation);
             self.next = chunk.next;
             if !chunk.records.is_empty() || !chunk.missing.is_empty() {
@@ -206,10 +206,10 @@ mod tests {
     #[test]
     fn the_longest_record_comes_in_a_message_that_every_client_takes() {
         assert!(message_bytes(chunk(0)) <= USUAL_MESSAGE_BYTES);
-        let alone = put_off_long_record(chunk(0));
+        let alone = defer_large_record(chunk(0));
         assert_eq!((alone.records.len(), alone.next), (1, Offset(1)));
         assert!(message_bytes(chunk(9)) > USUAL_MESSAGE_BYTES);
-        let first = put_off_long_record(chunk(9));
+        let first = defer_large_record(chunk(9));
         assert_eq!((first.records.len(), first.missing.len(), first.next), (0, 9, Offset(9)));
     }
 }

@@ -43,10 +43,10 @@ impl Deadline {
     }
 
     /// Waits for the answer, and ends it when the deadline passes.
-    pub(super) async fn bound(mut self, answer: impl Future<Output = Response>) -> Response {
+    pub(super) async fn bound(mut self, responding: impl Future<Output = Response>) -> Response {
         let response = tokio::select! {
             biased;
-            response = answer => response,
+            response = responding => response,
             () = self.over() => return exceeded().into_http(),
         };
         match self.0 {
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_that_does_not_come_ends_at_the_deadline() {
+    async fn a_pending_response_ends_at_the_deadline() {
         let response = in_seconds(1).bound(pending()).await;
         assert_eq!(response.headers()["grpc-status"], "4");
     }

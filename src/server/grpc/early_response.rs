@@ -14,7 +14,7 @@ const MAX_WAIT: Duration = Duration::from_millis(100);
 
 /// Reads and discards the message of a call, then gives `answer`. If a call is answered before its request is complete,
 /// HTTP/2 resets its stream, and some clients, such as curl 7.88, then show no answer at all.
-pub(super) async fn answer_early<B>(request: Request<B>, answer: Response) -> Response
+pub(super) async fn respond_early<B>(request: Request<B>, response: Response) -> Response
 where
     B: HttpBody<Data = Bytes> + Unpin,
 {
@@ -29,5 +29,5 @@ where
     };
     // A client that sends for longer gets the answer while it sends.
     let _ = timeout(MAX_WAIT, discard).await;
-    answer
+    response
 }

@@ -77,7 +77,7 @@ impl<L: CommitLog> Health for HealthService<L> {
             }
         });
         let statuses = stream::iter([Ok(response(first))]).chain(changes);
-        Ok(Response::new(Box::pin(long.answer(statuses))))
+        Ok(Response::new(Box::pin(long.track(statuses))))
     }
 }
 

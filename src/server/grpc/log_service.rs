@@ -15,9 +15,9 @@ use super::messages::MessageLimits;
 use super::produce::{self, Acknowledgements, AppendTarget};
 use super::status::{invalid, status, with_record_number};
 use crate::server::Shutdown;
-use crate::server::addresses::Entrance;
+use crate::server::addresses::GrpcEndpoint;
 use crate::server::limits::record_check::check_records;
-use crate::server::limits::response_budget::{AnswerBudget, ReservationSlot};
+use crate::server::limits::response_budget::{ReservationSlot, ResponseBudget};
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
     Appended, Batch, BatchSize, CommitLog, Offset, Record, ServerInfo, ServerRole, ServiceError,
@@ -34,10 +34,10 @@ const MAX_TIMES: usize = 1000;
 #[derive(Debug)]
 pub(super) struct LogService<L> {
     pub(super) log: Arc<L>,
-    pub(super) answers: Arc<AnswerBudget>,
+    pub(super) response_budget: Arc<ResponseBudget>,
     pub(super) limits: Arc<MessageLimits>,
     pub(super) timestamps: TimestampLimit,
-    pub(super) entrance: Entrance,
+    pub(super) endpoint: GrpcEndpoint,
     pub(super) shutdown: Shutdown,
 }
 
@@ -58,7 +58,7 @@ impl<L: CommitLog> LogService<L> {
     fn source<T>(&self, request: &Request<T>) -> LogSource<L> {
         LogSource {
             log: Arc::clone(&self.log),
-            answers: Arc::clone(&self.answers),
+            response_budget: Arc::clone(&self.response_budget),
             slot: slot_of(request),
             shutdown: self.shutdown.clone(),
         }
@@ -113,7 +113,7 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         let acknowledged = acknowledged.enumerate().map(|(n_before, acknowledgement)| {
             acknowledgement.map_err(|status| with_record_number(status, n_before as u64 + 1))
         });
-        Ok(Response::new(Box::pin(long.answer(acknowledged))))
+        Ok(Response::new(Box::pin(long.track(acknowledged))))
     }
 
     async fn consume(
@@ -122,7 +122,7 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
     ) -> Result<Response<v1::ConsumeResponse>, Status> {
         let slot = slot_of(&request);
         let offset = Offset(request.into_inner().offset);
-        let found = self.answers.read(|| self.log.read(offset), Record::memory_bytes).await;
+        let found = self.response_budget.read(|| self.log.read(offset), Record::memory_bytes).await;
         let (record, reservation) = found.map_err(|error| status(&error))?;
         slot.put(reservation);
         Ok(with_summary(Some(offset), v1::ConsumeResponse { record: Some(record.into()) }))
@@ -134,7 +134,7 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
     ) -> Result<Response<Records<v1::ConsumeResponse>>, Status> {
         let (source, long) = (self.source(&request), LongCall::of(&request)?);
         let from = Offset(request.into_inner().offset);
-        Ok(Response::new(Box::pin(long.answer(consume::one_by_one(source, from)))))
+        Ok(Response::new(Box::pin(long.track(consume::one_by_one(source, from)))))
     }
 
     async fn consume_batch(
@@ -146,7 +146,7 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         let records = consume::in_batches(source, &request.into_inner()).await;
         let records = records.map_err(|error| status(&error))?;
         Ok(Response::new(match long {
-            Some(long) => Box::pin(long.answer(records)),
+            Some(long) => Box::pin(long.track(records)),
             None => records,
         }))
     }
@@ -155,9 +155,9 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         _: Request<v1::GetServersRequest>,
     ) -> Result<Response<v1::GetServersResponse>, Status> {
-        let answer = match self.log.cluster() {
+        let response = match self.log.cluster() {
             Some(cluster) => {
-                let server = |server| server_of_cluster(server, &self.entrance);
+                let server = |server| server_of_cluster(server, &self.endpoint);
                 let servers = cluster.servers.into_iter().filter_map(server).collect();
                 v1::GetServersResponse { servers, cluster_id: cluster.id }
             }
@@ -166,13 +166,13 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
             None => v1::GetServersResponse {
                 servers: vec![v1::Server {
                     id: "standalone".to_owned(),
-                    rpc_addr: self.entrance.address().to_owned(),
+                    rpc_addr: self.endpoint.address().to_owned(),
                     is_leader: true,
                 }],
                 cluster_id: 0,
             },
         };
-        Ok(with_summary(None, answer))
+        Ok(with_summary(None, response))
     }
 
     async fn get_log(
@@ -201,10 +201,10 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
 }
 
 /// A server as `GetServers` lists it. One that clients of this entrance can't reach is left out.
-fn server_of_cluster(server: ServerInfo, entrance: &Entrance) -> Option<v1::Server> {
-    let address = match entrance {
-        Entrance::Internal(_) => server.grpc_address,
-        Entrance::External(_) => server.external_grpc_address,
+fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<v1::Server> {
+    let address = match endpoint {
+        GrpcEndpoint::Internal(_) => server.grpc_address,
+        GrpcEndpoint::External(_) => server.external_grpc_address,
     };
     let is_leader = server.role == ServerRole::Leader;
     Some(v1::Server { id: server.name, rpc_addr: address?, is_leader })
@@ -212,7 +212,7 @@ fn server_of_cluster(server: ServerInfo, entrance: &Entrance) -> Option<v1::Serv
 
 /// What the server's log says about an answer of one message.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct AnswerSummary {
+pub(super) struct ResponseSummary {
     /// The offset that the request is about.
     pub(super) offset: Option<u64>,
     /// The length of the message, before compression.
@@ -221,7 +221,7 @@ pub(super) struct AnswerSummary {
 
 fn with_summary<T: Message>(offset: Option<Offset>, message: T) -> Response<T> {
     let summary =
-        AnswerSummary { offset: offset.map(|offset| offset.0), bytes: message.encoded_len() };
+        ResponseSummary { offset: offset.map(|offset| offset.0), bytes: message.encoded_len() };
     let mut response = Response::new(message);
     response.extensions_mut().insert(summary);
     response

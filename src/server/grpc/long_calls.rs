@@ -55,7 +55,7 @@ impl LongCall {
     }
 
     /// Wraps the answer to the call, which counts until the answer is dropped.
-    pub(super) fn answer<S: Stream>(self, stream: S) -> impl Stream<Item = S::Item> {
+    pub(super) fn track<S: Stream>(self, stream: S) -> impl Stream<Item = S::Item> {
         stream.map(move |item| {
             let _ = &self;
             item

@@ -12,9 +12,9 @@ use super::health::HealthService;
 use super::log_service::LogService;
 use super::messages::MessageLimits;
 use super::reflection;
-use crate::server::addresses::Entrance;
+use crate::server::addresses::GrpcEndpoint;
 use crate::server::admission::Admission;
-use crate::server::limits::response_budget::AnswerBudget;
+use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
 use crate::server::{ServerConfig, Shutdown};
@@ -32,22 +32,23 @@ const MIN_MESSAGE_BYTES: u64 = 4 << 20;
 pub(in crate::server) fn calls<L: CommitLog>(
     log: Arc<L>,
     config: &ServerConfig,
-    entrance: Entrance,
+    endpoint: GrpcEndpoint,
     metrics: &Metrics,
     shutdown: Shutdown,
 ) -> Calls<L> {
     let max_message_bytes = max_message_bytes(config.max_record_bytes);
     let limits = Arc::new(MessageLimits::new(config, max_message_bytes));
     let timestamps = TimestampLimit::new(config);
-    let answers = Arc::new(AnswerBudget::new(config.max_record_bytes, config.write_stall_timeout));
+    let response_budget =
+        Arc::new(ResponseBudget::new(config.max_record_bytes, config.write_stall_timeout));
     let health = HealthService::server(Arc::clone(&log), shutdown.clone());
     let cluster = ClusterService::server(Arc::clone(&log));
     let service = LogService {
         log: Arc::clone(&log),
-        answers,
+        response_budget,
         limits: Arc::clone(&limits),
         timestamps,
-        entrance,
+        endpoint,
         shutdown,
     };
     let methods = LogServer::new(service)

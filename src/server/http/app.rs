@@ -9,7 +9,7 @@ use super::origin::Origins;
 use crate::server::Shutdown;
 use crate::server::addresses::Addresses;
 use crate::server::admission::Admission;
-use crate::server::limits::response_budget::AnswerBudget;
+use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
 use crate::service::{CommitLog, Offset, Record, ServiceError};
@@ -24,7 +24,7 @@ pub(super) struct App<L> {
     pub(super) origins: Origins,
     pub(super) rejections: RejectionLog,
     pub(super) timestamps: TimestampLimit,
-    pub(super) answers: Arc<AnswerBudget>,
+    pub(super) response_budget: Arc<ResponseBudget>,
     pub(super) shutdown: Shutdown,
     pub(super) metrics: Arc<Metrics>,
     /// Where clients reach the server.
@@ -48,7 +48,7 @@ impl<L: CommitLog> App<L> {
             Ok((write(&record)?, record.timestamp_us))
         };
         let ((body, timestamp_us), reservation) =
-            self.answers.read(read, |(body, _)| body.len()).await?;
+            self.response_budget.read(read, |(body, _)| body.len()).await?;
         Ok((reservation.attach_to(body), timestamp_us))
     }
 }

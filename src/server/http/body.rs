@@ -45,14 +45,14 @@ impl BodyLimits {
 
     /// Reads the whole body of a request.
     pub(super) async fn read(&self, request: Request) -> Result<RequestBody, RequestError> {
-        let asks_first = request.headers().contains_key(EXPECT);
+        let expects_continue = request.headers().contains_key(EXPECT);
         let body = request.into_body();
         let read = async {
             if body.size_hint().lower() <= self.max_bytes {
                 return self.collect(body).await;
             }
             // A client that sends `Expect: 100-continue` gets the answer at once, and sends no body.
-            if !asks_first {
+            if !expects_continue {
                 discard(body, self.max_bytes).await;
             }
             Err(RequestError::BodyTooLarge { max: self.max_bytes })
@@ -66,7 +66,7 @@ impl BodyLimits {
     }
 
     /// Reads and discards the body of a request that is refused, then gives `error` back.
-    pub(super) async fn refuse<E>(&self, request: Request, error: E) -> E {
+    pub(super) async fn reject<E>(&self, request: Request, error: E) -> E {
         if !request.headers().contains_key(EXPECT) {
             let discarded = discard(request.into_body(), self.max_bytes);
             let _ = timeout(self.time, discarded).await;

@@ -22,7 +22,7 @@ pub(super) async fn read_body(
 ) -> Result<RequestBody, RequestError> {
     let coding = match Coding::of(request.headers()) {
         Ok(coding) => coding,
-        Err(error) => return Err(limits.refuse(request, error).await),
+        Err(error) => return Err(limits.reject(request, error).await),
     };
     let body = limits.read(request).await?;
     if coding == Coding::Identity || body.bytes.is_empty() {
@@ -66,7 +66,7 @@ impl Coding {
                 }
                 if found != Coding::Identity {
                     let reason = "the Content-Encoding says that it was compressed more than once";
-                    return Err(not_understood(reason.to_owned()));
+                    return Err(unsupported(reason.to_owned()));
                 }
                 found = coding;
             }
@@ -80,7 +80,7 @@ impl Coding {
             "gzip" | "x-gzip" => Ok(Coding::Gzip),
             "deflate" => Ok(Coding::Deflate),
             "zstd" => Ok(Coding::Zstd),
-            _ => Err(not_understood(format!("the Content-Encoding `{name}` is not supported"))),
+            _ => Err(unsupported(format!("the Content-Encoding `{name}` is not supported"))),
         }
     }
 
@@ -139,6 +139,6 @@ impl Coding {
     }
 }
 
-fn not_understood(reason: String) -> RequestError {
+fn unsupported(reason: String) -> RequestError {
     RequestError::UnsupportedMediaType { reason, expected: EXPECTED }
 }

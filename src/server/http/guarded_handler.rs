@@ -35,7 +35,7 @@ pub(super) trait Gate {
     fn starting(&self, request: &Request) -> Option<ServiceError>;
 
     /// Reads and discards the body of a request that is refused, then gives `error` back.
-    fn refuse<E: Send>(&self, request: Request, error: E) -> impl Future<Output = E> + Send;
+    fn reject<E: Send>(&self, request: Request, error: E) -> impl Future<Output = E> + Send;
 }
 
 impl<H, T, S> Handler<T, S> for GuardedHandler<H>
@@ -66,9 +66,9 @@ impl<H> GuardedHandler<H> {
     {
         let checked = state.origins().check(&request);
         if checked.is_ok()
-            && let Some(answer) = cors::preflight(state.origins(), &request)
+            && let Some(preflight) = cors::preflight(state.origins(), &request)
         {
-            return answer;
+            return preflight;
         }
         let caller = checked.and_then(|()| {
             state.admission().admit(self.access, &request).map_err(RequestError::from)
@@ -76,14 +76,14 @@ impl<H> GuardedHandler<H> {
         let caller = match caller {
             Ok(caller) => caller,
             Err(error) => {
-                let error = state.refuse(request, error).await;
+                let error = state.reject(request, error).await;
                 return Problem::from(error).into_response();
             }
         };
-        if self.access.asks_the_log()
+        if self.access.uses_log()
             && let Some(starting) = state.starting(&request)
         {
-            return Problem::from(state.refuse(request, starting).await).into_response();
+            return Problem::from(state.reject(request, starting).await).into_response();
         }
         let response = self.handler.call(request, state).await;
         caller.guard_response(response, |_| None)

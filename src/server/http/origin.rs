@@ -180,8 +180,8 @@ mod tests {
             check(LOOPBACK, host, None).expect(host);
         }
         for host in ["evil.example:8080", "localhost.evil.example", "127.0.0.1.evil.example", "?"] {
-            let refused = check(LOOPBACK, host, None).expect_err(host);
-            assert!(matches!(refused, RequestError::ForeignHost { .. }), "{refused}");
+            let rejected = check(LOOPBACK, host, None).expect_err(host);
+            assert!(matches!(rejected, RequestError::ForeignHost { .. }), "{rejected}");
             check("[::1]:8080", host, None).expect_err(host);
             check(PUBLIC, host, None).expect(host);
         }
@@ -209,8 +209,8 @@ mod tests {
             ("myhost:8080", "http://myhost"),
             ("", "http://127.0.0.1:8080"),
         ] {
-            let refused = check(PUBLIC, host, Some(origin)).expect_err(origin);
-            assert!(matches!(refused, RequestError::ForeignOrigin { .. }), "{refused}");
+            let rejected = check(PUBLIC, host, Some(origin)).expect_err(origin);
+            assert!(matches!(rejected, RequestError::ForeignOrigin { .. }), "{rejected}");
         }
     }
 
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_with_tls_refuses_pages_without_it() {
+    fn a_server_with_tls_rejects_pages_without_it() {
         let secure = Origins { is_secure: true, ..origins(PUBLIC) };
         check_by(&secure, "log.other", Some("https://log.other")).expect("its own");
         for (host, origin) in [
@@ -252,7 +252,7 @@ mod tests {
     fn the_name_in_the_uri_counts_before_that_in_the_header() {
         let request = Request::builder().uri("http://evil.example/").header(HOST, "127.0.0.1");
         let request = request.body(Body::empty()).expect("a request");
-        let refused = origins(LOOPBACK).check(&request).expect_err("it names another server");
-        assert!(matches!(&refused, RequestError::ForeignHost { host } if host == "evil.example"));
+        let rejected = origins(LOOPBACK).check(&request).expect_err("it names another server");
+        assert!(matches!(&rejected, RequestError::ForeignHost { host } if host == "evil.example"));
     }
 }

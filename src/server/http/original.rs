@@ -87,7 +87,7 @@ pub(super) async fn consume<L: CommitLog>(
         .map_err(|error| malformed(&error, &body.bytes, CONSUME_BODY))?;
     let offset = Offset(offset);
     let read = app.read(offset, |record| Ok(record_json(record).into())).await;
-    let (document, _) = read.map_err(Problem::of_the_original)?;
+    let (document, _) = read.map_err(Problem::for_original_api)?;
     Ok(json(offset, document))
 }
 

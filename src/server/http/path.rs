@@ -49,7 +49,7 @@ pub(super) fn with_unusual_paths(routes: Router) -> Router {
 }
 
 /// Answers a request that no route accepts: redirects it to the normal path, or says that there is nothing.
-pub(super) async fn redirect_or_refuse(request: Request) -> Response {
+pub(super) async fn redirect_or_reject(request: Request) -> Response {
     let uri = normalized(request.uri());
     let location = uri.as_ref().and_then(Uri::path_and_query);
     if let Some(location) = location

@@ -59,7 +59,7 @@ impl Problem {
 
     /// The problem for a client of the Go original, which expects 404 for an offset out of range. It takes that for the
     /// end of the log, so a lost record keeps another status.
-    pub(super) fn of_the_original(error: ServiceError) -> Problem {
+    pub(super) fn for_original_api(error: ServiceError) -> Problem {
         let is_out_of_range = matches!(error, ServiceError::OutOfRange { .. });
         let problem = Problem::from(error);
         if is_out_of_range { problem.with_status(StatusCode::NOT_FOUND) } else { problem }

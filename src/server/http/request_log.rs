@@ -15,12 +15,12 @@ use tracing::Instrument;
 use super::problem::Problem;
 use super::request_error::RequestError;
 use crate::server::admission::subject_of;
-use crate::server::panics::unless_panicked;
+use crate::server::panics::catch_panic;
 use crate::service::Offset;
 use crate::telemetry::{Metrics, Protocol, continue_from, note_answer, request_span};
 
 /// Answers a request with the handlers inside, even if they panic, then logs and counts it.
-pub(super) async fn answer_and_log(
+pub(super) async fn respond_and_log(
     State(metrics): State<Arc<Metrics>>,
     request: Request,
     next: Next,
@@ -31,9 +31,9 @@ pub(super) async fn answer_and_log(
     let uri = request.uri().clone();
     let span = request_span(Protocol::Http, &label);
     continue_from(&span, request.headers());
-    let answered = unless_panicked(next.run(request)).instrument(span.clone()).await;
+    let outcome = catch_panic(next.run(request)).instrument(span.clone()).await;
     let mut response =
-        answered.unwrap_or_else(|| Problem::from(RequestError::Panicked).into_response());
+        outcome.unwrap_or_else(|| Problem::from(RequestError::Panicked).into_response());
     // Without this header, some caches keep an answer for minutes, even one that says that there is no such record yet.
     let no_store = HeaderValue::from_static("no-store");
     response.headers_mut().entry(CACHE_CONTROL).or_insert(no_store);

@@ -52,17 +52,17 @@ impl<S: Gate + Clone + Send + Sync + 'static> Resource<S> {
         self.allowed.sort_unstable();
         let allow = self.allowed.join(", ");
         let serves_head = self.allowed.contains(&"HEAD");
-        let refuse = move |request: Request| {
+        let reject = move |request: Request| {
             let path = request.uri().path().to_owned();
             let method = request.method().to_string();
             let error = RequestError::MethodNotAllowed { method, path, allow: allow.clone() };
             std::future::ready(Problem::from(error))
         };
-        let refuse = GuardedHandler { handler: refuse, access: Access::Known };
+        let reject = GuardedHandler { handler: reject, access: Access::Known };
         if !serves_head {
-            self.methods = self.methods.on(MethodFilter::HEAD, refuse.clone());
+            self.methods = self.methods.on(MethodFilter::HEAD, reject.clone());
         }
-        (Vec::new(), self.documented, self.methods.fallback(refuse))
+        (Vec::new(), self.documented, self.methods.fallback(reject))
     }
 }
 

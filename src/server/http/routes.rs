@@ -19,7 +19,7 @@ use super::resource::Resource;
 use super::{cors, health, metrics, openapi, original, path, request_log, v1, welcome};
 use crate::server::addresses::Addresses;
 use crate::server::admission::{Access, Action, Admission};
-use crate::server::limits::response_budget::AnswerBudget;
+use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
 use crate::server::{ServerConfig, Shutdown};
@@ -42,11 +42,11 @@ pub(in crate::server) struct Parts<'a, L> {
 pub(in crate::server) fn router<L: CommitLog>(parts: Parts<'_, L>, addresses: Addresses) -> Router {
     let (routes, api) = v1::add_to(common::<L>()).split_for_parts();
     let logging =
-        middleware::from_fn_with_state(Arc::clone(parts.metrics), request_log::answer_and_log);
+        middleware::from_fn_with_state(Arc::clone(parts.metrics), request_log::respond_and_log);
     let app = App { addresses, openapi: openapi::document(&api), ..app(parts) };
     let cors_origins = app.origins.has_pages().then(|| Arc::new(app.origins.clone()));
     let routes = routes
-        .fallback(GuardedHandler { handler: path::redirect_or_refuse, access: Access::Known })
+        .fallback(GuardedHandler { handler: path::redirect_or_reject, access: Access::Known })
         .layer(logging)
         .with_state(Arc::new(app));
     let routes = match cors_origins {
@@ -63,13 +63,13 @@ pub(in crate::server) fn probe_router<L: CommitLog>(parts: Parts<'_, L>) -> Rout
     let app = App { has_brief_health: true, ..app(parts) };
     // Nobody sees what is counted here.
     let uncounted: Arc<Metrics> = Arc::default();
-    let logging = middleware::from_fn_with_state(uncounted, request_log::answer_and_log);
-    let refuse = |request: Request| {
+    let logging = middleware::from_fn_with_state(uncounted, request_log::respond_and_log);
+    let reject = |request: Request| {
         let path = request.uri().path().to_owned();
         std::future::ready(Problem::from(RequestError::NotForProbes { path }))
     };
     routes
-        .fallback(GuardedHandler { handler: refuse, access: Access::Open })
+        .fallback(GuardedHandler { handler: reject, access: Access::Open })
         .layer(logging)
         .with_state(Arc::new(app))
 }
@@ -86,7 +86,10 @@ fn app<L>(parts: Parts<'_, L>) -> App<L> {
         origins: Origins::new(config, address),
         rejections: RejectionLog::new(Protocol::Http),
         timestamps: TimestampLimit::new(config),
-        answers: Arc::new(AnswerBudget::new(config.max_record_bytes, config.write_stall_timeout)),
+        response_budget: Arc::new(ResponseBudget::new(
+            config.max_record_bytes,
+            config.write_stall_timeout,
+        )),
         shutdown,
         metrics: Arc::clone(metrics),
         addresses: Addresses::default(),
@@ -144,7 +147,7 @@ impl<L: CommitLog> Gate for Arc<App<L>> {
         if needs_no_log { None } else { self.log.starting() }
     }
 
-    async fn refuse<E: Send>(&self, request: Request, error: E) -> E {
-        self.bodies.refuse(request, error).await
+    async fn reject<E: Send>(&self, request: Request, error: E) -> E {
+        self.bodies.reject(request, error).await
     }
 }

@@ -25,7 +25,7 @@ const MIN_BUDGET_BYTES: u64 = 24 << 20;
 
 /// The memory for answers of one interface.
 #[derive(Debug)]
-pub(crate) struct AnswerBudget {
+pub(crate) struct ResponseBudget {
     budget: ByteBudget,
     /// One permit for each read at a time: the size of an answer is known only after it was read into memory.
     readers: Semaphore,
@@ -55,14 +55,14 @@ impl ReservationSlot {
     }
 }
 
-impl AnswerBudget {
+impl ResponseBudget {
     /// Memory for two answers with the longest record; `max_wait` is how long an answer waits for it.
-    pub(crate) fn new(max_record_bytes: u64, max_wait: Duration) -> AnswerBudget {
+    pub(crate) fn new(max_record_bytes: u64, max_wait: Duration) -> ResponseBudget {
         // In base64, and with the JSON around it.
         let max_bytes = max_record_bytes.saturating_mul(3).max(MIN_BUDGET_BYTES);
         let n_readers = thread::available_parallelism().map_or(2, usize::from).saturating_mul(2);
         let (budget, readers) = (ByteBudget::new(max_bytes), Semaphore::new(n_readers));
-        AnswerBudget { budget, readers, max_wait }
+        ResponseBudget { budget, readers, max_wait }
     }
 
     /// Reads what an answer is made of, and reserves memory for the answer. `n_bytes` tells how much that takes.
@@ -107,14 +107,14 @@ mod tests {
     const MAX_RECORD_BYTES: u64 = 4 << 20;
 
     /// Reads an answer of `n_bytes`.
-    async fn read(budget: &AnswerBudget, n_bytes: usize) -> Result<Reservation, ServiceError> {
+    async fn read(budget: &ResponseBudget, n_bytes: usize) -> Result<Reservation, ServiceError> {
         let read = budget.read(|| std::future::ready(Ok(n_bytes)), |n_bytes| *n_bytes).await;
         read.map(|(_, reservation)| reservation)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn large_answers_wait_for_memory_and_small_ones_do_not() {
-        let budget = AnswerBudget::new(MAX_RECORD_BYTES, WAIT);
+    async fn large_responses_wait_for_memory_and_small_ones_do_not() {
+        let budget = ResponseBudget::new(MAX_RECORD_BYTES, WAIT);
         let first = read(&budget, 16 << 20).await.expect("memory");
         assert!(matches!(read(&budget, 16 << 20).await, Err(ServiceError::Busy { .. })));
         read(&budget, FREE_BYTES).await.expect("it reserves none");
@@ -130,9 +130,9 @@ mod tests {
     async fn the_budget_is_that_of_the_manual() {
         let manual = include_str!("../../../docs/reliability.md");
         let (_, row) = manual.split_once("| responses of all readers").expect("the row");
-        let mut figures = row.split([' ', ',']).filter_map(|word| word.parse::<usize>().ok());
-        let (free_kib, all_mib) = (figures.next().expect("KiB"), figures.next().expect("MiB"));
-        let budget = AnswerBudget::new(MAX_RECORD_BYTES, WAIT);
+        let mut numbers = row.split([' ', ',']).filter_map(|word| word.parse::<usize>().ok());
+        let (free_kib, all_mib) = (numbers.next().expect("KiB"), numbers.next().expect("MiB"));
+        let budget = ResponseBudget::new(MAX_RECORD_BYTES, WAIT);
         let _most = read(&budget, (free_kib << 10) + (all_mib << 20) - 1).await.expect("memory");
         assert!(read(&budget, (free_kib << 10) + 2).await.is_err());
         read(&budget, (free_kib << 10) + 1).await.expect("the last byte");
@@ -140,7 +140,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_that_is_larger_than_the_budget_is_served_alone() {
-        let budget = AnswerBudget::new(1, WAIT);
+        let budget = ResponseBudget::new(1, WAIT);
         let all = read(&budget, 1 << 30).await.expect("alone");
         assert!(read(&budget, 1 << 20).await.is_err());
         drop(all);

@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_too_far_ahead_is_refused() {
+    fn only_what_is_too_far_ahead_is_rejected() {
         let hour = Duration::from_secs(3600);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock");
         let us = |time: Duration| Some(time.as_micros() as u64);
@@ -83,8 +83,8 @@ mod tests {
             check(hour, timestamp_us).expect("it may");
         }
         for timestamp_us in [us(now + 2 * hour), Some(u64::MAX)] {
-            let refused = check(hour, timestamp_us).expect_err("too far");
-            assert!(matches!(refused, ServiceError::TimestampAhead { .. }), "{refused}");
+            let rejected = check(hour, timestamp_us).expect_err("too far");
+            assert!(matches!(rejected, ServiceError::TimestampAhead { .. }), "{rejected}");
             check(Duration::MAX, timestamp_us).expect("it may be anything");
         }
     }

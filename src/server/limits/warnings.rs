@@ -16,16 +16,16 @@ const INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct LimitWarnings {
     /// Whether they are about probes, whose limits have no flags.
     is_for_probes: bool,
-    all_wait: Pacer,
-    address_waits: Pacer,
-    address_closed: Pacer,
+    all_wait: RateLimiter,
+    address_waits: RateLimiter,
+    address_closed: RateLimiter,
 }
 
 /// When one kind of warning was written last.
 #[derive(Debug, Default)]
-struct Pacer(Option<Instant>);
+struct RateLimiter(Option<Instant>);
 
-impl Pacer {
+impl RateLimiter {
     fn is_due(&mut self) -> bool {
         let now = Instant::now();
         let is_due = self.0.is_none_or(|last| now - last >= INTERVAL);
@@ -109,10 +109,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_warning_is_written_once_in_each_interval() {
-        let mut pacer = Pacer::default();
-        assert!(pacer.is_due());
-        assert!(!pacer.is_due());
+        let mut limiter = RateLimiter::default();
+        assert!(limiter.is_due());
+        assert!(!limiter.is_due());
         tokio::time::advance(INTERVAL).await;
-        assert!(pacer.is_due());
+        assert!(limiter.is_due());
     }
 }

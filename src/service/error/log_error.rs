@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_log_refuses_has_its_code_and_its_message() {
+    fn what_the_log_rejects_has_its_code_and_its_message() {
         let (offset, next) = (Offset(2), Offset(5));
         let corruption = Corruption {
             segment: Offset(0),
@@ -141,8 +141,11 @@ mod tests {
             LogError::Io { action: "read", path: "0.store".into(), source },
             disk_full(),
         ] {
-            let answer = ServiceError::from(error.clone());
-            assert_eq!((answer.code(), answer.to_string()), (error.code(), error.to_string()));
+            let converted = ServiceError::from(error.clone());
+            assert_eq!(
+                (converted.code(), converted.to_string()),
+                (error.code(), error.to_string())
+            );
         }
         let busy = LogError::Busy { waiting_bytes: 7 };
         assert_eq!(ServiceError::from(busy.clone()).code(), busy.code());

@@ -64,7 +64,7 @@ async fn waiting_ends_with_the_record_or_with_the_log() {
 }
 
 #[tokio::test]
-async fn a_closed_log_keeps_what_was_acknowledged_and_refuses_more() {
+async fn a_closed_log_keeps_what_was_acknowledged_and_rejects_more() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = start(dir.path());
     assert!(log.info().refusal.is_none());
@@ -203,7 +203,7 @@ async fn retention_removes_what_is_too_much() {
 }
 
 #[tokio::test]
-async fn what_a_loss_of_power_may_undo_is_not_called_committed() {
+async fn unsynced_records_are_not_reported_as_committed() {
     let dir = tempfile::tempdir().expect("a directory");
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
     let log = Log::open(dir.path(), config).expect("a log");

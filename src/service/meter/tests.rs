@@ -45,8 +45,8 @@ async fn appends_and_reads_are_counted() {
     log.read(Offset(1)).await.expect("a record");
     log.scan(Offset(0), limits(false)).await.expect("a chunk");
     log.read(Offset(9)).await.expect_err("not there");
-    let refused = Batch { expected_offset: Some(Offset(7)), ..Batch::of(NewRecord::new("no")) };
-    log.append(refused).await.expect_err("another offset");
+    let rejected = Batch { expected_offset: Some(Offset(7)), ..Batch::of(NewRecord::new("no")) };
+    log.append(rejected).await.expect_err("another offset");
     assert_shows(
         &metrics,
         &[

@@ -26,7 +26,7 @@ pub(super) struct ClockReading {
 
 /// Why the time of day isn't trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(super) enum ClockAnomaly {
     /// The clock jumped ahead.
     Ahead,
     /// The clock is behind the time of the newest record.
@@ -38,16 +38,16 @@ pub(super) enum Doubt {
 pub(super) struct Clock {
     /// The first plausible reading.
     trusted: Option<ClockReading>,
-    doubt: Option<Doubt>,
+    anomaly: Option<ClockAnomaly>,
 }
 
 impl Clock {
     /// Returns the time to use, in Unix microseconds; `None` if no record may be removed for its age.
     pub(super) fn now(&mut self, reading: ClockReading, newest_us: Option<u64>) -> Option<u64> {
-        let (now_us, doubt) = self.judge(reading, newest_us);
-        if doubt != self.doubt {
-            self.doubt = doubt;
-            report(doubt);
+        let (now_us, anomaly) = self.judge(reading, newest_us);
+        if anomaly != self.anomaly {
+            self.anomaly = anomaly;
+            report(anomaly);
         }
         now_us
     }
@@ -56,16 +56,16 @@ impl Clock {
         &mut self,
         reading: ClockReading,
         newest_us: Option<u64>,
-    ) -> (Option<u64>, Option<Doubt>) {
+    ) -> (Option<u64>, Option<ClockAnomaly>) {
         let wall_us = reading.wall_us;
         if newest_us.is_some_and(|newest_us| newest_us > later(wall_us, TOLERANCE)) {
             self.trusted = None;
-            return (None, Some(Doubt::Behind));
+            return (None, Some(ClockAnomaly::Behind));
         }
         let trusted = *self.trusted.get_or_insert(reading);
         let passed = reading.running.saturating_sub(trusted.running);
         let latest_us = later(later(trusted.wall_us, passed), TOLERANCE);
-        (Some(wall_us.min(latest_us)), (wall_us > latest_us).then_some(Doubt::Ahead))
+        (Some(wall_us.min(latest_us)), (wall_us > latest_us).then_some(ClockAnomaly::Ahead))
     }
 }
 
@@ -73,13 +73,13 @@ fn later(time_us: u64, by: Duration) -> u64 {
     time_us.saturating_add(u64::try_from(by.as_micros()).unwrap_or(u64::MAX))
 }
 
-fn report(doubt: Option<Doubt>) {
-    match doubt {
-        Some(Doubt::Ahead) => tracing::warn!(
+fn report(anomaly: Option<ClockAnomaly>) {
+    match anomaly {
+        Some(ClockAnomaly::Ahead) => tracing::warn!(
             "the clock jumped ahead, or the machine slept: retention by age ignores the jump; \
              restart the server if the clock is right"
         ),
-        Some(Doubt::Behind) => tracing::warn!(
+        Some(ClockAnomaly::Behind) => tracing::warn!(
             "the newest record has a time in the future: nothing is removed by age until the clock gets there"
         ),
         None => tracing::info!("retention by age trusts the clock again"),
@@ -106,7 +106,7 @@ mod tests {
                 Some(YEAR_US + passed)
             );
         }
-        assert_eq!(clock.doubt, None);
+        assert_eq!(clock.anomaly, None);
     }
 
     #[test]
@@ -115,21 +115,21 @@ mod tests {
         clock.now(at(YEAR_US, 0), None);
         assert_eq!(clock.now(at(YEAR_US + HOUR_US, 0), None), Some(YEAR_US + HOUR_US));
         assert_eq!(clock.now(at(YEAR_US - 5, 0), Some(YEAR_US)), Some(YEAR_US - 5));
-        assert_eq!(clock.doubt, None);
+        assert_eq!(clock.anomaly, None);
     }
 
     #[test]
-    fn after_a_jump_ahead_the_time_goes_on_at_its_usual_speed() {
+    fn after_a_jump_ahead_the_time_follows_the_monotonic_clock() {
         let mut clock = Clock::default();
         clock.now(at(YEAR_US, 0), None);
         assert_eq!(clock.now(at(20 * YEAR_US, 7), Some(YEAR_US)), Some(YEAR_US + 7 + HOUR_US));
-        assert_eq!(clock.doubt, Some(Doubt::Ahead));
+        assert_eq!(clock.anomaly, Some(ClockAnomaly::Ahead));
         // Records that are appended now get the wrong time.
         let newest = Some(20 * YEAR_US);
         assert_eq!(clock.now(at(20 * YEAR_US, 8), newest), Some(YEAR_US + 8 + HOUR_US));
         // After the clock is corrected, the times of those records are in the future.
         assert_eq!(clock.now(at(YEAR_US + 9, 9), newest), None);
-        assert_eq!(clock.doubt, Some(Doubt::Behind));
+        assert_eq!(clock.anomaly, Some(ClockAnomaly::Behind));
     }
 
     #[test]
@@ -139,6 +139,6 @@ mod tests {
         assert_eq!(clock.now(at(10, 0), newest), None);
         assert_eq!(clock.now(at(51 * YEAR_US, 5), newest), Some(51 * YEAR_US));
         assert_eq!(clock.now(at(51 * YEAR_US + 5, 10), newest), Some(51 * YEAR_US + 5));
-        assert_eq!(clock.doubt, None);
+        assert_eq!(clock.anomaly, None);
     }
 }

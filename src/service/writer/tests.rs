@@ -49,32 +49,32 @@ impl MemoryLog {
 async fn what_waits_while_a_group_is_written_becomes_one_group() {
     let (queue, waiting) = queue();
     let (started, first_started) = std_mpsc::channel();
-    let (go_on, may_go_on) = std_mpsc::channel::<()>();
+    let (proceed, may_proceed) = std_mpsc::channel::<()>();
     let writer = thread::spawn(move || {
         let mut memory = MemoryLog::default();
         run(
             waiting,
             1 << 20,
-            &Answerer::default(),
+            &Acknowledger::default(),
             |batches| {
                 started.send(()).expect("the test listens");
-                may_go_on.recv().expect("the test answers");
+                may_proceed.recv().expect("the test answers");
                 memory.write(batches)
             },
             || (),
         );
         memory.groups
     });
-    let mut answers = vec![queue.push(batch(b"0"), None).await.expect("room")];
+    let mut results = vec![queue.push(batch(b"0"), None).await.expect("room")];
     first_started.recv().expect("the first group starts alone");
     for n in 1..64 {
-        answers.push(queue.push(batch(n.to_string().as_bytes()), None).await.expect("room"));
+        results.push(queue.push(batch(n.to_string().as_bytes()), None).await.expect("room"));
     }
-    go_on.send(()).expect("first group");
-    go_on.send(()).expect("second group");
+    proceed.send(()).expect("first group");
+    proceed.send(()).expect("second group");
     queue.close();
-    for (n, answer) in answers.into_iter().enumerate() {
-        let appended = answer.await.expect("appended");
+    for (n, result) in results.into_iter().enumerate() {
+        let appended = result.await.expect("appended");
         assert_eq!(appended.first_offset, Offset(n as u64));
     }
     let groups = writer.join().expect("the writer ends when the queue is closed");
@@ -92,16 +92,16 @@ async fn a_group_is_bounded_in_bytes() {
     queue.close();
     let mut memory = MemoryLog::default();
     let sizes = thread::spawn(move || {
-        run(waiting, 300, &Answerer::default(), |batches| memory.write(batches), || ());
+        run(waiting, 300, &Acknowledger::default(), |batches| memory.write(batches), || ());
         memory.groups.iter().map(Vec::len).collect::<Vec<_>>()
     });
     assert_eq!(sizes.join().expect("no panic"), [2, 2]);
 }
 
 #[tokio::test]
-async fn each_batch_of_a_group_gets_its_own_answer() {
+async fn each_batch_of_a_group_gets_its_own_result() {
     let (queue, waiting) = queue();
-    let refused = queue.push(batch(b"refused"), None).await.expect("room");
+    let rejected = queue.push(batch(b"refused"), None).await.expect("room");
     let taken = queue.push(batch(b"taken"), None).await.expect("room");
     queue.close();
     thread::spawn(move || {
@@ -109,18 +109,18 @@ async fn each_batch_of_a_group_gets_its_own_answer() {
         run(
             waiting,
             1 << 20,
-            &Answerer::default(),
+            &Acknowledger::default(),
             |batches| {
                 let too_large = LogError::RecordTooLarge { bytes: 7, max: 5 };
-                let mut answers = vec![Err(too_large)];
-                answers.extend(memory.write(&batches[1..]));
-                answers
+                let mut results = vec![Err(too_large)];
+                results.extend(memory.write(&batches[1..]));
+                results
             },
             || (),
         );
     });
-    let refused = refused.await;
-    assert!(matches!(refused, Err(ServiceError::RecordTooLarge { bytes: 7, max: 5 })));
+    let rejected = rejected.await;
+    assert!(matches!(rejected, Err(ServiceError::RecordTooLarge { bytes: 7, max: 5 })));
     assert_eq!(taken.await.expect("appended").first_offset, Offset(0));
 }
 

@@ -71,7 +71,7 @@ async fn messages_of_all_calls_share_the_memory() {
 }
 
 #[tokio::test]
-async fn a_message_keeps_its_memory_until_the_call_is_answered() {
+async fn a_message_keeps_its_memory_until_the_response() {
     let limits = limits();
     let (sender, mut body, held) = request(&limits, UNARY);
     sender.send(message(MAX_MESSAGE_BYTES)).await.expect("sent");
@@ -129,13 +129,13 @@ async fn a_batch_that_waits_for_the_log_is_counted() {
     let n_reserved = || limits.budget.reserved_bytes();
     let at_once = limits.submit(u64::MAX, future::ready(Ok(7)));
     assert_eq!(at_once.await.expect("it needs no memory"), 7);
-    let (hand_over, handed_over) = oneshot::channel();
-    let waiting = limits.submit(1500, handed_over.map(|taken| Ok(taken.is_ok())));
+    let (accept, accepted) = oneshot::channel();
+    let waiting = limits.submit(1500, accepted.map(|taken| Ok(taken.is_ok())));
     let others = async {
         assert_eq!(n_reserved(), 1500);
         let more = limits.submit(600, future::pending::<Result<(), _>>()).await;
         assert!(matches!(more, Err(ServiceError::Busy { waiting_bytes: 1500 })), "{more:?}");
-        hand_over.send(()).expect("it waits");
+        accept.send(()).expect("it waits");
     };
     let (taken, ()) = tokio::join!(waiting, others);
     assert!(taken.expect("taken") && n_reserved() == 0);

@@ -81,7 +81,7 @@ pub(super) async fn append<L: CommitLog>(
 ) -> Result<Response, Problem> {
     let options = match AppendOptions::of(&request) {
         Ok(options) => options,
-        Err(error) => return Err(app.bodies.refuse(request, error).await.into()),
+        Err(error) => return Err(app.bodies.reject(request, error).await.into()),
     };
     // Clients that use `split` are log shippers, and most of those retry only after status 503.
     let is_from_shipper = options.split.is_some();

@@ -34,11 +34,11 @@ impl BodyType {
         let (essence, parameters) = content_type.split_once(';').unwrap_or((&content_type, ""));
         let essence = essence.trim().to_ascii_lowercase();
         if !is_media_type(&essence) {
-            return Err(not_understood("the Content-Type is not a type/subtype", EXPECTED));
+            return Err(unsupported("the Content-Type is not a type/subtype", EXPECTED));
         }
         if essence == "multipart/form-data" {
             let file = "only the file: with curl, `--data-binary @FILE` instead of `-F`";
-            return Err(not_understood("it is a form, with other parts around the data", file));
+            return Err(unsupported("it is a form, with other parts around the data", file));
         }
         let body_type = of_essence(&essence);
         if body_type != BodyType::Raw {
@@ -53,7 +53,7 @@ impl BodyType {
         match BodyType::of(headers)? {
             BodyType::Document => Ok(()),
             BodyType::Lines | BodyType::OtherDocument | BodyType::Raw => {
-                Err(not_understood("it must be a JSON document", "application/json"))
+                Err(unsupported("it must be a JSON document", "application/json"))
             }
         }
     }
@@ -81,7 +81,7 @@ fn of_essence(essence: &str) -> BodyType {
     }
 }
 
-fn not_understood(reason: &str, expected: &'static str) -> RequestError {
+fn unsupported(reason: &str, expected: &'static str) -> RequestError {
     RequestError::UnsupportedMediaType { reason: reason.to_owned(), expected }
 }
 

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_is_removed_and_utf16_is_refused() {
+    fn a_byte_order_mark_is_removed_and_utf16_is_rejected() {
         let read = |body: &'static [u8]| without_byte_order_mark(&Bytes::from_static(body));
         assert_eq!(read(b"\xEF\xBB\xBF{}").ok().as_deref(), Some(&b"{}"[..]));
         assert_eq!(read(b"{}").ok().as_deref(), Some(&b"{}"[..]));

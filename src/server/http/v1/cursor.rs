@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::server::limits::response_budget::AnswerBudget;
+use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Chunk, CommitLog, Offset, ScanLimits, ServiceError};
 use crate::text::time::now_us;
 
@@ -103,7 +103,7 @@ impl<L: CommitLog> Cursor<L> {
     /// sent: that is known only now, since JSON may be six times as long as its records.
     pub(super) async fn next_text(
         &mut self,
-        budget: &AnswerBudget,
+        budget: &ResponseBudget,
         write: fn(&Chunk) -> Result<Vec<u8>, ServiceError>,
     ) -> Result<Option<Bytes>, ServiceError> {
         // If there is no memory, the chunk is dropped and read again.

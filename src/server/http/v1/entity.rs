@@ -28,7 +28,7 @@ pub(super) struct Entity {
 
 impl Entity {
     /// Answers a GET or HEAD that has these headers.
-    pub(super) fn answer(
+    pub(super) fn respond(
         self,
         method: &Method,
         headers: &HeaderMap,

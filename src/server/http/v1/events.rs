@@ -19,11 +19,11 @@ use super::super::problem::Problem;
 use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record};
 use super::cursor::Cursor;
 use super::list_query::{ID_BEFORE_ALL, ListQuery};
-use super::list_response::{log_cut_off, response};
+use super::list_response::{log_abort, response};
 use crate::log::LogError;
 use crate::server::Shutdown;
 use crate::server::connection::peer::{self, Peer};
-use crate::server::limits::response_budget::AnswerBudget;
+use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Chunk, CommitLog, Offset, ServiceError};
 
 /// After this time without a record, a comment is sent. It shows proxies that the connection is alive, and shows the
@@ -34,19 +34,21 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
 const COMMENT: Bytes = Bytes::from_static(b":\n\n");
 
 /// How long a stream waits before it tries again to read from a busy server.
-const BUSY_PAUSE: Duration = Duration::from_secs(1);
+const BUSY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Streams records. The first chunk is read before the answer starts, so that an invalid offset is answered with an
 /// error. But if the log can't be read yet, the stream starts and waits for it: browsers never reconnect after an
 /// error.
-pub(super) async fn answer<L: CommitLog>(
+pub(super) async fn respond<L: CommitLog>(
     app: &Arc<App<L>>,
     query: ListQuery,
     peer: Option<Peer>,
 ) -> Result<Response, Problem> {
-    let on_shutdown = if query.is_bounded() { OnShutdown::BreakOff } else { OnShutdown::End };
+    let on_shutdown = if query.is_bounded() { OnShutdown::Abort } else { OnShutdown::End };
     let (first, source) = match begin(app, &query).await {
-        Ok(Some((first, cursor))) => (first, EventSource::Log(cursor, Arc::clone(&app.answers))),
+        Ok(Some((first, cursor))) => {
+            (first, EventSource::Log(cursor, Arc::clone(&app.response_budget)))
+        }
         Ok(None) => {
             // This status tells the client that it has all of the range, so that it doesn't reconnect.
             let mut response = Response::new(Body::empty());
@@ -83,7 +85,9 @@ async fn begin<L: CommitLog>(
         return Err(starting);
     }
     let mut cursor = Cursor::new(&app.log, query.resolve(&*app.log).await?);
-    let Some(mut first) = cursor.next_text(&app.answers, events).await? else { return Ok(None) };
+    let Some(mut first) = cursor.next_text(&app.response_budget, events).await? else {
+        return Ok(None);
+    };
     if first.is_empty() {
         // A client without an id asks for the same time again, and misses nothing. With one it could get older records.
         first = if cursor.starts_in_future() { COMMENT } else { id_before(cursor.at()) };
@@ -101,7 +105,7 @@ fn id_before(next: Offset) -> Bytes {
 enum EventSource<L> {
     /// The log can't be read yet.
     NotYet(Arc<App<L>>, ListQuery),
-    Log(Cursor<L>, Arc<AnswerBudget>),
+    Log(Cursor<L>, Arc<ResponseBudget>),
 }
 
 /// What becomes of a stream when the server stops.
@@ -110,7 +114,7 @@ enum OnShutdown {
     /// It ends in order: it would have gone on for ever.
     End,
     /// It is broken off, so that its client doesn't take a part of a range for the whole.
-    BreakOff,
+    Abort,
 }
 
 fn follow<L: CommitLog>(
@@ -133,7 +137,7 @@ fn follow<L: CommitLog>(
                 Ok(None) => Ok(None),
                 // The log closes when the server stops.
                 Err(ServiceError::Closed) if on_shutdown == OnShutdown::End => Ok(None),
-                Err(error) => Err(log_cut_off(error)),
+                Err(error) => Err(log_abort(error)),
             }
         },
     )
@@ -155,7 +159,7 @@ async fn next_events<L: CommitLog>(
                 () = sleep(keep_alive) => return Ok(Some(COMMENT)),
             }
             let first_events = begin(app, query).await;
-            let budget = Arc::clone(&app.answers);
+            let budget = Arc::clone(&app.response_budget);
             first_events.map(|first| {
                 let (first, cursor) = first?;
                 *source = EventSource::Log(cursor, budget);
@@ -164,7 +168,7 @@ async fn next_events<L: CommitLog>(
         }
     };
     if let Err(ServiceError::Busy { .. }) = next {
-        sleep(BUSY_PAUSE).await;
+        sleep(BUSY_BACKOFF).await;
         return Ok(Some(COMMENT));
     }
     next
@@ -172,7 +176,7 @@ async fn next_events<L: CommitLog>(
 
 async fn next_of_log<L: CommitLog>(
     cursor: &mut Cursor<L>,
-    budget: &AnswerBudget,
+    budget: &ResponseBudget,
     peer: Option<&Peer>,
     keep_alive: Duration,
 ) -> Result<Option<Bytes>, ServiceError> {
@@ -236,7 +240,7 @@ mod tests {
             skips_corrupt: false,
         };
         let (trigger, shutdown) = shutdown();
-        let budget = Arc::new(AnswerBudget::new(1, Duration::ZERO));
+        let budget = Arc::new(ResponseBudget::new(1, Duration::ZERO));
         let cursor = Cursor::new(&Arc::new(log), limits);
         let mut events = std::pin::pin!(follow(
             EventSource::Log(cursor, budget),

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn misspelt_names_are_refused() {
+    fn misspelt_names_are_rejected() {
         for name in ["x-proglog-keys", "x-proglog-header-", "x-proglog-header"] {
             assert!(labels(&[(name, b"1")]).is_err(), "{name}");
         }

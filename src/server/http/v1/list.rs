@@ -57,7 +57,7 @@ pub(super) async fn list<L: CommitLog>(
     let query = ListQuery::of(&request)?;
     let peer = request.extensions().get::<Peer>();
     if query.media_type == EVENTS {
-        return events::answer(&app, query, peer.cloned()).await;
+        return events::respond(&app, query, peer.cloned()).await;
     }
     let mut limits = query.resolve(&*app.log).await?;
     if let Some(wait) = query.wait {
@@ -68,11 +68,11 @@ pub(super) async fn list<L: CommitLog>(
     limits.end = Some(limits.end.map_or(next, |end| end.min(next)));
     if query.media_type == JSON {
         (limits.max_records, limits.max_bytes) = page::size(query.limit, query.max_bytes);
-        return page::answer(&app, limits).await;
+        return page::respond(&app, limits).await;
     }
     // Browsers would save NDJSON as a file, but they show text.
     let media_type = if accept::is_browser(request.headers()) { TEXT } else { NDJSON };
-    ndjson::answer(&app, limits, media_type).await
+    ndjson::respond(&app, limits, media_type).await
 }
 
 /// Waits until there is a record to answer with. Also returns when the time is up, the server stops or the client is

@@ -18,7 +18,7 @@ pub(super) fn response(media_type: &'static str, body: Body) -> Response {
 
 /// Logs an error that ends an answer after its start, and gives it back. The client sees only that the connection
 /// breaks off.
-pub(super) fn log_cut_off(error: ServiceError) -> ServiceError {
+pub(super) fn log_abort(error: ServiceError) -> ServiceError {
     tracing::warn!(%error, "an answer is cut off");
     error
 }

@@ -10,28 +10,30 @@ use super::super::app::App;
 use super::super::problem::Problem;
 use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record};
 use super::cursor::{Cursor, ReadLimits};
-use super::list_response::{log_cut_off, response};
+use super::list_response::{log_abort, response};
 use crate::service::{Chunk, CommitLog, ServiceError};
 
 /// Streams records. An error in the first chunk is answered with a problem document; a later one cuts the connection
 /// off.
-pub(super) async fn answer<L: CommitLog>(
+pub(super) async fn respond<L: CommitLog>(
     app: &App<L>,
     limits: ReadLimits,
     media_type: &'static str,
 ) -> Result<Response, Problem> {
     let mut cursor = Cursor::new(&app.log, limits);
-    let first = cursor.next_text(&app.answers, lines).await?.unwrap_or_default();
+    let first = cursor.next_text(&app.response_budget, lines).await?.unwrap_or_default();
     // The answer is complete already, so it is sent with its length.
     if cursor.is_done() || first.is_empty() {
         return Ok(response(media_type, Body::from(first)));
     }
-    let rest =
-        stream::try_unfold((cursor, Arc::clone(&app.answers)), async |(mut cursor, budget)| {
-            let lines = cursor.next_text(&budget, lines).await.map_err(log_cut_off)?;
+    let rest = stream::try_unfold(
+        (cursor, Arc::clone(&app.response_budget)),
+        async |(mut cursor, budget)| {
+            let lines = cursor.next_text(&budget, lines).await.map_err(log_abort)?;
             let lines = lines.filter(|lines| !lines.is_empty());
             Ok::<_, ServiceError>(lines.map(|lines| (lines, (cursor, budget))))
-        });
+        },
+    );
     let body = Body::from_stream(stream::once(async { Ok(first) }).chain(rest));
     Ok(response(media_type, body))
 }

@@ -32,13 +32,13 @@ pub(super) fn size(limit: Option<u64>, max_bytes: Option<u64>) -> (u64, u64) {
 }
 
 /// Answers with the records, and the offset of the next page.
-pub(super) async fn answer<L: CommitLog>(
+pub(super) async fn respond<L: CommitLog>(
     app: &App<L>,
     limits: ReadLimits,
 ) -> Result<Response, Problem> {
     // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could block each
     // other for ever.
-    let (page, reservation) = app.answers.read(|| read(&app.log, limits), Vec::len).await?;
+    let (page, reservation) = app.response_budget.read(|| read(&app.log, limits), Vec::len).await?;
     Ok(response(JSON, Body::from(reservation.attach_to(page))))
 }
 

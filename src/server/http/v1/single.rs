@@ -55,7 +55,7 @@ pub(super) async fn single<L: CommitLog>(
     let write = if media_type == BYTES { value } else { object };
     let (bytes, timestamp_us) = app.read(offset, write).await?;
     let entity = Entity { media_type, bytes, timestamp_us: timestamp_us.unwrap_or_default() };
-    let mut response = entity.answer(request.method(), request.headers())?;
+    let mut response = entity.respond(request.method(), request.headers())?;
     response.extensions_mut().insert(offset);
     Ok(response)
 }

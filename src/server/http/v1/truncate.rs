@@ -55,7 +55,7 @@ pub(super) async fn truncate<L: CommitLog>(
 ) -> Result<Response, Problem> {
     let checked = Query::of(&request, &[]).and(BodyType::expect_document(request.headers()));
     if let Err(error) = checked {
-        return Err(app.bodies.refuse(request, error).await.into());
+        return Err(app.bodies.reject(request, error).await.into());
     }
     let body = coding::read_body(&app.bodies, request).await?;
     let Truncate { before } = parse(&charset::without_byte_order_mark(&body.bytes)?)?;

@@ -64,7 +64,7 @@ fn much(log: LogConfig) -> tempfile::TempDir {
 }
 
 #[test]
-fn damage_breaks_an_answer_off_after_the_records_before_it() {
+fn damage_aborts_a_response_after_the_records_before_it() {
     let (_dir, server) = with_damage();
     for version in VERSIONS {
         for accept in [NDJSON, EVENTS] {
@@ -120,7 +120,7 @@ fn a_server_that_stops_breaks_off_events_that_were_to_end_by_themselves() {
 }
 
 #[test]
-fn a_server_that_is_killed_breaks_its_answers_off() {
+fn a_server_that_is_killed_aborts_its_responses() {
     let dir = much(LogConfig::default());
     let serving = Serving::start(&mut serve_command(dir.path()));
     let clients = VERSIONS.map(|version| ask_and_stop(serving.http, version));
@@ -131,7 +131,7 @@ fn a_server_that_is_killed_breaks_its_answers_off() {
 }
 
 #[test]
-fn a_reader_that_is_overtaken_by_a_truncation_is_broken_off() {
+fn a_reader_that_is_overtaken_by_a_truncation_gets_a_reset() {
     let dir = much(LogConfig { segment_bytes: VALUE_BYTES as u64, ..LogConfig::default() });
     let server = Server::of_dir(dir.path());
     let clients = VERSIONS.map(|version| ask_and_stop(server.address, version));
@@ -146,7 +146,7 @@ fn a_reader_that_is_overtaken_by_a_truncation_is_broken_off() {
 }
 
 #[test]
-fn a_client_that_takes_nothing_for_too_long_is_broken_off() {
+fn a_stalled_reader_gets_a_reset() {
     let dir = much(LogConfig::default());
     let write_stall_timeout = Duration::from_millis(200);
     let config = ServerConfig { write_stall_timeout, max_connections: 1, ..defaults() };
@@ -160,7 +160,7 @@ fn a_client_that_takes_nothing_for_too_long_is_broken_off() {
 }
 
 #[test]
-fn a_whole_answer_ends_in_order() {
+fn a_complete_response_ends_without_a_reset() {
     let dir = much(LogConfig::default());
     let server = Server::of_dir(dir.path());
     for version in VERSIONS {

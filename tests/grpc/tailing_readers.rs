@@ -24,7 +24,7 @@ const N_PER_CONNECTION: usize = 100;
 
 /// Bytes that a follower may cost the server: a chunk that is being sent, what waits in its stream, and its share of a
 /// connection.
-const MAX_BYTES_PER_FOLLOWER: u64 = 160 << 10;
+const MAX_BYTES_PER_READER: u64 = 160 << 10;
 
 pub(crate) fn serve(dir: &Path) -> Serving {
     let binary = std::env::var_os("PROGLOG_BIN")
@@ -84,35 +84,34 @@ async fn append(client: &mut Client, numbers: std::ops::Range<u64>) -> Duration 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_of_many_followers_sees_every_record_once_and_in_order() {
-    let n_followers = std::env::var("PROGLOG_FOLLOWERS").ok();
-    let n_followers: usize = n_followers.map_or(100, |n| n.parse().expect("a number"));
+async fn each_of_many_readers_sees_every_record_once_and_in_order() {
+    let n_readers = std::env::var("PROGLOG_FOLLOWERS").ok();
+    let n_readers: usize = n_readers.map_or(100, |n| n.parse().expect("a number"));
     const N_RECORDS: u64 = 300;
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(dir.path());
     let mut writer = connect(&serving).await;
     append(&mut writer, 0..10).await;
     let before = serving.resident_bytes();
-    let mut followers = JoinSet::new();
-    for stream in follow_many(&serving, n_followers).await {
-        followers.spawn(take(stream, N_RECORDS));
+    let mut readers = JoinSet::new();
+    for stream in follow_many(&serving, n_readers).await {
+        readers.spawn(take(stream, N_RECORDS));
     }
     append(&mut writer, 10..N_RECORDS).await;
-    let followed =
-        async { while followers.join_next().await.transpose().expect("all").is_some() {} };
+    let followed = async { while readers.join_next().await.transpose().expect("all").is_some() {} };
     tokio::time::timeout(Duration::from_secs(120), followed).await.expect("all are served in time");
     let grown = serving.resident_bytes().saturating_sub(before);
-    let bound = MAX_BYTES_PER_FOLLOWER * n_followers as u64 + (32 << 20);
-    assert!(grown < bound, "{grown} bytes for {n_followers} followers, at most {bound}");
+    let bound = MAX_BYTES_PER_READER * n_readers as u64 + (32 << 20);
+    assert!(grown < bound, "{grown} bytes for {n_readers} followers, at most {bound}");
     println!(
-        "{n_followers} followers, {N_RECORDS} records each, {} KiB a follower: 0 lost, 0 wrong",
-        grown / 1024 / n_followers as u64
+        "{n_readers} followers, {N_RECORDS} records each, {} KiB a follower: 0 lost, 0 wrong",
+        grown / 1024 / n_readers as u64
     );
     assert_eq!(serving.stop(Signal::TERM).0, Some(0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn followers_that_stop_reading_cost_a_buffer_and_slow_nobody() {
+async fn stalled_readers_cost_a_buffer_and_slow_nobody() {
     const N_STUCK: usize = 50;
     const N_RECORDS: u64 = 2000;
     let dir = tempfile::tempdir().expect("a directory");
@@ -129,7 +128,7 @@ async fn followers_that_stop_reading_cost_a_buffer_and_slow_nobody() {
     let with_stuck = append(&mut writer, N_RECORDS..2 * N_RECORDS).await;
     within_patience(reading).await.expect("the reader sees all");
     let grown = serving.resident_bytes().saturating_sub(before);
-    let bound = MAX_BYTES_PER_FOLLOWER * N_STUCK as u64 + (32 << 20);
+    let bound = MAX_BYTES_PER_READER * N_STUCK as u64 + (32 << 20);
     assert!(grown < bound, "{grown} bytes for {N_STUCK} stuck followers, at most {bound}");
     // If the writer waited for the stuck followers, it would take far longer.
     let limit = 4 * alone + Duration::from_secs(2);

@@ -7,9 +7,9 @@ use proglog::service::{
 };
 
 /// The error that answers every call.
-pub(crate) struct RefusingLog(pub(crate) ServiceError);
+pub(crate) struct RejectingLog(pub(crate) ServiceError);
 
-impl CommitLog for RefusingLog {
+impl CommitLog for RejectingLog {
     async fn submit(&self, _: Batch) -> Result<PendingAppend, ServiceError> {
         Err(self.0.clone())
     }

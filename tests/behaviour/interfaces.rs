@@ -32,7 +32,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) type Coded<T> = Result<T, String>;
 
 /// An interface to a log.
-pub(crate) trait Door {
+pub(crate) trait Interface {
     async fn append(&self, values: &[&[u8]], expected: Option<u64>) -> Coded<(u64, u64)>;
     async fn read(&self, offset: u64) -> Coded<Vec<u8>>;
     /// Returns the offsets and values from `from` up to, not including, `to`.
@@ -70,7 +70,7 @@ fn code_of(error: LogError) -> String {
     ServiceError::from(error).code().to_owned()
 }
 
-impl Door for Library {
+impl Interface for Library {
     async fn append(&self, values: &[&[u8]], expected: Option<u64>) -> Coded<(u64, u64)> {
         let records: Vec<_> = values.iter().map(|value| NewRecord::new(value)).collect();
         let expected_offset = expected.map(Offset);
@@ -213,15 +213,15 @@ fn value_of(record: &Value) -> Vec<u8> {
     }
 }
 
-impl Door for Http {
+impl Interface for Http {
     async fn append(&self, values: &[&[u8]], expected: Option<u64>) -> Coded<(u64, u64)> {
         let record = |value: &&[u8]| json!({"value": STANDARD.encode(value)});
         let records: Vec<_> = values.iter().map(record).collect();
         let query = expected.map_or(String::new(), |offset| format!("?expect_offset={offset}"));
-        let answer =
+        let response =
             self.post(&format!("/v1/records{query}"), &json!({"records": records})).await?;
-        let answer = json_of(&answer);
-        let offset = |name: &str| answer[name].as_u64().expect("an offset");
+        let response = json_of(&response);
+        let offset = |name: &str| response[name].as_u64().expect("an offset");
         Ok((offset("first_offset"), offset("last_offset")))
     }
 
@@ -285,7 +285,7 @@ fn code(error: ClientError) -> String {
     error.code().to_owned()
 }
 
-impl Door for Grpc {
+impl Interface for Grpc {
     async fn append(&self, values: &[&[u8]], expected: Option<u64>) -> Coded<(u64, u64)> {
         let record = |value: &&[u8]| service::NewRecord::new(value.to_vec());
         let (records, expected_offset) =
