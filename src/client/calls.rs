@@ -1,12 +1,10 @@
 //! A client: calls with deadlines, which are repeated if they fail.
 
 use std::future::Future;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout};
-use tonic::codegen::http::uri::Authority;
 use tonic::metadata::MetadataValue;
 use tonic::{Response, Status};
 
@@ -15,7 +13,6 @@ use super::backoff::Backoff;
 use super::dialer::Connection;
 use super::servers::Servers;
 use super::{ClientConfig, ClientError, LogStatus, RetryConfig};
-use crate::net;
 use crate::service::{Offset, Record};
 use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
@@ -213,60 +210,5 @@ impl Client {
 
     pub(super) fn error(&self, failed: AttemptFailure) -> ClientError {
         failed.into_error(self.address())
-    }
-}
-
-/// Parses an address. It is refused if a token would be sent there without TLS, unless it is on this machine.
-pub(crate) fn authority(address: &str, config: &ClientConfig) -> Result<Authority, ClientError> {
-    let bad = || ClientError::BadAddress { address: address.to_owned() };
-    let authority: Authority = address.parse().map_err(|_| bad())?;
-    // A user name in the address would have no effect.
-    if authority.port_u16().is_none() || authority.host().is_empty() || address.contains('@') {
-        return Err(bad());
-    }
-    if config.token.is_some() && config.tls.is_none() && !is_this_machine(authority.host()) {
-        return Err(ClientError::InsecureToken { address: address.to_owned() });
-    }
-    Ok(authority)
-}
-
-fn is_this_machine(host: &str) -> bool {
-    host == "localhost"
-        || net::bare(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
-}
-
-/// Returns the message of the innermost cause, which is the most precise one.
-pub(crate) fn innermost(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), innermost)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::client::Token;
-
-    #[test]
-    fn a_token_is_not_sent_in_the_clear() {
-        let token = Some(Token::fixed("a.b.c").expect("a token"));
-        let config = ClientConfig { token, ..ClientConfig::default() };
-        for address in ["localhost:8400", "127.0.0.1:1", "[::1]:8400"] {
-            assert!(authority(address, &config).is_ok(), "{address}");
-        }
-        for address in ["log.example:8400", "192.0.2.1:1", "localhost.evil.example:1"] {
-            let error = authority(address, &config).expect_err(address);
-            assert_eq!(error.code(), "insecure_token", "{address}");
-        }
-    }
-
-    #[test]
-    fn an_address_is_a_host_and_a_port() {
-        let config = ClientConfig::default();
-        for address in ["localhost:8400", "127.0.0.1:1", "[::1]:8400"] {
-            assert!(authority(address, &config).is_ok(), "{address}");
-        }
-        for address in ["", "localhost", ":8400", "a:b", "http://localhost:1", "a@b:1", "a:70000"] {
-            let error = authority(address, &config).expect_err(address);
-            assert_eq!(error.code(), "bad_address", "{address}");
-        }
     }
 }

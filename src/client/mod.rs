@@ -27,6 +27,7 @@
 //!   more, and ends with `log_replaced` if the server has a different one at that offset.
 //! - Every wait has a deadline, except that for records that don't exist yet.
 
+mod address;
 mod append;
 mod appender;
 mod attempt;
@@ -43,11 +44,12 @@ mod servers;
 mod status;
 mod token;
 
+pub(crate) use address::authority;
 pub use appender::{Appender, PendingOffset};
 pub use calls::Client;
-pub(crate) use calls::{authority, innermost};
 pub use config::{AppenderConfig, ClientConfig, RetryConfig};
 pub(crate) use dialer::LogCalls;
+pub(crate) use error::innermost;
 pub use error::{ClientError, Refusal};
 pub use records::{Records, RecordsOptions};
 pub(crate) use servers::connect_directly;

@@ -38,11 +38,16 @@ pub struct TlsAcceptor {
     alpn: Alpn,
 }
 
-impl TlsAcceptor {
-    pub(super) fn new(tls: Arc<ServerTls>, alpn: Alpn) -> TlsAcceptor {
-        TlsAcceptor { tls, alpn }
+impl ServerTls {
+    /// Creates an acceptor for connections with this protocol.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
+        TlsAcceptor { tls: Arc::clone(self), alpn }
     }
+}
 
+impl TlsAcceptor {
     /// Does the handshake on a new connection, and verifies the client's certificate if one is demanded.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use rustls::pki_types::ServerName;
 
 use super::load::{Identity, VERSIONS, provider, setup_error};
 use super::validity::Validity;
-use super::{Alpn, IdentityFiles, Reloaded, TlsConnector, TlsError, pem};
+use super::{Alpn, IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
 use crate::security::reload::{FileSource, LiveValue, reload_every};
 
@@ -50,14 +50,6 @@ impl ClientTls {
     /// polled within a runtime.
     pub async fn reload_every(self: Arc<Self>, period: Duration) {
         reload_every(period, move || self.reload_if_changed()).await;
-    }
-
-    /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
-    /// deadline of its own.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
-        TlsConnector::new(Arc::clone(self), within)
     }
 
     /// Returns the configuration in force, for a connection with this protocol.

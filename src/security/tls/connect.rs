@@ -31,11 +31,17 @@ pub struct TlsConnector {
     alpn: Alpn,
 }
 
-impl TlsConnector {
-    pub(super) fn new(tls: Arc<ClientTls>, within: Duration) -> TlsConnector {
-        TlsConnector { tls, within, alpn: Alpn::Http2 }
+impl ClientTls {
+    /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
+    /// deadline of its own.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
+        TlsConnector { tls: Arc::clone(self), within, alpn: Alpn::Http2 }
     }
+}
 
+impl TlsConnector {
     /// Chooses the protocol of the connections.
     #[must_use]
     pub fn speaking(self, alpn: Alpn) -> TlsConnector {

@@ -11,7 +11,7 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 
 use super::load::{Identity, VERSIONS, provider, setup_error};
 use super::validity::Validity;
-use super::{Alpn, IdentityFiles, Reloaded, TlsAcceptor, TlsError, pem};
+use super::{IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
 use crate::security::reload::{FileSource, LiveValue, reload_every};
 
@@ -60,13 +60,6 @@ impl ServerTls {
     #[must_use]
     pub fn not_after(&self) -> i64 {
         self.current.get().not_after
-    }
-
-    /// Creates an acceptor for connections with this protocol.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
-        TlsAcceptor::new(Arc::clone(self), alpn)
     }
 
     pub(super) fn setup(&self) -> Guard<Arc<ServerSetup>> {
