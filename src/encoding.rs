@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use thiserror::Error;
 
-const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// The error for bytes that aren't text. The message continues a sentence that names the file.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
         // These have no mark. Texts contain no NUL, but in UTF-16 every other byte of ASCII characters is one.
         [1..=0x7f, 0, ..] => from_utf16(bytes, u16::from_le_bytes),
         [0, 1..=0x7f, ..] => from_utf16(bytes, u16::from_be_bytes),
-        _ => from_utf8(bytes.strip_prefix(UTF8_MARK).unwrap_or(bytes)),
+        _ => from_utf8(bytes.strip_prefix(UTF8_BOM).unwrap_or(bytes)),
     }
 }
 
@@ -82,13 +82,13 @@ mod tests {
         ] {
             assert_eq!(decode(&bytes).expect("text"), TEXT, "{bytes:x?}");
         }
-        for empty in [b"".as_slice(), UTF8_MARK, b"\xff\xfe", b"\xfe\xff"] {
+        for empty in [b"".as_slice(), UTF8_BOM, b"\xff\xfe", b"\xfe\xff"] {
             assert_eq!(decode(empty).expect("text"), "", "{empty:x?}");
         }
     }
 
     #[test]
-    fn other_bytes_are_refused_with_their_line() {
+    fn other_bytes_are_rejected_with_their_line() {
         let mut half = utf16("\u{feff}a\nb", u16::to_le_bytes);
         half.push(b'c');
         let mut lone = utf16("\u{feff}a\n", u16::to_le_bytes);

@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 /// How long an attempt runs before the next one starts beside it.
-pub(crate) const HEAD_START: Duration = Duration::from_millis(300);
+pub(crate) const ATTEMPT_DELAY: Duration = Duration::from_millis(300);
 
 /// Long enough for the system's resolver to get past two dead name servers.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,18 +30,18 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Transport for S {}
 
 /// Why no address of a host could be used.
 #[derive(Debug)]
-pub(crate) enum Unreached<E> {
+pub(crate) enum DialError<E> {
     Lookup(io::Error),
     /// How each address failed. There is at least one.
     Addresses(Vec<(SocketAddr, E)>),
 }
 
-impl<E: Display> Unreached<E> {
+impl<E: Display> DialError<E> {
     /// Names the addresses that were resolved, since they may be stale: `log-b:8401 (10.0.0.7:8401): REASON`.
     pub(crate) fn describe(&self, host: &str, port: u16) -> String {
         let failures = match self {
-            Unreached::Lookup(error) => return format!("{host}:{port}: {error}"),
-            Unreached::Addresses(failures) => failures,
+            DialError::Lookup(error) => return format!("{host}:{port}: {error}"),
+            DialError::Addresses(failures) => failures,
         };
         let mut reasons: Vec<(String, Vec<String>)> = Vec::new();
         for (address, error) in failures {
@@ -65,11 +65,11 @@ pub(crate) async fn connect<T, E, F: Future<Output = Result<T, E>>>(
     host: &str,
     port: u16,
     attempt: impl Fn(SocketAddr) -> F,
-) -> Result<T, Unreached<E>> {
-    let addresses = resolve(host, port).await.map_err(Unreached::Lookup)?;
+) -> Result<T, DialError<E>> {
+    let addresses = resolve(host, port).await.map_err(DialError::Lookup)?;
     let attempts = addresses.iter().copied().map(attempt).collect();
     let first = first_success(attempts).await;
-    first.map_err(|errors| Unreached::Addresses(addresses.into_iter().zip(errors).collect()))
+    first.map_err(|errors| DialError::Addresses(addresses.into_iter().zip(errors).collect()))
 }
 
 /// Starts the attempts in order, each when another has failed or the one before has had its head start. Returns the first
@@ -80,17 +80,17 @@ pub(crate) async fn first_success<T, E>(
     let (mut waiting, mut running) = (attempts.into_iter().enumerate(), FuturesUnordered::new());
     let mut errors = Vec::new();
     loop {
-        if let Some((place, attempt)) = waiting.next() {
-            running.push(async move { (place, attempt.await) });
+        if let Some((index, attempt)) = waiting.next() {
+            running.push(async move { (index, attempt.await) });
         }
-        match timeout(HEAD_START, running.next()).await {
+        match timeout(ATTEMPT_DELAY, running.next()).await {
             Ok(Some((_, Ok(success)))) => return Ok(success),
-            Ok(Some((place, Err(error)))) => errors.push((place, error)),
+            Ok(Some((index, Err(error)))) => errors.push((index, error)),
             Ok(None) => break,
             Err(_) => {}
         }
     }
-    errors.sort_by_key(|(place, _)| *place);
+    errors.sort_by_key(|(index, _)| *index);
     Err(errors.into_iter().map(|(_, error)| error).collect())
 }
 
@@ -116,19 +116,19 @@ pub(crate) async fn tcp(address: SocketAddr) -> io::Result<TcpStream> {
 }
 
 /// Removes the brackets of an IPv6 address.
-pub(crate) fn bare(host: &str) -> &str {
+pub(crate) fn strip_brackets(host: &str) -> &str {
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
 }
 
 fn ip_address(host: &str) -> Option<IpAddr> {
-    bare(host).parse().ok()
+    strip_brackets(host).parse().ok()
 }
 
 async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     if let Some(address) = ip_address(host) {
         return Ok(vec![SocketAddr::new(address, port)]);
     }
-    let (host, (sender, found)) = (bare(host).to_owned(), oneshot::channel());
+    let (host, (sender, found)) = (strip_brackets(host).to_owned(), oneshot::channel());
     // A lookup can't be cancelled. On one of the runtime's threads it would delay the end of the program.
     let look_up = move || drop(sender.send((host, port).to_socket_addrs()));
     thread::Builder::new().name("dns".to_owned()).spawn(look_up)?;
@@ -172,10 +172,10 @@ mod tests {
         let failure = |(address, reason): (&str, _)| (address.parse().expect("an address"), reason);
         let failures = [("10.0.0.7:1", "refused"), ("[::1]:1", "late"), ("10.0.0.8:1", "refused")];
         assert_eq!(
-            Unreached::Addresses(failures.map(failure).into()).describe("b", 1),
+            DialError::Addresses(failures.map(failure).into()).describe("b", 1),
             "b:1 (10.0.0.7:1, 10.0.0.8:1): refused; b:1 ([::1]:1): late"
         );
-        let literal = Unreached::Addresses(vec![failure(failures[1])]);
+        let literal = DialError::Addresses(vec![failure(failures[1])]);
         assert_eq!(literal.describe("[::1]", 1), "[::1]:1: late");
     }
 }

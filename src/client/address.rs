@@ -15,15 +15,15 @@ pub(crate) fn authority(address: &str, config: &ClientConfig) -> Result<Authorit
     if authority.port_u16().is_none() || authority.host().is_empty() || address.contains('@') {
         return Err(bad());
     }
-    if config.token.is_some() && config.tls.is_none() && !is_this_machine(authority.host()) {
+    if config.token.is_some() && config.tls.is_none() && !is_loopback(authority.host()) {
         return Err(ClientError::InsecureToken { address: address.to_owned() });
     }
     Ok(authority)
 }
 
-fn is_this_machine(host: &str) -> bool {
+fn is_loopback(host: &str) -> bool {
     host == "localhost"
-        || net::bare(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
+        || net::strip_brackets(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ impl Client {
             match self.attempt(call).await {
                 Ok(response) => return send.acknowledged(&response),
                 Err(failed) => {
-                    if let Some(appended) = send.judge(failed).await? {
+                    if let Some(appended) = send.handle_failure(failed).await? {
                         return Ok(appended);
                     }
                 }
@@ -61,14 +61,14 @@ struct BatchSend<'a> {
     expected: Option<Offset>,
     backoff: Backoff,
     /// How an attempt failed that may have appended the batch.
-    uncertain: Option<String>,
+    indeterminate: Option<String>,
 }
 
 impl<'a> BatchSend<'a> {
     fn new(client: &'a Client, batch: &Batch) -> BatchSend<'a> {
         let (records, expected) = (batch.records.clone(), batch.expected_offset);
         let backoff = Backoff::new(&client.shared.config.retry);
-        BatchSend { client, records, expected, backoff, uncertain: None }
+        BatchSend { client, records, expected, backoff, indeterminate: None }
     }
 
     fn acknowledged(&self, response: &v1::ProduceBatchResponse) -> Result<Appended, ClientError> {
@@ -82,31 +82,34 @@ impl<'a> BatchSend<'a> {
 
     /// Decides what follows from a failed attempt. Returns the outcome if the batch is in the log nevertheless, and
     /// `None` if it has to be sent again.
-    async fn judge(&mut self, failed: AttemptFailure) -> Result<Option<Appended>, ClientError> {
+    async fn handle_failure(
+        &mut self,
+        failed: AttemptFailure,
+    ) -> Result<Option<Appended>, ClientError> {
         let is_mismatch = matches!(
             &failed,
-            AttemptFailure::Refused(refusal) if refusal.code == "offset_mismatch"
+            AttemptFailure::Rejected(rejection) if rejection.code == "offset_mismatch"
         );
-        if is_mismatch && self.uncertain.is_some() {
-            return self.find(failed).await;
+        if is_mismatch && self.indeterminate.is_some() {
+            return self.reconcile(failed).await;
         }
-        if failed.is_uncertain() {
+        if failed.is_indeterminate() {
             let reason = self.client.error(failed.clone()).to_string();
-            self.uncertain = Some(reason);
+            self.indeterminate = Some(reason);
             if self.expected.is_none() {
-                return Err(self.outcome(failed));
+                return Err(self.final_error(failed));
             }
         }
-        match self.client.pause(&mut self.backoff, failed.clone()).await {
+        match self.client.back_off(&mut self.backoff, failed.clone()).await {
             Ok(()) => Ok(None),
-            Err(_) => Err(self.outcome(failed)),
+            Err(_) => Err(self.final_error(failed)),
         }
     }
 
     /// Returns the error if there is no further attempt: the last failure, unless an earlier attempt may have
     /// appended the batch.
-    fn outcome(&self, failed: AttemptFailure) -> ClientError {
-        match &self.uncertain {
+    fn final_error(&self, failed: AttemptFailure) -> ClientError {
+        match &self.indeterminate {
             Some(reason) => self.unknown(reason.clone()),
             None => self.client.error(failed),
         }
@@ -118,21 +121,21 @@ impl<'a> BatchSend<'a> {
     }
 
     /// Looks for the batch in a log that has grown: it was appended if its records are at the expected offsets.
-    async fn find(&self, failed: AttemptFailure) -> Result<Option<Appended>, ClientError> {
-        let Some(first) = self.expected else { return Err(self.outcome(failed)) };
+    async fn reconcile(&self, failed: AttemptFailure) -> Result<Option<Appended>, ClientError> {
+        let Some(first) = self.expected else { return Err(self.final_error(failed)) };
         let end = first.plus(self.records.len() as u64);
         let unknown = |error: ClientError| self.unknown(error.to_string());
         let status = self.client.info(&[]).await.map_err(unknown)?;
         if status.next <= first {
             // The log hasn't grown after all. An earlier attempt may still be on its way to it.
-            return Err(self.outcome(failed));
+            return Err(self.final_error(failed));
         }
         if status.next < end {
             // A batch is appended as a whole, so this one isn't in the log. It can't be appended later either, since
             // its offset is taken.
             return Err(self.client.error(failed));
         }
-        if !self.are_at(first, end).await.map_err(unknown)? {
+        if !self.is_stored_at(first, end).await.map_err(unknown)? {
             return Err(self.client.error(failed));
         }
         let last_offset = Offset(end.0 - 1);
@@ -140,7 +143,7 @@ impl<'a> BatchSend<'a> {
     }
 
     /// Whether the records from `first` up to `end` are those of this batch.
-    async fn are_at(&self, first: Offset, end: Offset) -> Result<bool, ClientError> {
+    async fn is_stored_at(&self, first: Offset, end: Offset) -> Result<bool, ClientError> {
         let options = RecordsOptions { end: Some(end), ..RecordsOptions::default() };
         let mut stored = self.client.records(first, options);
         let mut own = self.records.iter();

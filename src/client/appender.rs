@@ -14,7 +14,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use self::task::{AppendTask, Command, QueuedRecord, Room};
+use self::task::{AppendTask, Command, Permits, QueuedRecord};
 use super::{AppenderConfig, Client, ClientError};
 use crate::service::{NewRecord, Offset};
 
@@ -66,15 +66,15 @@ impl Appender {
     pub async fn append(&self, record: NewRecord) -> Result<PendingOffset, ClientError> {
         let bytes = u32::try_from(record.content_bytes()).unwrap_or(u32::MAX);
         let bytes = bytes.clamp(1, self.max_in_flight_bytes);
-        let room = Room {
+        let permits = Permits {
             _record: Arc::clone(&self.free_records).acquire_owned().await.map_err(|_| ended())?,
             _bytes: Arc::clone(&self.free_bytes)
                 .acquire_many_owned(bytes)
                 .await
                 .map_err(|_| ended())?,
         };
-        let (answer, pending) = oneshot::channel();
-        let command = Command::Append(QueuedRecord { record, answer, room });
+        let (reply, pending) = oneshot::channel();
+        let command = Command::Append(QueuedRecord { record, reply, permits });
         self.commands.send(command).await.map_err(|_| ended())?;
         Ok(PendingOffset(pending))
     }
@@ -84,8 +84,8 @@ impl Appender {
     /// # Errors
     /// The first failure since the appender was created.
     pub async fn flush(&self) -> Result<(), ClientError> {
-        let (answer, flushed) = oneshot::channel();
-        self.commands.send(Command::Flush(answer)).await.map_err(|_| ended())?;
+        let (reply, flushed) = oneshot::channel();
+        self.commands.send(Command::Flush(reply)).await.map_err(|_| ended())?;
         flushed.await.unwrap_or_else(|_| Err(ended()))
     }
 
@@ -102,8 +102,8 @@ impl Future for PendingOffset {
     type Output = Result<Offset, ClientError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let answer = ready!(Pin::new(&mut self.0).poll(context));
-        Poll::Ready(answer.unwrap_or_else(|_| Err(ended())))
+        let reply = ready!(Pin::new(&mut self.0).poll(context));
+        Poll::Ready(reply.unwrap_or_else(|_| Err(ended())))
     }
 }
 

@@ -14,79 +14,79 @@ use crate::wire::status::DOMAIN;
 #[derive(Clone, Debug)]
 pub(super) enum AttemptFailure {
     /// The server refused the call. It did nothing, unless the code is `answer_lost`.
-    Refused(Refusal),
+    Rejected(Refusal),
     /// The request was never sent.
-    Unreached(String),
+    Unsent(String),
     /// The connection broke after the request may have arrived.
-    Broken(String),
+    ConnectionLost(String),
     /// No answer came in time. The request may have arrived.
     TimedOut(Duration),
     /// The answer violates the protocol, but it is certain that nothing was done.
-    Unexpected(String),
+    Protocol(String),
     /// The answer doesn't tell whether anything was done: the server met an internal error, or something between client
     /// and server answered.
-    Unclear(String),
+    Indeterminate(String),
 }
 
 impl AttemptFailure {
     pub(super) fn of(status: &Status) -> AttemptFailure {
         if let Some(info) = status.get_details_error_info().filter(|info| info.domain == DOMAIN) {
-            return AttemptFailure::Refused(refusal(status, info));
+            return AttemptFailure::Rejected(rejection(status, info));
         }
         match status.code() {
-            _ if status.source().is_some() => broken(status),
+            _ if status.source().is_some() => transport_failure(status),
             Code::Unavailable | Code::Cancelled => {
-                AttemptFailure::Broken(status.message().to_owned())
+                AttemptFailure::ConnectionLost(status.message().to_owned())
             }
             // The gRPC library enforces this limit by itself, without the codes of proglog.
-            Code::ResourceExhausted => AttemptFailure::Refused(message_too_large(status)),
+            Code::ResourceExhausted => AttemptFailure::Rejected(message_too_large(status)),
             code => {
                 let reason = format!("{code:?}, {}", status.message());
-                if is_certain(code) {
-                    AttemptFailure::Unexpected(reason)
+                if had_no_effect(code) {
+                    AttemptFailure::Protocol(reason)
                 } else {
-                    AttemptFailure::Unclear(reason)
+                    AttemptFailure::Indeterminate(reason)
                 }
             }
         }
     }
 
     /// Whether the server may have done what was asked.
-    pub(super) fn is_uncertain(&self) -> bool {
+    pub(super) fn is_indeterminate(&self) -> bool {
         match self {
-            AttemptFailure::Broken(_)
+            AttemptFailure::ConnectionLost(_)
             | AttemptFailure::TimedOut(_)
-            | AttemptFailure::Unclear(_) => true,
-            AttemptFailure::Refused(refusal) => refusal.code == ANSWER_LOST,
-            AttemptFailure::Unreached(_) | AttemptFailure::Unexpected(_) => false,
+            | AttemptFailure::Indeterminate(_) => true,
+            AttemptFailure::Rejected(rejection) => rejection.code == ANSWER_LOST,
+            AttemptFailure::Unsent(_) | AttemptFailure::Protocol(_) => false,
         }
     }
 
     /// Whether another attempt may succeed.
-    pub(super) fn is_temporary(&self) -> bool {
+    pub(super) fn is_retryable(&self) -> bool {
         match self {
             // Only calls that may be repeated get here after a lost answer.
-            AttemptFailure::Refused(refusal) => {
-                refusal.retry_after.is_some() || refusal.code == ANSWER_LOST
+            AttemptFailure::Rejected(rejection) => {
+                rejection.retry_after.is_some() || rejection.code == ANSWER_LOST
             }
-            AttemptFailure::Unreached(_)
-            | AttemptFailure::Broken(_)
+            AttemptFailure::Unsent(_)
+            | AttemptFailure::ConnectionLost(_)
             | AttemptFailure::TimedOut(_) => true,
-            AttemptFailure::Unexpected(_) | AttemptFailure::Unclear(_) => false,
+            AttemptFailure::Protocol(_) | AttemptFailure::Indeterminate(_) => false,
         }
     }
 
     /// Whether the connection is of no more use.
     pub(super) const fn has_lost_connection(&self) -> bool {
-        matches!(self, AttemptFailure::Unreached(_) | AttemptFailure::Broken(_))
+        matches!(self, AttemptFailure::Unsent(_) | AttemptFailure::ConnectionLost(_))
     }
 
     /// Whether another server of the cluster may do what this one doesn't, though it can be reached.
-    pub(super) fn may_succeed_elsewhere(&self) -> bool {
+    pub(super) fn should_fail_over(&self) -> bool {
         match self {
-            AttemptFailure::Refused(refusal) => {
+            AttemptFailure::Rejected(rejection) => {
                 matches!(
-                    &refusal.code[..],
+                    &rejection.code[..],
                     "starting" | "closed" | "catching_up" | NO_LEADER | TAKES_NO_PART
                 )
             }
@@ -99,26 +99,26 @@ impl AttemptFailure {
     /// use until a person mends it.
     pub(super) fn needs_another_connection(&self) -> bool {
         match self {
-            AttemptFailure::Refused(refusal) => refusal.code == TAKES_NO_PART,
-            AttemptFailure::Unreached(_) => true,
+            AttemptFailure::Rejected(rejection) => rejection.code == TAKES_NO_PART,
+            AttemptFailure::Unsent(_) => true,
             _ => false,
         }
     }
 
     /// Returns the pause that the server asks for.
     pub(super) fn retry_after(&self) -> Option<Duration> {
-        if let AttemptFailure::Refused(refusal) = self { refusal.retry_after } else { None }
+        if let AttemptFailure::Rejected(rejection) = self { rejection.retry_after } else { None }
     }
 
     pub(super) fn into_error(self, address: &str) -> ClientError {
         let address = address.to_owned();
         match self {
-            AttemptFailure::Refused(refusal) => ClientError::Refused(Box::new(refusal)),
-            AttemptFailure::Unreached(reason) | AttemptFailure::Broken(reason) => {
+            AttemptFailure::Rejected(rejection) => ClientError::Refused(Box::new(rejection)),
+            AttemptFailure::Unsent(reason) | AttemptFailure::ConnectionLost(reason) => {
                 ClientError::Unavailable { address, reason }
             }
             AttemptFailure::TimedOut(after) => ClientError::Deadline { address, after },
-            AttemptFailure::Unexpected(reason) | AttemptFailure::Unclear(reason) => {
+            AttemptFailure::Protocol(reason) | AttemptFailure::Indeterminate(reason) => {
                 ClientError::Protocol { address, reason }
             }
         }
@@ -126,7 +126,7 @@ impl AttemptFailure {
 }
 
 /// Whether this code means that the server did nothing.
-const fn is_certain(code: Code) -> bool {
+const fn had_no_effect(code: Code) -> bool {
     matches!(
         code,
         Code::Unimplemented
@@ -139,7 +139,7 @@ const fn is_certain(code: Code) -> bool {
     )
 }
 
-fn refusal(status: &Status, info: ErrorInfo) -> Refusal {
+fn rejection(status: &Status, info: ErrorInfo) -> Refusal {
     let mut metadata = info.metadata;
     let hint = metadata.remove("hint").unwrap_or_default();
     let parsed = metadata.into_iter().filter_map(|(name, text)| Some((name, text.parse().ok()?)));
@@ -165,7 +165,7 @@ fn message_too_large(status: &Status) -> Refusal {
 
 /// Classifies a failure of the transport. A request was never sent if there was no connection, or if it was still
 /// queued when the connection ended.
-fn broken(status: &Status) -> AttemptFailure {
+fn transport_failure(status: &Status) -> AttemptFailure {
     let mut reason = String::new();
     let mut next: Option<&(dyn Error + 'static)> = status.source();
     let mut was_sent = true;
@@ -179,7 +179,7 @@ fn broken(status: &Status) -> AttemptFailure {
         reason = error.to_string();
         next = error.source();
     }
-    if was_sent { AttemptFailure::Broken(reason) } else { AttemptFailure::Unreached(reason) }
+    if was_sent { AttemptFailure::ConnectionLost(reason) } else { AttemptFailure::Unsent(reason) }
 }
 
 #[cfg(test)]
@@ -190,7 +190,7 @@ mod tests {
 
     use super::*;
 
-    fn refused(code: &str, retry_after: Option<Duration>) -> Status {
+    fn rejected(code: &str, retry_after: Option<Duration>) -> Status {
         let numbers = [("lowest", "2"), ("next", "5"), ("hint", "look")];
         let metadata: HashMap<String, String> =
             numbers.map(|(name, text)| (name.to_owned(), text.to_owned())).into();
@@ -202,29 +202,29 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_keeps_the_details_of_the_servers_answer() {
-        let AttemptFailure::Refused(refusal) =
-            AttemptFailure::of(&refused("OFFSET_OUT_OF_RANGE", None))
+    fn a_rejection_keeps_the_details_of_the_servers_response() {
+        let AttemptFailure::Rejected(rejection) =
+            AttemptFailure::of(&rejected("OFFSET_OUT_OF_RANGE", None))
         else {
             panic!("the server answered");
         };
-        assert_eq!((&*refusal.code, &*refusal.hint), ("offset_out_of_range", "look"));
-        assert_eq!(refusal.message, "no such offset");
-        assert_eq!(refusal.numbers, [("lowest".to_owned(), 2), ("next".to_owned(), 5)]);
+        assert_eq!((&*rejection.code, &*rejection.hint), ("offset_out_of_range", "look"));
+        assert_eq!(rejection.message, "no such offset");
+        assert_eq!(rejection.numbers, [("lowest".to_owned(), 2), ("next".to_owned(), 5)]);
     }
 
     #[test]
-    fn only_temporary_failures_are_tried_again() {
-        let busy = AttemptFailure::of(&refused("BUSY", Some(Duration::from_secs(1))));
-        assert!(busy.is_temporary() && !busy.is_uncertain());
+    fn only_transient_failures_are_retried() {
+        let busy = AttemptFailure::of(&rejected("BUSY", Some(Duration::from_secs(1))));
+        assert!(busy.is_retryable() && !busy.is_indeterminate());
         assert_eq!(busy.retry_after(), Some(Duration::from_secs(1)));
-        assert!(!AttemptFailure::of(&refused("DAMAGED", None)).is_temporary());
+        assert!(!AttemptFailure::of(&rejected("DAMAGED", None)).is_retryable());
         let not_there = AttemptFailure::of(&Status::unimplemented("no"));
-        assert!(!not_there.is_temporary() && !not_there.is_uncertain());
+        assert!(!not_there.is_retryable() && !not_there.is_indeterminate());
         let panicked = AttemptFailure::of(&Status::internal("a mistake"));
-        assert!(!panicked.is_temporary() && panicked.is_uncertain());
+        assert!(!panicked.is_retryable() && panicked.is_indeterminate());
         let gone = AttemptFailure::of(&Status::unavailable("gone"));
-        assert!(gone.is_temporary() && gone.is_uncertain());
+        assert!(gone.is_retryable() && gone.is_indeterminate());
     }
 
     #[test]
@@ -232,9 +232,9 @@ mod tests {
         let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
         let failed =
             AttemptFailure::of(&Status::from_error(Box::new(ConnectError(refused.into()))));
-        assert!(matches!(failed, AttemptFailure::Unreached(_)), "{failed:?}");
+        assert!(matches!(failed, AttemptFailure::Unsent(_)), "{failed:?}");
         let reset = std::io::Error::from(std::io::ErrorKind::ConnectionReset);
-        assert!(AttemptFailure::of(&Status::from_error(Box::new(reset))).is_uncertain());
+        assert!(AttemptFailure::of(&Status::from_error(Box::new(reset))).is_indeterminate());
     }
 
     #[test]

@@ -14,12 +14,12 @@ pub(super) struct Backoff {
     config: RetryConfig,
     /// The time of the first failure.
     started: Option<Instant>,
-    pause: Duration,
+    delay: Duration,
 }
 
 impl Backoff {
     pub(super) fn new(config: &RetryConfig) -> Backoff {
-        Backoff { config: config.clone(), started: None, pause: config.first_pause }
+        Backoff { config: config.clone(), started: None, delay: config.first_pause }
     }
 
     /// Returns the time of the next attempt after a failure; `None` once the deadline has passed. `requested` is the
@@ -27,13 +27,13 @@ impl Backoff {
     pub(super) fn next_attempt(&mut self, requested: Option<Duration>) -> Option<Instant> {
         let now = Instant::now();
         let spent = now - *self.started.get_or_insert(now);
-        let own = with_jitter(self.pause.min(self.config.max_pause), random_share());
-        let pause = own.max(requested.unwrap_or_default().min(self.config.max_pause));
-        self.pause = self.pause.saturating_mul(2).min(self.config.max_pause);
-        if self.config.total.is_zero() || spent.saturating_add(pause) > self.config.total {
+        let own = with_jitter(self.delay.min(self.config.max_pause), random_fraction());
+        let delay = own.max(requested.unwrap_or_default().min(self.config.max_pause));
+        self.delay = self.delay.saturating_mul(2).min(self.config.max_pause);
+        if self.config.total.is_zero() || spent.saturating_add(delay) > self.config.total {
             return None;
         }
-        now.checked_add(pause)
+        now.checked_add(delay)
     }
 
     /// Forgets earlier failures, after a success.
@@ -43,12 +43,12 @@ impl Backoff {
 }
 
 /// Shortens a pause to between half and all of it. `share` is random, from 0 to 1.
-fn with_jitter(pause: Duration, share: f64) -> Duration {
-    pause.mul_f64(0.5 + share / 2.0)
+fn with_jitter(delay: Duration, fraction: f64) -> Duration {
+    delay.mul_f64(0.5 + fraction / 2.0)
 }
 
 /// Returns a random number from 0 to 1. The random seeds of the standard library's hashers are good enough here.
-fn random_share() -> f64 {
+fn random_fraction() -> f64 {
     RandomState::new().hash_one(0) as f64 / u64::MAX as f64
 }
 
@@ -64,32 +64,32 @@ mod tests {
         }
     }
 
-    fn pause(backoff: &mut Backoff, requested: Option<Duration>) -> Duration {
+    fn delay(backoff: &mut Backoff, requested: Option<Duration>) -> Duration {
         backoff.next_attempt(requested).expect("there is time left") - Instant::now()
     }
 
     #[test]
-    fn pauses_grow_up_to_the_longest() {
+    fn delays_grow_up_to_the_maximum() {
         let mut backoff = Backoff::new(&config());
         for most_ms in [100, 200, 300, 300] {
-            let pause = pause(&mut backoff, None);
+            let delay = delay(&mut backoff, None);
             let most = Duration::from_millis(most_ms);
-            assert!(pause <= most && pause > most / 4, "{pause:?} of {most:?}");
+            assert!(delay <= most && delay > most / 4, "{delay:?} of {most:?}");
         }
         backoff.reset();
-        assert!(pause(&mut backoff, None) <= Duration::from_millis(100));
+        assert!(delay(&mut backoff, None) <= Duration::from_millis(100));
     }
 
     #[test]
-    fn a_server_can_ask_for_a_longer_pause_within_limits() {
+    fn a_server_can_request_a_longer_delay_up_to_the_maximum() {
         let mut backoff = Backoff::new(&config());
-        assert!(pause(&mut backoff, Some(Duration::from_millis(290))) > Duration::from_millis(200));
-        let long = pause(&mut backoff, Some(Duration::from_secs(60)));
+        assert!(delay(&mut backoff, Some(Duration::from_millis(290))) > Duration::from_millis(200));
+        let long = delay(&mut backoff, Some(Duration::from_secs(60)));
         assert!(long <= Duration::from_millis(300), "{long:?}");
     }
 
     #[test]
-    fn the_time_for_attempts_ends() {
+    fn retries_end_at_the_deadline() {
         let mut never = Backoff::new(&RetryConfig { total: Duration::ZERO, ..config() });
         assert!(never.next_attempt(None).is_none());
         let total = Duration::from_millis(40);
@@ -97,10 +97,10 @@ mod tests {
     }
 
     #[test]
-    fn half_of_a_pause_is_random() {
+    fn half_of_a_delay_is_jitter() {
         let second = Duration::from_secs(1);
         assert_eq!(with_jitter(second, 0.0), second / 2);
         assert_eq!(with_jitter(second, 1.0), second);
-        assert_ne!(random_share(), random_share());
+        assert_ne!(random_fraction(), random_fraction());
     }
 }

@@ -87,8 +87,8 @@ impl Client {
         let request = v1::ConsumeRequest { offset: offset.0 };
         let call =
             |mut connection: Connection| async move { connection.calls.consume(request).await };
-        let response = self.repeat(call).await?;
-        let no_record = || self.error(AttemptFailure::Unexpected("it has no record".to_owned()));
+        let response = self.call_with_retries(call).await?;
+        let no_record = || self.error(AttemptFailure::Protocol("it has no record".to_owned()));
         Ok(Record::from(response.record.ok_or_else(no_record)?))
     }
 
@@ -103,10 +103,10 @@ impl Client {
             let request = request.clone();
             async move { connection.calls.get_log(request).await }
         };
-        let response = self.repeat(call).await?;
+        let response = self.call_with_retries(call).await?;
         if response.offsets_at.len() != timestamps_us.len() {
             let reason = "it doesn't have an offset for each time".to_owned();
-            return Err(self.error(AttemptFailure::Unexpected(reason)));
+            return Err(self.error(AttemptFailure::Protocol(reason)));
         }
         Ok(LogStatus::from(response))
     }
@@ -122,34 +122,34 @@ impl Client {
             request.metadata_mut().insert(ALLOW_UNCONFIRMED, MetadataValue::from_static("true"));
             connection.calls.get_log(request).await
         };
-        self.repeat(call).await.map(LogStatus::from)
+        self.call_with_retries(call).await.map(LogStatus::from)
     }
 
     /// Repeats a call until it succeeds, fails for good, or the time for attempts is over.
-    pub(super) async fn repeat<T, F: Future<Output = Result<Response<T>, Status>>>(
+    pub(super) async fn call_with_retries<T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         call: impl Fn(Connection) -> F,
     ) -> Result<T, ClientError> {
         let mut backoff = Backoff::new(&self.shared.config.retry);
         loop {
             let failed = match self.attempt(&call).await {
-                Ok(answer) => return Ok(answer),
+                Ok(response) => return Ok(response),
                 Err(failed) => failed,
             };
-            self.pause(&mut backoff, failed).await?;
+            self.back_off(&mut backoff, failed).await?;
         }
     }
 
     /// Waits until the next attempt. Returns the error if there won't be one after this failure: it lasts, and there is no
     /// other server that may not have it.
-    pub(super) async fn pause(
+    pub(super) async fn back_off(
         &self,
         backoff: &mut Backoff,
         failed: AttemptFailure,
     ) -> Result<(), ClientError> {
-        let may_pass = failed.is_temporary()
-            || (failed.may_succeed_elsewhere() && self.shared.servers.are_several());
-        let next = if may_pass { backoff.next_attempt(failed.retry_after()) } else { None };
+        let may_retry = failed.is_retryable()
+            || (failed.should_fail_over() && self.shared.servers.has_alternatives());
+        let next = if may_retry { backoff.next_attempt(failed.retry_after()) } else { None };
         let Some(next) = next else { return Err(self.error(failed)) };
         tracing::debug!(address = self.address(), ?failed, "trying again");
         sleep_until(next).await;
@@ -166,7 +166,7 @@ impl Client {
             Err(failed) if failed.needs_another_connection() => {
                 self.attempt_on(&self.connection().await?, &call).await
             }
-            answer => answer,
+            response => response,
         }
     }
 
@@ -176,32 +176,33 @@ impl Client {
         connection: &Connection,
         call: impl Fn(Connection) -> F,
     ) -> Result<T, AttemptFailure> {
-        let answer = self.answer(connection, self.call_timeout(), call(connection.clone()));
-        answer.await.map(Response::into_inner)
+        let response =
+            self.await_response(connection, self.call_timeout(), call(connection.clone()));
+        response.await.map(Response::into_inner)
     }
 
     /// Waits for an answer that comes over this connection. If it fails, the next call may go to another server.
-    pub(super) async fn answer<T>(
+    pub(super) async fn await_response<T>(
         &self,
         connection: &Connection,
         within: Duration,
-        answer: impl Future<Output = Result<T, Status>>,
+        response: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, AttemptFailure> {
-        let failed = match timeout(within, answer).await {
-            Ok(Ok(answer)) => {
-                self.shared.servers.learn_in_time(connection);
-                return Ok(answer);
+        let failed = match timeout(within, response).await {
+            Ok(Ok(response)) => {
+                self.shared.servers.discover_if_due(connection);
+                return Ok(response);
             }
             Ok(Err(status)) => AttemptFailure::of(&status),
             Err(_) => AttemptFailure::TimedOut(within),
         };
-        self.shared.servers.leave(connection, &failed).await;
+        self.shared.servers.fail_over(connection, &failed).await;
         Err(failed)
     }
 
     /// Returns the connection for the next call.
     pub(super) async fn connection(&self) -> Result<Connection, AttemptFailure> {
-        self.shared.servers.connection().await.map_err(AttemptFailure::Unreached)
+        self.shared.servers.connection().await.map_err(AttemptFailure::Unsent)
     }
 
     pub(super) fn call_timeout(&self) -> Duration {

@@ -15,7 +15,7 @@ impl Client {
         let call = |mut connection: Connection| async move {
             connection.cluster_calls.get_cluster(v1::GetClusterRequest {}).await
         };
-        self.repeat(call).await.map(ClusterInfo::from)
+        self.call_with_retries(call).await.map(ClusterInfo::from)
     }
 
     /// Changes which servers hold a replicated log, or which one leads.
@@ -33,8 +33,8 @@ impl Client {
             match self.attempt(call).await {
                 Ok(_) => return Ok(()),
                 // A change that may have been made isn't made again.
-                Err(failed) if failed.is_uncertain() => return Err(self.error(failed)),
-                Err(failed) => self.pause(&mut backoff, failed).await?,
+                Err(failed) if failed.is_indeterminate() => return Err(self.error(failed)),
+                Err(failed) => self.back_off(&mut backoff, failed).await?,
             }
         }
     }

@@ -26,7 +26,7 @@ use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
 /// The longest time for connecting to a server that the user hasn't listed. The network may not lead to it at all, and
 /// a listed one may be back meanwhile.
-const LEARNED_TIMEOUT: Duration = Duration::from_secs(2);
+const DISCOVERED_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The bytes that a server may send before the client has read them: in one stream, and on the connection.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
@@ -43,7 +43,7 @@ pub(super) struct Connection {
     pub(super) calls: LogCalls,
     pub(super) cluster_calls: ClusterClient<CallChannel>,
     pub(super) server: Uri,
-    pub(super) number: u64,
+    pub(super) id: u64,
 }
 
 /// A new connection, and what its server has said about its cluster, unless it has rejected the call.
@@ -73,7 +73,7 @@ impl Dialer {
     }
 
     /// Whether servers may be used that the user hasn't listed. Without TLS anybody could listen there for the token.
-    pub(super) const fn may_learn(&self) -> bool {
+    pub(super) const fn may_discover(&self) -> bool {
         self.0.token.is_none() || self.0.tls.is_some()
     }
 
@@ -81,10 +81,10 @@ impl Dialer {
     pub(super) async fn connect(
         &self,
         candidates: &[Candidate],
-        number: u64,
+        id: u64,
     ) -> Result<Connected, String> {
         let is_sole = candidates.len() == 1;
-        let attempts = candidates.iter().map(|server| self.connect_to(server, is_sole, number));
+        let attempts = candidates.iter().map(|server| self.connect_to(server, is_sole, id));
         net::first_success(attempts.collect()).await.map_err(|reasons| reasons.join("; "))
     }
 
@@ -93,11 +93,11 @@ impl Dialer {
         &self,
         server: &Candidate,
         is_sole: bool,
-        number: u64,
+        id: u64,
     ) -> Result<Connected, String> {
         let host = server.uri.host().unwrap_or_default();
         let port = server.uri.port_u16().unwrap_or_default();
-        let attempt = |address| self.connect_at(address, server, is_sole, number);
+        let attempt = |address| self.connect_at(address, server, is_sole, id);
         net::connect(host, port, attempt).await.map_err(|failed| failed.describe(host, port))
     }
 
@@ -106,17 +106,17 @@ impl Dialer {
         address: SocketAddr,
         server: &Candidate,
         is_sole: bool,
-        number: u64,
+        id: u64,
     ) -> Result<Connected, String> {
-        let longest = if server.is_listed { Duration::MAX } else { LEARNED_TIMEOUT };
+        let longest = if server.is_listed { Duration::MAX } else { DISCOVERED_TIMEOUT };
         let (within, start) = (self.0.connect_timeout.min(longest), Instant::now());
         let channel = net::within(within, self.channel(address, &server.uri)).await?;
-        let mut connection = self.connection(channel, server.uri.clone(), number);
+        let mut connection = self.connection(channel, server.uri.clone(), id);
         let probe = connection.calls.get_servers(GetServersRequest {});
         let response = match timeout(within.saturating_sub(start.elapsed()), probe).await {
             Ok(Ok(response)) => Some(response.into_inner()),
             Ok(Err(status)) => match AttemptFailure::of(&status) {
-                AttemptFailure::Unreached(reason) | AttemptFailure::Broken(reason) => {
+                AttemptFailure::Unsent(reason) | AttemptFailure::ConnectionLost(reason) => {
                     return Err(reason);
                 }
                 // The next call will tell what is wrong.
@@ -152,7 +152,7 @@ impl Dialer {
         Ok(Channel::new(calls.map_err(|error| innermost(&error))?, coalescer))
     }
 
-    fn connection(&self, channel: Channel, server: Uri, number: u64) -> Connection {
+    fn connection(&self, channel: Channel, server: Uri, id: u64) -> Connection {
         let headers = CallHeaders(self.0.token.clone());
         let cluster_calls = ClusterClient::with_interceptor(channel.clone(), headers.clone());
         let mut calls = LogClient::with_interceptor(channel, headers)
@@ -163,7 +163,7 @@ impl Dialer {
                 .send_compressed(CompressionEncoding::Gzip)
                 .accept_compressed(CompressionEncoding::Gzip);
         }
-        Connection { calls, cluster_calls, server, number }
+        Connection { calls, cluster_calls, server, id }
     }
 }
 

@@ -162,12 +162,12 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_keeps_the_servers_code_and_message() {
+    fn a_rejection_keeps_the_servers_code_and_message() {
         let numbers = vec![("next".to_owned(), 7)];
         let (code, message) = ("offset_mismatch".to_owned(), "expected 5".to_owned());
-        let refusal = Refusal { code, message, numbers, ..Refusal::default() };
-        assert_eq!((refusal.number("next"), refusal.number("lowest")), (Some(7), None));
-        let error = ClientError::Refused(Box::new(refusal));
+        let rejection = Refusal { code, message, numbers, ..Refusal::default() };
+        assert_eq!((rejection.number("next"), rejection.number("lowest")), (Some(7), None));
+        let error = ClientError::Refused(Box::new(rejection));
         assert_eq!((error.code(), &*error.to_string()), ("offset_mismatch", "expected 5"));
     }
 }

@@ -7,7 +7,7 @@ use hyper::Uri;
 use tokio::time::timeout;
 
 use super::dialer::{Candidate, Connected, Dialer, cluster_of};
-use crate::net::HEAD_START;
+use crate::net::ATTEMPT_DELAY;
 
 /// Compares the other listed servers with the one in use. Waits only briefly, for the sake of programs that end soon;
 /// slower servers are compared in the background.
@@ -17,12 +17,12 @@ pub(super) async fn warn(dialer: &Dialer, listed: &[Uri], (used, response): &Con
         return;
     }
     let first = response.as_ref().and_then(cluster_of).map(|id| (used.server.clone(), id));
-    let _ = timeout(HEAD_START, tokio::spawn(compare(dialer.clone(), first, others))).await;
+    let _ = timeout(ATTEMPT_DELAY, tokio::spawn(compare(dialer.clone(), first, others))).await;
 }
 
 async fn compare(dialer: Dialer, mut first: Option<(Uri, u64)>, others: Vec<Uri>) {
     let mut responses: FuturesUnordered<_> =
-        others.into_iter().map(|uri| ask(&dialer, uri)).collect();
+        others.into_iter().map(|uri| probe(&dialer, uri)).collect();
     while let Some(response) = responses.next().await {
         let Some(other) = response else { continue };
         let first = first.get_or_insert_with(|| other.clone());
@@ -36,7 +36,7 @@ async fn compare(dialer: Dialer, mut first: Option<(Uri, u64)>, others: Vec<Uri>
     }
 }
 
-async fn ask(dialer: &Dialer, uri: Uri) -> Option<(Uri, u64)> {
+async fn probe(dialer: &Dialer, uri: Uri) -> Option<(Uri, u64)> {
     let server = Candidate { uri, is_listed: true, cluster: 0 };
     let (_, response) = dialer.connect_to(&server, false, 0).await.ok()?;
     Some((server.uri, cluster_of(&response?)?))

@@ -41,7 +41,7 @@ pub(super) fn log_replaced(address: &str, last: Offset, next: Option<u64>) -> At
     let mut numbers = vec![("offset".to_owned(), last.0)];
     numbers.extend(next.map(|next| ("next".to_owned(), next)));
     numbers.sort();
-    AttemptFailure::Refused(Refusal {
+    AttemptFailure::Rejected(Refusal {
         code: "log_replaced".to_owned(),
         message: format!("{address} has another log by now, or lost its newest records: {what}"),
         hint: "check what the log holds now, then read again from the offset that you need"

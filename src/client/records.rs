@@ -46,7 +46,7 @@ pub struct Records {
     /// The open stream, if there is one, and its connection.
     stream: Option<OpenStream>,
     backoff: Backoff,
-    is_over: bool,
+    is_done: bool,
 }
 
 impl Client {
@@ -69,7 +69,7 @@ impl Records {
             start_time_us: None,
             stream,
             backoff,
-            is_over: false,
+            is_done: false,
         }
     }
 
@@ -96,7 +96,7 @@ impl Records {
     /// `offset_out_of_range`; `corrupt` at a damaged record, after the chunks before it; `log_replaced` if the server
     /// has a different log now.
     pub async fn next_chunk(&mut self) -> Result<Option<Chunk>, ClientError> {
-        while !self.is_over {
+        while !self.is_done {
             let failed = match self.receive().await {
                 Ok(Some(message)) => {
                     self.backoff.reset();
@@ -110,15 +110,15 @@ impl Records {
                 Err(failed) => failed,
             };
             self.stream = None;
-            if self.options.follow && failed.is_temporary() {
+            if self.options.follow && failed.is_retryable() {
                 let position = self.position;
                 tracing::info!(%position, ?failed, "the connection is lost; trying again");
             }
-            let paused = self.client.pause(&mut self.backoff, failed).await;
-            self.is_over = paused.is_err();
+            let paused = self.client.back_off(&mut self.backoff, failed).await;
+            self.is_done = paused.is_err();
             paused?;
         }
-        self.is_over = true;
+        self.is_done = true;
         Ok(None)
     }
 
@@ -141,7 +141,7 @@ impl Records {
         let (connection, messages) = self.stream.insert(stream);
         let after = if self.options.follow { Duration::MAX } else { self.client.call_timeout() };
         let start = Instant::now();
-        let message = self.client.answer(connection, after, messages.message()).await;
+        let message = self.client.await_response(connection, after, messages.message()).await;
         // Proxies cut streams that are idle. One that has lasted was a success, though it had no records.
         if self.options.follow && start.elapsed() > self.client.shared.config.retry.max_pause {
             self.backoff.reset();
@@ -196,7 +196,7 @@ impl Records {
             |mut connection: Connection| async move { connection.calls.consume(request).await };
         match self.client.attempt_on(connection, call).await {
             Ok(response) => Ok(response.record.map(|record| RecordFingerprint::of(&record.into()))),
-            Err(AttemptFailure::Refused(refusal)) if refusal.retry_after.is_none() => Ok(None),
+            Err(AttemptFailure::Rejected(rejection)) if rejection.retry_after.is_none() => Ok(None),
             Err(failed) => Err(failed),
         }
     }
@@ -204,12 +204,14 @@ impl Records {
     /// Recognizes the failure to open a stream in a log that ends before the last record that was returned: it is a
     /// different log.
     fn explain(&self, failed: AttemptFailure) -> AttemptFailure {
-        let (AttemptFailure::Refused(refusal), Some(last_record)) = (&failed, self.last_record)
+        let (AttemptFailure::Rejected(rejection), Some(last_record)) = (&failed, self.last_record)
         else {
             return failed;
         };
-        match refusal.number("next") {
-            Some(next) if refusal.code == "offset_out_of_range" && next <= last_record.offset.0 => {
+        match rejection.number("next") {
+            Some(next)
+                if rejection.code == "offset_out_of_range" && next <= last_record.offset.0 =>
+            {
                 log_replaced(self.client.address(), last_record.offset, Some(next))
             }
             _ => failed,
@@ -233,9 +235,9 @@ impl Records {
         let is_ordered = records.is_sorted_by(|one, next| one.offset < next.offset)
             && records.first().is_none_or(|first| first.offset >= self.position);
         if !is_ordered {
-            self.is_over = true;
+            self.is_done = true;
             let reason = format!("records out of order after offset {}", self.position);
-            return Err(self.client.error(AttemptFailure::Unexpected(reason)));
+            return Err(self.client.error(AttemptFailure::Protocol(reason)));
         }
         self.last_record = records.last().map(RecordFingerprint::of).or(self.last_record);
         let after_records = records.last().map(|record| record.offset.next());

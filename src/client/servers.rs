@@ -19,44 +19,44 @@ use super::{ClientConfig, ClientError, authority, mixed_clusters};
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
 /// How often a client that makes calls asks who belongs to the cluster.
-const LEARN_INTERVAL: Duration = Duration::from_secs(60);
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The most servers that are remembered. No cluster has as many.
-const MAX_LEARNED: usize = 32;
+const MAX_DISCOVERED: usize = 32;
 
 /// The servers of one client, and of its clones.
 #[derive(Debug)]
 pub(super) struct Servers {
     listed: Vec<Uri>,
     dialer: Dialer,
-    learned: Mutex<Learned>,
+    discovered: Mutex<Discovered>,
     current: tokio::sync::Mutex<Current>,
 }
 
 /// What a server has told about its cluster.
 #[derive(Debug, Default)]
-struct Learned {
+struct Discovered {
     cluster: u64,
     servers: Vec<Uri>,
     /// The connection over which a server was last asked, and when.
-    asked: Option<(u64, Instant)>,
+    refreshed: Option<(u64, Instant)>,
 }
 
 #[derive(Debug, Default)]
 struct Current {
     connection: Option<Connection>,
     n_connections: u64,
-    left: Option<LeftServer>,
+    previous: Option<PreviousServer>,
     /// When connecting last failed, and why.
     failure: Option<(Instant, String)>,
 }
 
 /// The server that was used last.
 #[derive(Clone, Debug)]
-struct LeftServer {
+struct PreviousServer {
     uri: Uri,
     /// Whether it can be reached, but doesn't do what it is asked for.
-    is_refusing: bool,
+    is_rejecting: bool,
 }
 
 impl Servers {
@@ -66,7 +66,7 @@ impl Servers {
         Ok(Servers {
             listed: listed.collect::<Result<_, _>>()?,
             dialer: Dialer::new(config.clone()),
-            learned: Mutex::default(),
+            discovered: Mutex::default(),
             current: tokio::sync::Mutex::default(),
         })
     }
@@ -83,14 +83,14 @@ impl Servers {
             Some((failed_at, reason)) if *failed_at >= asked_at => return Err(reason.clone()),
             _ => {}
         }
-        let candidates = self.candidates(current.left.as_ref());
+        let candidates = self.candidates(current.previous.as_ref());
         match self.dialer.connect(&candidates, current.n_connections + 1).await {
             Ok(connected) => {
                 if current.n_connections == 0 {
                     mixed_clusters::warn(&self.dialer, &self.listed, &connected).await;
                 }
                 let (connection, response) = connected;
-                self.note(&connection, response.unwrap_or_default());
+                self.record_discovery(&connection, response.unwrap_or_default());
                 current.n_connections += 1;
                 Ok(current.connection.insert(connection).clone())
             }
@@ -102,74 +102,75 @@ impl Servers {
     }
 
     /// Leaves the server of a connection if a call failed for a reason that another server may not have.
-    pub(super) async fn leave(&self, connection: &Connection, failed: &AttemptFailure) {
-        let (is_gone, is_refusing) = (failed.has_lost_connection(), failed.may_succeed_elsewhere());
-        if !is_gone && (!is_refusing || !self.are_several()) {
+    pub(super) async fn fail_over(&self, connection: &Connection, failed: &AttemptFailure) {
+        let (is_gone, is_rejecting) = (failed.has_lost_connection(), failed.should_fail_over());
+        if !is_gone && (!is_rejecting || !self.has_alternatives()) {
             return;
         }
         let mut current = self.current.lock().await;
-        if current.connection.as_ref().is_some_and(|newest| newest.number == connection.number) {
+        if current.connection.as_ref().is_some_and(|newest| newest.id == connection.id) {
             current.connection = None;
-            current.left = Some(LeftServer { uri: connection.server.clone(), is_refusing });
+            current.previous =
+                Some(PreviousServer { uri: connection.server.clone(), is_rejecting });
         }
     }
 
     /// Whether there is more than one server to choose from.
-    pub(super) fn are_several(&self) -> bool {
+    pub(super) fn has_alternatives(&self) -> bool {
         self.candidates(None).len() > 1
     }
 
     /// All servers, in the order in which they are tried.
-    fn candidates(&self, left: Option<&LeftServer>) -> Vec<Candidate> {
-        let learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
-        let cluster = learned.cluster;
+    fn candidates(&self, previous: Option<&PreviousServer>) -> Vec<Candidate> {
+        let discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
+        let cluster = discovered.cluster;
         let candidate = |is_listed| move |uri| Candidate { uri, is_listed, cluster };
-        let listed = in_turn(&self.listed, left).map(candidate(true));
-        let others = in_turn(&learned.servers, left).map(candidate(false));
+        let listed = rotated(&self.listed, previous).map(candidate(true));
+        let others = rotated(&discovered.servers, previous).map(candidate(false));
         let mut all: Vec<Candidate> = listed.chain(others).collect();
-        if let Some(left) = left.filter(|left| left.is_refusing) {
+        if let Some(previous) = previous.filter(|previous| previous.is_rejecting) {
             // This sort keeps the order of the others.
-            all.sort_by_key(|candidate| candidate.uri == left.uri);
+            all.sort_by_key(|candidate| candidate.uri == previous.uri);
         }
         all
     }
 
     /// Asks who else belongs to the cluster, unless that was done lately. Doesn't wait for the answer.
-    pub(super) fn learn_in_time(self: &Arc<Self>, connection: &Connection) {
-        let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known = learned.asked.is_some_and(|(number, at)| {
-            number == connection.number && at.elapsed() < LEARN_INTERVAL
-        });
-        if is_known {
+    pub(super) fn discover_if_due(self: &Arc<Self>, connection: &Connection) {
+        let mut discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_fresh = discovered
+            .refreshed
+            .is_some_and(|(id, at)| id == connection.id && at.elapsed() < DISCOVERY_INTERVAL);
+        if is_fresh {
             return;
         }
-        learned.asked = Some((connection.number, Instant::now()));
+        discovered.refreshed = Some((connection.id, Instant::now()));
         let (servers, connection) = (Arc::clone(self), connection.clone());
-        tokio::spawn(async move { servers.learn(&connection).await });
+        tokio::spawn(async move { servers.discover(&connection).await });
     }
 
     /// Asks who else belongs to the cluster. Without an answer, what was known before stays.
-    async fn learn(&self, connection: &Connection) {
+    async fn discover(&self, connection: &Connection) {
         let (mut calls, within) = (connection.calls.clone(), self.dialer.config().connect_timeout);
         if let Ok(Ok(response)) = timeout(within, calls.get_servers(GetServersRequest {})).await {
-            self.note(connection, response.into_inner());
+            self.record_discovery(connection, response.into_inner());
         }
     }
 
     /// Remembers what a server has said about its cluster.
-    fn note(&self, connection: &Connection, response: GetServersResponse) {
+    fn record_discovery(&self, connection: &Connection, response: GetServersResponse) {
         // A server that is starting doesn't know yet. It is asked again after the first call that succeeds.
         let Some(cluster) = cluster_of(&response) else { return };
-        let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
-        learned.asked = Some((connection.number, Instant::now()));
+        let mut discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
+        discovered.refreshed = Some((connection.id, Instant::now()));
         if cluster == 0 {
             return;
         }
-        learned.cluster = cluster;
-        if self.dialer.may_learn() {
-            let named = response.servers.iter().take(MAX_LEARNED);
+        discovered.cluster = cluster;
+        if self.dialer.may_discover() {
+            let named = response.servers.iter().take(MAX_DISCOVERED);
             let named = named.filter_map(|server| uri(&server.rpc_addr, self.dialer.config()).ok());
-            learned.servers = named.filter(|server| !self.listed.contains(server)).collect();
+            discovered.servers = named.filter(|server| !self.listed.contains(server)).collect();
         }
     }
 }
@@ -187,9 +188,10 @@ pub(crate) async fn connect_directly(
 }
 
 /// The servers from the one after `left` on, and then those before.
-fn in_turn(servers: &[Uri], left: Option<&LeftServer>) -> impl Iterator<Item = Uri> {
-    let left = left.and_then(|left| servers.iter().position(|server| *server == left.uri));
-    let (before, after) = servers.split_at(left.map_or(0, |left| left + 1));
+fn rotated(servers: &[Uri], previous: Option<&PreviousServer>) -> impl Iterator<Item = Uri> {
+    let previous =
+        previous.and_then(|previous| servers.iter().position(|server| *server == previous.uri));
+    let (before, after) = servers.split_at(previous.map_or(0, |previous| previous + 1));
     after.iter().chain(before).cloned()
 }
 
@@ -203,18 +205,18 @@ fn uri(address: &str, config: &ClientConfig) -> Result<Uri, ClientError> {
 mod tests {
     use super::*;
 
-    fn servers(listed: &str, learned: &[&str]) -> Servers {
+    fn servers(listed: &str, discovered: &[&str]) -> Servers {
         let config = ClientConfig::default();
         let servers = Servers::new(listed, &config).expect("addresses");
-        let uris = learned.iter().map(|address| uri(address, &config).expect("an address"));
-        servers.learned.lock().expect("no panic").servers = uris.collect();
+        let uris = discovered.iter().map(|address| uri(address, &config).expect("an address"));
+        servers.discovered.lock().expect("no panic").servers = uris.collect();
         servers
     }
 
     #[test]
-    fn the_listed_servers_are_tried_before_the_learned_ones() {
+    fn listed_servers_are_tried_before_discovered_ones() {
         let servers = servers("a:1,b:1,c:1", &["d:1", "e:1"]);
-        for (left, is_refusing, expected) in [
+        for (previous, is_rejecting, expected) in [
             ("", false, "abcde"),
             ("a", false, "bcade"),
             ("b", true, "cadeb"),
@@ -223,11 +225,11 @@ mod tests {
             ("e", true, "abcde"),
             ("gone", true, "abcde"),
         ] {
-            let uri = format!("http://{left}:1").parse();
-            let left = uri.ok().map(|uri| LeftServer { uri, is_refusing });
-            let candidates = servers.candidates(left.as_ref()).into_iter();
+            let uri = format!("http://{previous}:1").parse();
+            let previous = uri.ok().map(|uri| PreviousServer { uri, is_rejecting });
+            let candidates = servers.candidates(previous.as_ref()).into_iter();
             let hosts = candidates.filter_map(|server| server.uri.host().map(str::to_owned));
-            assert_eq!(hosts.collect::<String>(), expected, "after {left:?}");
+            assert_eq!(hosts.collect::<String>(), expected, "after {previous:?}");
         }
     }
 }

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_others_can_read_is_refused_and_no_output_shows_the_token() {
+    fn a_file_that_others_can_read_is_rejected_and_no_output_shows_the_token() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("token");
         fs::write(&path, "a.b.c\n").expect("written");

@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pipe_is_refused_without_waiting_for_its_writer() {
+    fn a_pipe_is_rejected_without_waiting_for_its_writer() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("pipe");
         let made = std::process::Command::new("mkfifo").arg(&path).status();

@@ -57,17 +57,17 @@ pub struct Unauthenticated {
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 enum Reason {
     #[error("neither a certificate nor a token was given")]
-    Nothing,
+    NoCredentials,
     #[error(transparent)]
     Token(#[from] TokenError),
     #[error("a token was given, but no tokens are accepted")]
-    TokensNotTaken,
+    TokensNotAccepted,
     #[error("the certificate's common name: {0}")]
     Certificate(#[from] BadSubject),
     #[error("the certificate has expired since the connection was made")]
     CertificateExpired,
     #[error("the certificate and the token are for different subjects")]
-    Disagreement,
+    SubjectMismatch,
 }
 
 /// The error for a caller that may not do what it asked for. The message is for the caller.
@@ -161,13 +161,13 @@ impl Guard {
             return Err(Reason::CertificateExpired);
         }
         let Some(token) = credentials.bearer else {
-            let name = credentials.certificate.ok_or(Reason::Nothing)?.to_owned();
+            let name = credentials.certificate.ok_or(Reason::NoCredentials)?.to_owned();
             return Ok(Subject::Named { name, expires_at_s: certificate_expires_at_s });
         };
-        let verifier = self.verifier.as_ref().ok_or(Reason::TokensNotTaken)?;
+        let verifier = self.verifier.as_ref().ok_or(Reason::TokensNotAccepted)?;
         let claims = verifier.verify(token, now_s)?;
         if credentials.certificate.is_some_and(|name| name != claims.subject) {
-            return Err(Reason::Disagreement);
+            return Err(Reason::SubjectMismatch);
         }
         let expires_at_s = claims.expires_at_s.saturating_add(verifier.leeway_s());
         let expires_at_s = certificate_expires_at_s.into_iter().fold(expires_at_s, u64::min);

@@ -48,7 +48,7 @@ pub(super) enum Comparison {
     /// The value in force is a new one.
     Replaced,
     /// The files can't be used, for this reason. The value in force stays.
-    Refused(String),
+    Rejected(String),
 }
 
 impl From<Comparison> for Reload {
@@ -56,7 +56,7 @@ impl From<Comparison> for Reload {
         match comparison {
             Comparison::Unchanged => Reload::Unchanged,
             Comparison::Restored | Comparison::Replaced => Reload::Reloaded,
-            Comparison::Refused(reason) => Reload::Refused(reason),
+            Comparison::Rejected(reason) => Reload::Refused(reason),
         }
     }
 }
@@ -71,9 +71,9 @@ pub(super) struct LiveValue<S: FileSource> {
 
 struct History<C> {
     /// The contents that the value in force was built from.
-    in_force: C,
+    loaded: C,
     /// The outcome of the last look, if the files couldn't be used.
-    refusal: Option<BadContents<C>>,
+    rejected: Option<BadContents<C>>,
 }
 
 struct BadContents<C> {
@@ -84,9 +84,9 @@ struct BadContents<C> {
 
 impl<S: FileSource> LiveValue<S> {
     pub(super) fn load(source: S) -> Result<LiveValue<S>, S::Error> {
-        let in_force = source.read()?;
-        let value = ArcSwap::from_pointee(source.build(&in_force)?);
-        let history = Mutex::new(History { in_force, refusal: None });
+        let loaded = source.read()?;
+        let value = ArcSwap::from_pointee(source.build(&loaded)?);
+        let history = Mutex::new(History { loaded, rejected: None });
         Ok(LiveValue { source, value, history })
     }
 
@@ -106,43 +106,43 @@ impl<S: FileSource> LiveValue<S> {
         let name = self.source.name();
         let contents = match self.source.read() {
             Ok(contents) => contents,
-            Err(error) => return history.refuse(name, None, error.to_string()),
+            Err(error) => return history.reject(name, None, error.to_string()),
         };
-        if contents == history.in_force {
-            if history.refusal.take().is_none() {
+        if contents == history.loaded {
+            if history.rejected.take().is_none() {
                 return Comparison::Unchanged;
             }
             tracing::info!("{name}: the files are good again, and as they were");
             return Comparison::Restored;
         }
-        if let Some(reason) = history.reason_against(&contents) {
-            return Comparison::Refused(reason.to_owned());
+        if let Some(reason) = history.rejection_reason(&contents) {
+            return Comparison::Rejected(reason.to_owned());
         }
         match self.source.build(&contents) {
             Ok(value) => {
                 self.value.store(Arc::new(value));
-                *history = History { in_force: contents, refusal: None };
+                *history = History { loaded: contents, rejected: None };
                 tracing::info!("{name}: the changed files are in force");
                 Comparison::Replaced
             }
-            Err(error) => history.refuse(name, Some(contents), error.to_string()),
+            Err(error) => history.reject(name, Some(contents), error.to_string()),
         }
     }
 }
 
 impl<C: PartialEq> History<C> {
     /// The reason why these contents were refused at the last look, if they were.
-    fn reason_against(&self, contents: &C) -> Option<&str> {
-        let refusal = self.refusal.as_ref()?;
-        (refusal.contents.as_ref() == Some(contents)).then_some(&refusal.reason)
+    fn rejection_reason(&self, contents: &C) -> Option<&str> {
+        let rejected = self.rejected.as_ref()?;
+        (rejected.contents.as_ref() == Some(contents)).then_some(&rejected.reason)
     }
 
-    fn refuse(&mut self, name: &str, contents: Option<C>, reason: String) -> Comparison {
-        if self.refusal.as_ref().is_none_or(|refusal| refusal.reason != reason) {
+    fn reject(&mut self, name: &str, contents: Option<C>, reason: String) -> Comparison {
+        if self.rejected.as_ref().is_none_or(|rejected| rejected.reason != reason) {
             tracing::warn!("{name}: {reason}; what was loaded before stays in force");
         }
-        self.refusal = Some(BadContents { contents, reason: reason.clone() });
-        Comparison::Refused(reason)
+        self.rejected = Some(BadContents { contents, reason: reason.clone() });
+        Comparison::Rejected(reason)
     }
 }
 
@@ -225,11 +225,11 @@ mod tests {
     fn a_bad_file_changes_nothing_until_it_is_good_again() {
         let (_dir, path, number) = one();
         fs::write(&path, "one").expect("written");
-        let refused = Comparison::Refused("`one` is not a number".into());
-        assert_eq!(number.reload_if_changed(), refused);
-        assert_eq!(number.reload_if_changed(), refused);
+        let rejected = Comparison::Rejected("`one` is not a number".into());
+        assert_eq!(number.reload_if_changed(), rejected);
+        assert_eq!(number.reload_if_changed(), rejected);
         fs::remove_file(&path).expect("removed");
-        assert!(matches!(number.reload_if_changed(), Comparison::Refused(_)));
+        assert!(matches!(number.reload_if_changed(), Comparison::Rejected(_)));
         assert_eq!(**number.get(), 1);
         fs::write(&path, "1").expect("written");
         assert_eq!(number.reload_if_changed(), Comparison::Restored);

@@ -7,7 +7,7 @@ use proglog::log::LogConfig;
 use proglog::service::{Durability, Offset};
 use tonic::Code;
 
-use crate::fake_service::{Fake, Fate, refusal};
+use crate::fake_service::{Fake, Fate, rejection};
 use crate::server::{Server, batch, patient};
 
 async fn client_of(fake: &Fake, config: ClientConfig) -> Client {
@@ -30,32 +30,32 @@ async fn what_is_appended_is_read() {
 }
 
 #[tokio::test]
-async fn refusals_keep_their_codes_and_numbers() {
+async fn rejections_keep_their_codes_and_numbers() {
     let config = LogConfig { max_record_bytes: 3, ..LogConfig::default() };
     let server = Server::with(config).await;
     let client = server.client().await;
-    let refused = |error: ClientError| match error {
-        ClientError::Refused(refusal) => refusal,
+    let rejected = |error: ClientError| match error {
+        ClientError::Refused(rejection) => rejection,
         error => panic!("not the server's: {error}"),
     };
-    let mismatch = refused(client.append(batch(&["a"], Some(7))).await.expect_err("7"));
+    let mismatch = rejected(client.append(batch(&["a"], Some(7))).await.expect_err("7"));
     assert_eq!(mismatch.code, "offset_mismatch");
     assert_eq!((mismatch.number("expected"), mismatch.number("next")), (Some(7), Some(0)));
-    let range = refused(client.read(Offset(5)).await.expect_err("empty"));
+    let range = rejected(client.read(Offset(5)).await.expect_err("empty"));
     assert_eq!((&*range.code, range.number("next")), ("offset_out_of_range", Some(0)));
     assert!(!range.hint.is_empty() && range.message.contains("out of range"), "{range:?}");
-    let large = refused(client.append(batch(&["long"], None)).await.expect_err("4 of 3"));
+    let large = rejected(client.append(batch(&["long"], None)).await.expect_err("4 of 3"));
     assert_eq!((&*large.code, large.number("max")), ("record_too_large", Some(3)));
-    let empty = refused(client.append(batch(&[], None)).await.expect_err("no record"));
+    let empty = rejected(client.append(batch(&[], None)).await.expect_err("no record"));
     assert_eq!(empty.code, "empty_batch");
 }
 
 #[tokio::test]
-async fn an_append_that_may_have_been_taken_is_not_sent_again() {
+async fn an_append_that_may_have_succeeded_is_not_retried() {
     for fate in [Fate::DoneUnheard, Fate::Lost] {
         let fake = Fake::with([fate]);
         let client = client_of(&fake, patient()).await;
-        let error = client.append(batch(&["a", "b"], None)).await.expect_err("no answer");
+        let error = client.append(batch(&["a", "b"], None)).await.expect_err("no response");
         assert!(matches!(error, ClientError::OutcomeUnknown { n_records: 2, .. }), "{error}");
         assert_eq!((error.code(), fake.n_appends()), ("outcome_unknown", 1));
     }
@@ -64,7 +64,7 @@ async fn an_append_that_may_have_been_taken_is_not_sent_again() {
 #[tokio::test]
 async fn an_append_that_names_its_offset_is_done_once() {
     // The server itself doesn't know: its leader died.
-    let answer_lost = Fate::Refused(Box::new(refusal(Code::Unknown, "ANSWER_LOST", &[])));
+    let answer_lost = Fate::Rejected(Box::new(rejection(Code::Unknown, "ANSWER_LOST", &[])));
     for (fates, n_appends) in [
         (vec![Fate::DoneUnheard], 2),
         (vec![Fate::Lost], 2),
@@ -94,21 +94,21 @@ async fn records_of_others_are_not_taken_for_these() {
 }
 
 #[tokio::test]
-async fn what_was_surely_not_taken_is_sent_again() {
-    let busy = || Fate::Refused(Box::new(refusal(Code::ResourceExhausted, "BUSY", &[])));
+async fn an_append_that_had_no_effect_is_retried() {
+    let busy = || Fate::Rejected(Box::new(rejection(Code::ResourceExhausted, "BUSY", &[])));
     let fake = Fake::with([busy(), busy()]);
     let client = client_of(&fake, patient()).await;
     client.append(batch(&["a"], None)).await.expect("appended");
     assert_eq!((fake.values(), fake.n_appends()), (vec!["a".to_owned()], 3));
-    let damaged = refusal(Code::FailedPrecondition, "DAMAGED", &[]);
-    fake.fates.lock().expect("no panic").push(Fate::Refused(Box::new(damaged)));
-    let error = client.append(batch(&["b"], Some(1))).await.expect_err("refused");
+    let damaged = rejection(Code::FailedPrecondition, "DAMAGED", &[]);
+    fake.fates.lock().expect("no panic").push(Fate::Rejected(Box::new(damaged)));
+    let error = client.append(batch(&["b"], Some(1))).await.expect_err("rejected");
     assert_eq!((error.code(), fake.n_appends()), ("damaged", 4), "that doesn't pass");
 }
 
 #[tokio::test]
-async fn a_refusal_does_not_settle_what_was_unknown() {
-    let damaged = Fate::Refused(Box::new(refusal(Code::FailedPrecondition, "DAMAGED", &[])));
+async fn a_rejection_does_not_settle_what_was_unknown() {
+    let damaged = Fate::Rejected(Box::new(rejection(Code::FailedPrecondition, "DAMAGED", &[])));
     let fake = Fake::with([Fate::DoneUnheard, damaged]);
     let client = client_of(&fake, patient()).await;
     let error = client.append(batch(&["a"], Some(0))).await.expect_err("nobody knows");
@@ -122,9 +122,9 @@ async fn waiting_has_an_end() {
     let call_timeout = Duration::from_millis(50);
     let client =
         client_of(&fake, ClientConfig { call_timeout, retry, ..ClientConfig::default() }).await;
-    let error = client.append(batch(&["a"], None)).await.expect_err("no answer");
+    let error = client.append(batch(&["a"], None)).await.expect_err("no response");
     assert_eq!(error.code(), "outcome_unknown");
-    let error = client.read(Offset(0)).await.expect_err("no answer");
+    let error = client.read(Offset(0)).await.expect_err("no response");
     assert!(matches!(error, ClientError::Deadline { .. }), "{error}");
 }
 
@@ -154,7 +154,7 @@ async fn an_append_waits_for_a_server_that_comes_back() {
     server.stop().await;
     let again = client.clone();
     let appending = tokio::spawn(async move { again.append(batch(&["two"], Some(1))).await });
-    server.start_again();
+    server.restart();
     let appended = appending.await.expect("no panic").expect("appended");
     assert_eq!(appended.first_offset, Offset(1));
     assert_eq!(client.read(Offset(1)).await.expect("there").value, "two");

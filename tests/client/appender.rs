@@ -62,7 +62,7 @@ async fn nothing_is_appended_after_a_failure() {
     }
     let [a, b, c] = pending.try_into().expect("three");
     assert_eq!(a.await.expect("appended"), Offset(0));
-    assert_eq!(b.await.expect_err("no answer").code(), "outcome_unknown");
+    assert_eq!(b.await.expect_err("no response").code(), "outcome_unknown");
     assert_eq!(c.await.expect_err("not sent").code(), "not_sent");
     let error = appender.close().await.expect_err("the first failure");
     assert!(matches!(error, ClientError::OutcomeUnknown { .. }), "{error}");
@@ -70,7 +70,7 @@ async fn nothing_is_appended_after_a_failure() {
 }
 
 #[tokio::test]
-async fn with_an_expected_offset_lost_answers_cost_nothing() {
+async fn with_an_expected_offset_lost_responses_cost_nothing() {
     let fake = Fake::with([Fate::DoneUnheard, Fate::Lost, Fate::Done, Fate::DoneUnheard]);
     let client = client_of(&fake).await;
     let config = AppenderConfig {

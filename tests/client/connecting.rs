@@ -12,7 +12,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::callers::Callers;
-use crate::members::found;
+use crate::nodes::bootstrap;
 use crate::server::{Server, batch, patient};
 
 /// The system accepts connections here, and nobody reads them: a process that hangs.
@@ -38,8 +38,8 @@ async fn a_server_that_hangs_is_passed_over_wherever_it_is_listed() {
     let (_hung, hung) = hung();
     for (server_tls, tls) in [(None, None), (Some(server_tls), Some(client_tls))] {
         let protection = Protection { tls: server_tls, guard: None };
-        let (_dir, [member]) = found(&protection, |address| address.to_string()).await;
-        let well = format!("localhost:{}", member.address.port());
+        let (_dir, [test_node]) = bootstrap(&protection, |address| address.to_string()).await;
+        let well = format!("localhost:{}", test_node.address.port());
         for addresses in [format!("{hung},{hung},{well}"), format!("{well},{hung}")] {
             let connect_timeout = Duration::from_secs(60);
             let config = ClientConfig { tls: tls.clone(), connect_timeout, ..patient() };
@@ -87,8 +87,8 @@ async fn an_error_names_each_server_and_its_resolved_address() {
 #[tokio::test]
 async fn servers_of_different_clusters_cause_a_warning() {
     let protection = Protection::default();
-    let (_dir, [first, second]) = found(&protection, |address| address.to_string()).await;
-    let (_other_dir, [stranger]) = found(&protection, |address| address.to_string()).await;
+    let (_dir, [first, second]) = bootstrap(&protection, |address| address.to_string()).await;
+    let (_other_dir, [stranger]) = bootstrap(&protection, |address| address.to_string()).await;
     let alone = Server::start().await;
     for (other, said) in [(stranger.address, "is in cluster"), (alone.address, "stands alone")] {
         let addresses = format!("{},{},{other}", first.address, second.address);

@@ -1,4 +1,4 @@
-//! Connections that are cut after the server has appended, and before its answer arrives.
+//! Connections that are cut after the server has appended, and before its response arrives.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -46,15 +46,15 @@ async fn append(fake: &Fake, expected: Option<u64>) -> Result<Offset, ClientErro
 }
 
 #[tokio::test]
-async fn a_connection_cut_before_the_answer_leaves_the_outcome_unknown() {
+async fn a_connection_cut_before_the_response_leaves_the_outcome_unknown() {
     let fake = Fake::with([Fate::DoneSilently]);
-    let error = append(&fake, None).await.expect_err("no answer");
+    let error = append(&fake, None).await.expect_err("no response");
     assert!(matches!(error, ClientError::OutcomeUnknown { n_records: 2, .. }), "{error}");
     assert_eq!(fake.values(), ["a", "b"]);
 }
 
 #[tokio::test]
-async fn a_connection_cut_before_the_answer_is_made_good_by_an_expected_offset() {
+async fn a_connection_cut_before_the_response_is_resolved_by_an_expected_offset() {
     let fake = Fake::with([Fate::DoneSilently]);
     assert_eq!(append(&fake, Some(0)).await.expect("appended"), Offset(0));
     assert_eq!(fake.values(), ["a", "b"]);

@@ -13,24 +13,24 @@ use tokio::sync::Notify;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
 
-type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+type Responses<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// What happens to an append.
 #[derive(Clone, Debug)]
 pub(crate) enum Fate {
     /// It is appended and acknowledged.
     Done,
-    /// It is appended, but the answer is lost.
+    /// It is appended, but the response is lost.
     DoneUnheard,
-    /// It is appended, and no answer is ever sent.
+    /// It is appended, and no response is ever sent.
     DoneSilently,
     /// It is appended, and acknowledged when the test says so.
     DoneLate,
     /// It is lost before it arrives.
     Lost,
-    /// It is refused with this status.
-    Refused(Box<Status>),
-    /// It isn't appended, and no answer is ever sent.
+    /// It is rejected with this status.
+    Rejected(Box<Status>),
+    /// It isn't appended, and no response is ever sent.
     Ignored,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Fake {
     pub(crate) n_appends: Arc<Mutex<u64>>,
     /// Notified after an append with [`Fate::DoneSilently`] or [`Fate::DoneLate`].
     pub(crate) unheard: Arc<Notify>,
-    /// Sends the answer to an append with [`Fate::DoneLate`], once notified.
+    /// Sends the response to an append with [`Fate::DoneLate`], once notified.
     pub(crate) late: Arc<Notify>,
     /// Notified when a single record is read.
     pub(crate) read: Arc<Notify>,
@@ -85,7 +85,7 @@ impl Fake {
         let mut records = self.records.lock().expect("no panic");
         let next = records.len() as u64;
         if let Some(expected) = request.expected_offset.filter(|expected| *expected != next) {
-            return Err(refusal(
+            return Err(rejection(
                 tonic::Code::FailedPrecondition,
                 "OFFSET_MISMATCH",
                 &[("expected", expected), ("next", next)],
@@ -102,7 +102,7 @@ impl Fake {
 }
 
 /// Returns a status as the real server builds it.
-pub(crate) fn refusal(code: tonic::Code, reason: &str, numbers: &[(&str, u64)]) -> Status {
+pub(crate) fn rejection(code: tonic::Code, reason: &str, numbers: &[(&str, u64)]) -> Status {
     use tonic_types::{ErrorDetails, StatusExt};
     let numbers = numbers.iter().map(|(name, number)| ((*name).to_owned(), number.to_string()));
     let mut details = ErrorDetails::with_error_info(
@@ -118,9 +118,9 @@ pub(crate) fn refusal(code: tonic::Code, reason: &str, numbers: &[(&str, u64)]) 
 
 #[tonic::async_trait]
 impl Log for Fake {
-    type ProduceStreamStream = Answers<v1::ProduceResponse>;
-    type ConsumeStreamStream = Answers<v1::ConsumeResponse>;
-    type ConsumeBatchStream = Answers<v1::ConsumeBatchResponse>;
+    type ProduceStreamStream = Responses<v1::ProduceResponse>;
+    type ConsumeStreamStream = Responses<v1::ConsumeResponse>;
+    type ConsumeBatchStream = Responses<v1::ConsumeBatchResponse>;
 
     async fn produce_batch(
         &self,
@@ -140,13 +140,13 @@ impl Log for Fake {
                 std::future::pending().await
             }
             Fate::DoneLate => {
-                let answer = self.append(request.into_inner())?;
+                let response = self.append(request.into_inner())?;
                 self.unheard.notify_one();
                 self.late.notified().await;
-                Ok(Response::new(answer))
+                Ok(Response::new(response))
             }
             Fate::Lost => Err(Status::unavailable("the connection broke")),
-            Fate::Refused(status) => Err(*status),
+            Fate::Rejected(status) => Err(*status),
             Fate::Ignored => std::future::pending().await,
         }
     }
@@ -169,7 +169,7 @@ impl Log for Fake {
         let broken = stream::once(async move {
             cut.notified().await;
             match has_failed.load(Ordering::Relaxed) {
-                true => Err(refusal(tonic::Code::Unavailable, "TAKES_NO_PART", &[])),
+                true => Err(rejection(tonic::Code::Unavailable, "TAKES_NO_PART", &[])),
                 false => Err(Status::unavailable("the connection broke")),
             }
         });

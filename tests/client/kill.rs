@@ -1,5 +1,5 @@
 //! The server is killed under load, over and over. Clients reconnect by themselves, every acknowledged record is there
-//! once, and a follower sees all records in order.
+//! once, and a tailing reader sees all records in order.
 //!
 //! `PROGLOG_KILLS` is the number of kills, `PROGLOG_BIN` names another binary.
 
@@ -65,7 +65,7 @@ async fn write(
                 n_acknowledged.fetch_add(1, Ordering::SeqCst);
             }
             Err(ClientError::OutcomeUnknown { .. }) => outcomes.unknown.push(value),
-            Err(error) => panic!("an append was neither taken nor in doubt: {error:?}"),
+            Err(error) => panic!("an append was neither acknowledged nor indeterminate: {error:?}"),
         }
     }
     outcomes
@@ -76,7 +76,8 @@ async fn follow(client: Client, last: &str) -> BTreeMap<Offset, String> {
     let options = RecordsOptions { follow: true, ..RecordsOptions::default() };
     let (mut records, mut seen) = (client.records(Offset(0), options), BTreeMap::new());
     loop {
-        let chunk = records.next_chunk().await.expect("it comes back").expect("it goes on");
+        let chunk =
+            records.next_chunk().await.expect("it comes back").expect("the stream continues");
         for record in chunk.records {
             assert_eq!(record.offset, Offset(seen.len() as u64), "in order, and none left out");
             let value = String::from_utf8(record.value.to_vec()).expect("text");
@@ -130,7 +131,7 @@ async fn clients_come_back_and_what_was_acknowledged_is_there_once() {
     let report = verify(dir.path(), &|_| {}).expect("a report");
     assert_eq!(report.verdict(), Verdict::Sound, "{:?}", report.findings);
     let log = LogReader::open(dir.path()).expect("a log");
-    assert_eq!(log.next_offset(), Offset(seen.len() as u64), "the follower saw all there is");
+    assert_eq!(log.next_offset(), Offset(seen.len() as u64), "the tailing reader saw all there is");
     let mut times = BTreeMap::<&str, u64>::new();
     seen.values().for_each(|value| *times.entry(value).or_default() += 1);
     let mut n_checked = 0;

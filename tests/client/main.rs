@@ -10,8 +10,8 @@
 //! - `slow_reader`: many short messages that aren't read
 //! - `kill`: the server killed under load, over and over
 //!
-//! `server` starts a real one, `members` those of a cluster, `fake_service` does to each call what a test chooses, and
-//! `cut_connection` loses answers.
+//! `server` starts a real one, `nodes` a cluster, `fake_service` does to each call what a test chooses, and
+//! `cut_connection` loses responses.
 
 mod append;
 mod appender;
@@ -22,7 +22,7 @@ mod connecting;
 mod cut_connection;
 mod fake_service;
 mod kill;
-mod members;
+mod nodes;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../cluster/nodes.rs"]
 mod nodes;

@@ -13,7 +13,7 @@ const FOLLOW: RecordsOptions =
 async fn next_values(records: &mut Records, n_records: usize) -> Vec<String> {
     let mut values = Vec::new();
     while values.len() < n_records {
-        let chunk = records.next_chunk().await.expect("a server").expect("it goes on");
+        let chunk = records.next_chunk().await.expect("a server").expect("the stream continues");
         let text = chunk.records.iter().map(|record| String::from_utf8_lossy(&record.value).into());
         values.extend(text);
     }
@@ -56,7 +56,7 @@ async fn following_continues_after_a_restart() {
     assert_eq!(next_values(&mut records, 2).await, ["a", "b"]);
     for value in ["c", "d"] {
         server.stop().await;
-        server.start_again();
+        server.restart();
         client.append(batch(&[value], None)).await.expect("appended");
         assert_eq!(next_values(&mut records, 1).await, [value], "neither lost nor twice");
     }
@@ -83,7 +83,7 @@ async fn records_before_damage_are_read_and_those_after_it_on_demand() {
     let at = bytes.windows(7).position(|window| window == b"corrupt").expect("a value");
     bytes[at] ^= 1;
     std::fs::write(&store, bytes).expect("written");
-    server.start_again();
+    server.restart();
     let mut records = client.records(Offset(0), RecordsOptions::default());
     assert_eq!(next_values(&mut records, 1).await, ["before"]);
     let error = records.next_chunk().await.expect_err("damage");
@@ -114,7 +114,7 @@ async fn nothing_comes_before_the_start_time_even_over_a_new_connection() {
         assert!(next.await.is_err(), "a record came too early");
     }
     server.stop().await;
-    server.start_again();
+    server.restart();
     let client = server.client().await;
     client.append(at("early", 2999)).await.expect("appended");
     client.append(at("in time", 3000)).await.expect("appended");

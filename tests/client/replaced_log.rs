@@ -15,7 +15,7 @@ async fn start_empty(server: &mut Server) {
     for entry in fs::read_dir(server.dir()).expect("a directory") {
         fs::remove_file(entry.expect("an entry").path()).expect("removed");
     }
-    server.start_again();
+    server.restart();
 }
 
 async fn append(client: &Client, values: &[&'static str]) {
@@ -24,7 +24,7 @@ async fn append(client: &Client, values: &[&'static str]) {
 
 /// Returns the values of the next chunk, or the error that ends the stream.
 async fn next(records: &mut Records) -> Result<Vec<String>, ClientError> {
-    let chunk = records.next_chunk().await?.expect("it goes on");
+    let chunk = records.next_chunk().await?.expect("the stream continues");
     Ok(chunk.records.iter().map(|record| String::from_utf8_lossy(&record.value).into()).collect())
 }
 
@@ -85,6 +85,6 @@ async fn a_log_that_gave_up_old_records_is_still_the_same() {
     log.append(&proglog::log::Append::new(&large)).expect("an append");
     assert_eq!(log.truncate_before(Offset(1)).expect("a truncated log"), Offset(1));
     drop(log);
-    server.start_again();
+    server.restart();
     assert_eq!(next(&mut records).await.expect("the next record")[0].len(), 1000);
 }

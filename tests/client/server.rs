@@ -49,14 +49,14 @@ impl Server {
         self.running = Some((trigger, task));
     }
 
-    /// Stops the server as a signal would. Its port stays reserved, so that `start_again` gets it.
+    /// Stops the server as a signal would. Its port stays reserved, so that `restart` gets it.
     pub(crate) async fn stop(&mut self) {
         let (trigger, task) = self.running.take().expect("it runs");
         trigger.request();
         task.await.expect("no panic");
     }
 
-    pub(crate) fn start_again(&mut self) {
+    pub(crate) fn restart(&mut self) {
         let socket = TcpSocket::new_v4().expect("a socket");
         socket.set_reuseaddr(true).expect("an option");
         socket.bind(self.address).expect("the same port");

@@ -14,8 +14,8 @@ use tokio::time::timeout;
 use tonic::Code;
 
 use crate::callers::Callers;
-use crate::fake_service::{Fake, Fate, refusal};
-use crate::members::found;
+use crate::fake_service::{Fake, Fate, rejection};
+use crate::nodes::bootstrap;
 use crate::nodes::until;
 use crate::server::{Server, batch, patient};
 
@@ -29,7 +29,7 @@ fn hasty() -> ClientConfig {
 #[tokio::test]
 async fn one_address_leads_to_all_servers_and_back() {
     let (_dir, [mut listed, mut other]) =
-        found(&Protection::default(), |address| address.to_string()).await;
+        bootstrap(&Protection::default(), |address| address.to_string()).await;
     let client = Client::connect(&listed.address.to_string(), patient()).await.expect("a server");
     client.append(batch(&["a"], None)).await.expect("appended");
     listed.hide().await;
@@ -43,14 +43,14 @@ async fn one_address_leads_to_all_servers_and_back() {
 #[tokio::test]
 async fn a_client_learns_while_it_works() {
     let (_dir, [mut listed, _other]) =
-        found(&Protection::default(), |address| address.to_string()).await;
+        bootstrap(&Protection::default(), |address| address.to_string()).await;
     let client = Client::lazy(&listed.address.to_string(), hasty()).expect("an address");
     until("the other server is known", async || {
         client.info(&[]).await.ok()?;
         listed.hide().await;
-        let answer = client.info(&[]).await;
+        let response = client.info(&[]).await;
         listed.show();
-        answer.ok()
+        response.ok()
     })
     .await;
 }
@@ -58,14 +58,14 @@ async fn a_client_learns_while_it_works() {
 #[tokio::test]
 async fn an_address_that_leads_to_another_log_is_not_used() {
     let stranger = Server::start().await;
-    let (_dir, [mut member]) =
-        found(&Protection::default(), |_| stranger.address.to_string()).await;
-    let client = Client::connect(&member.address.to_string(), hasty()).await.expect("a server");
-    member.hide().await;
+    let (_dir, [mut test_node]) =
+        bootstrap(&Protection::default(), |_| stranger.address.to_string()).await;
+    let client = Client::connect(&test_node.address.to_string(), hasty()).await.expect("a server");
+    test_node.hide().await;
     let error = client.append(batch(&["a"], None)).await.expect_err("no server of the cluster");
     assert_eq!(error.code(), "unavailable", "{error}");
     assert_eq!(stranger.client().await.info(&[]).await.expect("a server").next, Offset(0));
-    member.show();
+    test_node.show();
     client.append(batch(&["a"], None)).await.expect("appended by the listed server");
 }
 
@@ -76,11 +76,13 @@ async fn without_tls_only_listed_servers_get_the_token() {
         let learned = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         learned.set_nonblocking(true).expect("an option");
         let address = learned.local_addr().expect("an address");
-        let (_dir, [mut member]) = found(&Protection::default(), |_| address.to_string()).await;
+        let (_dir, [mut test_node]) =
+            bootstrap(&Protection::default(), |_| address.to_string()).await;
         let config = ClientConfig { token, ..hasty() };
-        let client = Client::connect(&member.address.to_string(), config).await.expect("a server");
-        member.hide().await;
-        client.info(&[]).await.expect_err("no server answers");
+        let client =
+            Client::connect(&test_node.address.to_string(), config).await.expect("a server");
+        test_node.hide().await;
+        client.info(&[]).await.expect_err("no server responds");
         assert_eq!(learned.accept().is_ok(), is_reached);
     }
 }
@@ -94,7 +96,7 @@ async fn a_learned_server_has_to_show_its_certificate() {
     // The certificate is for the first of these names.
     for (host, is_used) in [("localhost", true), ("127.0.0.1", false)] {
         let (_dir, [mut listed, _other]) =
-            found(&protection, |address| format!("{host}:{}", address.port())).await;
+            bootstrap(&protection, |address| format!("{host}:{}", address.port())).await;
         let options = ClientTlsOptions { ca: callers.ca(), identity: None, server_name: None };
         let config = ClientConfig {
             tls: Some(Arc::new(ClientTls::load(options).expect("TLS"))),
@@ -104,8 +106,8 @@ async fn a_learned_server_has_to_show_its_certificate() {
         let address = format!("localhost:{}", listed.address.port());
         let client = Client::connect(&address, config).await.expect("a server");
         listed.hide().await;
-        let answer = client.info(&[]).await;
-        assert_eq!(answer.is_ok(), is_used, "{host}: {answer:?}");
+        let response = client.info(&[]).await;
+        assert_eq!(response.is_ok(), is_used, "{host}: {response:?}");
     }
 }
 
@@ -115,7 +117,7 @@ async fn a_machine_that_is_switched_off_holds_nobody_up() {
     silent.bind(([127, 0, 0, 1], 0).into()).expect("a port");
     let address = silent.local_addr().expect("an address");
     let _silent = silent.listen(1).expect("a listener");
-    // Once its queue is full, it answers nobody.
+    // Once its queue is full, it responds to nobody.
     let mut queue = Vec::new();
     while let Ok(connected) = timeout(Duration::from_millis(200), TcpStream::connect(address)).await
     {
@@ -129,29 +131,29 @@ async fn a_machine_that_is_switched_off_holds_nobody_up() {
 }
 
 #[tokio::test]
-async fn a_server_that_refuses_is_left_without_breaking_off_its_calls() {
+async fn a_server_that_rejects_is_left_without_aborting_its_calls() {
     for reason in ["CLOSED", "NO_LEADER", "TAKES_NO_PART"] {
-        let refused = Fate::Refused(Box::new(refusal(Code::Unavailable, reason, &[])));
-        let (refusing, other) = (Fake::with([Fate::DoneLate, refused]), Fake::default());
-        let addresses = format!("{},{}", refusing.serve().await, other.serve().await);
+        let rejected = Fate::Rejected(Box::new(rejection(Code::Unavailable, reason, &[])));
+        let (rejecting, other) = (Fake::with([Fate::DoneLate, rejected]), Fake::default());
+        let addresses = format!("{},{}", rejecting.serve().await, other.serve().await);
         let client = Client::connect(&addresses, patient()).await.expect("a server");
         let first = tokio::spawn({
             let client = client.clone();
             async move { client.append(batch(&["first"], None)).await }
         });
-        refusing.unheard.notified().await;
+        rejecting.unheard.notified().await;
         client.append(batch(&["second"], None)).await.expect("appended by the other server");
         assert_eq!(
-            (refusing.values(), other.values()),
+            (rejecting.values(), other.values()),
             (vec!["first".into()], vec!["second".into()])
         );
-        refusing.late.notify_one();
-        first.await.expect("no panic").expect("its answer");
+        rejecting.late.notify_one();
+        first.await.expect("no panic").expect("its response");
     }
 }
 
 #[tokio::test]
-async fn a_stream_goes_on_elsewhere_when_its_server_has_failed() {
+async fn a_stream_fails_over_when_its_server_has_failed() {
     let (failing, other) = (Fake::default(), Fake::default());
     let record = |(value, offset): (&str, u64)| v1::Record {
         offset,
@@ -174,16 +176,17 @@ async fn a_stream_goes_on_elsewhere_when_its_server_has_failed() {
 
 #[tokio::test]
 async fn a_listed_server_of_another_cluster_is_not_used() {
-    let (_dir, [mut member]) = found(&Protection::default(), |address| address.to_string()).await;
+    let (_dir, [mut test_node]) =
+        bootstrap(&Protection::default(), |address| address.to_string()).await;
     let (_other_dir, [stranger]) =
-        found(&Protection::default(), |address| address.to_string()).await;
-    let addresses = format!("{},{}", member.address, stranger.address);
+        bootstrap(&Protection::default(), |address| address.to_string()).await;
+    let addresses = format!("{},{}", test_node.address, stranger.address);
     let client = Client::connect(&addresses, hasty()).await.expect("a server");
     client.append(batch(&["a"], None)).await.expect("appended");
-    member.hide().await;
+    test_node.hide().await;
     client.append(batch(&["b"], None)).await.expect_err("no server of the cluster");
     let stranger = Client::connect(&stranger.address.to_string(), hasty()).await;
     assert_eq!(stranger.expect("a server").info(&[]).await.expect("its log").next, Offset(0));
-    member.show();
+    test_node.show();
     client.append(batch(&["b"], None)).await.expect("appended by the server that is back");
 }

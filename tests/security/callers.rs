@@ -171,7 +171,7 @@ fn authority_named(name: &str) -> CertifiedIssuer<'static, KeyPair> {
     let mut params = named(name);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let key = KeyPair::generate().expect("a key");
-    CertifiedIssuer::self_signed(params, key).expect("an authority")
+    CertifiedIssuer::self_signed(params, key).expect("a CA")
 }
 
 fn named(name: &str) -> CertificateParams {

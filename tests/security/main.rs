@@ -1,7 +1,7 @@
 //! Who gets in: every route and every method, for every kind of caller, over TLS and mutual TLS.
 //!
 //! - `matrix`: each route and method with each caller; one that isn't listed fails the test
-//! - `reloads`: certificates and policies replaced while requests are under way
+//! - `reloads`: certificates and policies replaced while requests are in flight
 //! - `streams`: a stream ends when its caller may have no more of it
 //!
 //! `callers` makes certificates and tokens, good and bad; `server` is a protected one.

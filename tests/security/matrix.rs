@@ -137,7 +137,7 @@ fn with_certificates(callers: &Callers) -> Vec<Kind> {
     let kind = |name: &str, files, is| (format!("certificate: {name}"), files, None, is);
     vec![
         kind("none", None, Identity::NoConnection),
-        kind("of another authority", Some(callers.of_another_authority()), Identity::NoConnection),
+        kind("of another CA", Some(callers.of_another_authority()), Identity::NoConnection),
         kind("expired", Some(callers.expired()), Identity::NoConnection),
         kind("not yet valid", Some(callers.not_yet_valid()), Identity::NoConnection),
         kind("self-signed", Some(callers.self_signed()), Identity::NoConnection),
@@ -165,7 +165,7 @@ fn of_code(code: Code) -> Outcome {
     }
 }
 
-/// Makes all requests as one kind of caller, and collects the messages of refusals in `said`.
+/// Makes all requests as one kind of caller, and collects the messages of rejections in `said`.
 async fn try_all(
     server: &Server,
     callers: &Callers,
@@ -176,22 +176,22 @@ async fn try_all(
     let caller = Caller::new(server, callers, certificate.clone(), authorization.as_deref());
     for (method, path, needs) in ROUTES.into_iter().chain(ELSEWHERE) {
         let path = path.replace("{offset}", "0");
-        let answer = caller.http(method, &path).await;
+        let response = caller.http(method, &path).await;
         let outcome =
-            answer.as_ref().map_or(Outcome::NoConnection, |(status, _)| of_status(*status));
+            response.as_ref().map_or(Outcome::NoConnection, |(status, _)| of_status(*status));
         assert_eq!(outcome, expected(*is, needs), "{name}: {method} {path}");
-        let refused = matches!(outcome, Outcome::Unauthenticated | Outcome::Denied);
-        if let Some((status, body)) = answer.filter(|_| refused && method != "HEAD") {
+        let rejected = matches!(outcome, Outcome::Unauthenticated | Outcome::Denied);
+        if let Some((status, body)) = response.filter(|_| rejected && method != "HEAD") {
             let before = said.entry(format!("HTTP {status}")).or_insert_with(|| body.clone());
             assert_eq!(*before, body, "{name}: {method} {path}");
         }
     }
     for (path, needs) in METHODS {
-        let answer = caller.grpc(path).await;
-        let outcome = answer.as_ref().map_or(Outcome::NoConnection, |(code, _)| of_code(*code));
-        assert_eq!(outcome, expected(*is, needs), "{name}: {path}: {answer:?}");
-        let refused = matches!(outcome, Outcome::Unauthenticated | Outcome::Denied);
-        if let Some((code, message)) = answer.ok().filter(|_| refused) {
+        let response = caller.grpc(path).await;
+        let outcome = response.as_ref().map_or(Outcome::NoConnection, |(code, _)| of_code(*code));
+        assert_eq!(outcome, expected(*is, needs), "{name}: {path}: {response:?}");
+        let rejected = matches!(outcome, Outcome::Unauthenticated | Outcome::Denied);
+        if let Some((code, message)) = response.ok().filter(|_| rejected) {
             let before = said.entry(format!("{code:?}")).or_insert_with(|| message.clone());
             assert_eq!(*before, message, "{name}: {path}");
         }
@@ -205,9 +205,9 @@ async fn try_everybody(mode: Mode, kinds: impl FnOnce(&Callers) -> Vec<Kind>) {
     for kind in kinds(&callers) {
         try_all(&server, &callers, &kind, &mut said).await;
     }
-    // The message of a refusal is the same for all callers and requests, so it reveals nothing.
-    let refusals: Vec<_> = said.keys().map(String::as_str).collect();
-    assert_eq!(refusals, ["HTTP 401", "HTTP 403", "PermissionDenied", "Unauthenticated"]);
+    // The message of a rejection is the same for all callers and requests, so it reveals nothing.
+    let rejections: Vec<_> = said.keys().map(String::as_str).collect();
+    assert_eq!(rejections, ["HTTP 401", "HTTP 403", "PermissionDenied", "Unauthenticated"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,7 +221,7 @@ async fn certificates() {
     let mode = Mode { certificates: true, tokens: false };
     try_everybody(mode, |callers| {
         let mut kinds = with_certificates(callers);
-        // Where tokens aren't accepted, a request with a token is refused, even if it has a good certificate.
+        // Where tokens aren't accepted, a request with a token is rejected, even if it has a good certificate.
         let token = Some(format!("Bearer {}", callers.token("root")));
         kinds.push(("both".to_owned(), Some(callers.client("root")), token, Identity::Unknown));
         kinds
@@ -247,7 +247,7 @@ async fn nothing_is_missing_from_the_lists() {
     let server = Server::start(&callers, mode, POLICY).await;
     let token = format!("Bearer {}", callers.token("root"));
     let caller = Caller::new(&server, &callers, None, Some(&token));
-    let (status, document) = caller.http("GET", "/openapi.json").await.expect("an answer");
+    let (status, document) = caller.http("GET", "/openapi.json").await.expect("a response");
     assert_eq!(status, 200);
     let document: serde_json::Value = serde_json::from_str(&document).expect("JSON");
     let mut documented = Vec::new();

@@ -1,4 +1,4 @@
-//! Certificates and policies that change while requests are under way: no request fails, and the new files are in
+//! Certificates and policies that change while requests are in flight: no request fails, and the new files are in
 //! force at once.
 
 use std::sync::Arc;
@@ -17,23 +17,23 @@ async fn nothing_fails_while_files_are_swapped() {
     let callers = Callers::new();
     let mode = Mode { certificates: true, tokens: false };
     let server = Server::start(&callers, mode, POLICY).await;
-    let (done, n_answers) = (Arc::new(AtomicBool::new(false)), AtomicU64::new(0));
+    let (done, n_responses) = (Arc::new(AtomicBool::new(false)), AtomicU64::new(0));
     let root = callers.client("root");
     let call = async {
         let caller = Caller::new(&server, &callers, Some(root.clone()), None);
         while !done.load(Ordering::Acquire) {
-            let (status, body) = caller.http("GET", "/v1/records/0").await.expect("an answer");
+            let (status, body) = caller.http("GET", "/v1/records/0").await.expect("a response");
             assert_eq!(status, 200, "{body}");
-            let (code, message) = caller.grpc("/log.v1.Log/Consume").await.expect("an answer");
+            let (code, message) = caller.grpc("/log.v1.Log/Consume").await.expect("a response");
             assert_eq!(code, tonic::Code::Ok, "{message}");
-            n_answers.fetch_add(2, Ordering::AcqRel);
+            n_responses.fetch_add(2, Ordering::AcqRel);
         }
     };
     let swap = async {
         let tls = server.protection.tls.clone().expect("TLS");
         let guard = server.protection.guard.clone().expect("a guard");
         for round in 0..10 {
-            let before = n_answers.load(Ordering::Acquire);
+            let before = n_responses.load(Ordering::Acquire);
             callers.server("server");
             assert_eq!(tls.reload_if_changed(), Reloaded::Changed);
             write(&callers.path("policy.csv"), &format!("{POLICY}p, new{round}, *, consume\n"));
@@ -41,8 +41,8 @@ async fn nothing_fails_while_files_are_swapped() {
             // The subject that the new policy adds is accepted, and so are those of the old one.
             let new =
                 Caller::new(&server, &callers, Some(callers.client(&format!("new{round}"))), None);
-            assert_eq!(new.http("GET", "/v1/records/0").await.expect("an answer").0, 200);
-            while n_answers.load(Ordering::Acquire) < before + 4 {
+            assert_eq!(new.http("GET", "/v1/records/0").await.expect("a response").0, 200);
+            while n_responses.load(Ordering::Acquire) < before + 4 {
                 tokio::task::yield_now().await;
             }
         }
@@ -63,5 +63,5 @@ async fn files_that_can_not_be_used_change_nothing() {
     assert_eq!(tls.reload_if_changed(), Reloaded::Refused);
     let guard = server.protection.guard.clone().expect("a guard");
     assert!(matches!(guard.reload_if_changed()[1], Reload::Refused(_)));
-    assert_eq!(caller.http("GET", "/v1/records/0").await.expect("an answer").0, 200);
+    assert_eq!(caller.http("GET", "/v1/records/0").await.expect("a response").0, 200);
 }

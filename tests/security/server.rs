@@ -114,10 +114,10 @@ impl<'a> Caller<'a> {
         Caller { server, tls, https, token: authorization.map(str::to_owned) }
     }
 
-    /// Makes a request over HTTP, and returns status and body; `None` if the connection is refused.
+    /// Makes a request over HTTP, and returns status and body; `None` if the connection is rejected.
     pub(crate) async fn http(&self, method: &str, path: &str) -> Option<(u16, String)> {
-        let answer = timeout(PATIENCE, self.http_in_time(method, path)).await;
-        answer.expect("an answer, or the end of the connection")
+        let response = timeout(PATIENCE, self.http_in_time(method, path)).await;
+        response.expect("a response, or the end of the connection")
     }
 
     async fn http_in_time(&self, method: &str, path: &str) -> Option<(u16, String)> {
@@ -132,20 +132,20 @@ impl<'a> Caller<'a> {
             token.unwrap_or_default()
         );
         stream.write_all(head.as_bytes()).await.ok()?;
-        let mut answer = Vec::new();
-        let read = stream.read_to_end(&mut answer).await;
-        let answer = String::from_utf8(answer).expect("text");
-        if answer.is_empty() {
-            assert!(read.is_err(), "an empty answer");
+        let mut response = Vec::new();
+        let read = stream.read_to_end(&mut response).await;
+        let response = String::from_utf8(response).expect("text");
+        if response.is_empty() {
+            assert!(read.is_err(), "an empty response");
             return None;
         }
-        let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+        let (head, body) = response.split_once("\r\n\r\n").expect("a head");
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
         Some((status.expect("a status"), body.to_owned()))
     }
 
     /// Calls a gRPC method with an empty message, and returns the code and message of its status; `Err` if the
-    /// connection is refused.
+    /// connection is rejected.
     pub(crate) async fn grpc(&self, path: &str) -> Result<(Code, String), String> {
         let endpoint =
             Endpoint::from_shared(format!("https://localhost:{}", self.server.grpc.port()));
@@ -159,11 +159,11 @@ impl<'a> Caller<'a> {
         }
         let method = path.parse().expect("a path");
         let call = async {
-            let mut answers = client.server_streaming(request, method, Raw).await?.into_inner();
-            answers.message().await
+            let mut responses = client.server_streaming(request, method, Raw).await?.into_inner();
+            responses.message().await
         };
-        let answer = timeout(PATIENCE, call).await;
-        match answer.unwrap_or_else(|_| panic!("no answer from {path}")) {
+        let response = timeout(PATIENCE, call).await;
+        match response.unwrap_or_else(|_| panic!("no response from {path}")) {
             Ok(_) => Ok((Code::Ok, String::new())),
             Err(status) if is_of_transport(&status) => Err(format!("{status:?}")),
             Err(status) => Ok((status.code(), status.message().to_owned())),
@@ -172,7 +172,7 @@ impl<'a> Caller<'a> {
 }
 
 /// Creates a client for one call, which drops the channel as soon as that has the call. If the server closes the
-/// connection at that moment, as it does with a refused caller, hyper may not return the call's error until the
+/// connection at that moment, as it does with a rejected caller, hyper may not return the call's error until the
 /// channel is dropped (<https://github.com/hyperium/hyper/issues/4122>).
 fn for_one_call(channel: Channel) -> Grpc<impl GrpcService<Body, ResponseBody = Body>> {
     let mut channel = Some(channel);
@@ -189,7 +189,7 @@ fn https(callers: &Callers, identity: Option<&IdentityFiles>) -> ClientConfig {
     };
     let mut roots = RootCertStore::empty();
     for certificate in certificates(&callers.ca()) {
-        roots.add(certificate).expect("an authority");
+        roots.add(certificate).expect("a CA");
     }
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ClientConfig::builder_with_provider(provider);
@@ -204,7 +204,7 @@ fn https(callers: &Callers, identity: Option<&IdentityFiles>) -> ClientConfig {
     }
 }
 
-/// Whether a status comes from the transport. A refused client certificate causes one when the connection is first
+/// Whether a status comes from the transport. A rejected client certificate causes one when the connection is first
 /// used.
 fn is_of_transport(status: &Status) -> bool {
     std::error::Error::source(status).is_some()

@@ -21,9 +21,9 @@ async fn client(server: &Server, callers: &Callers, token: &str) -> Client {
     Client::connect(&address, config).await.expect("connected")
 }
 
-/// Follows the log while records are appended, until the follower is refused, and returns the code of its error. Calls
+/// Follows the log while records are appended, until the tailing reader is rejected, and returns the code of its error. Calls
 /// `meanwhile` after the first record.
-async fn followed_until_refused(
+async fn followed_until_rejected(
     server: &Server,
     client: &Client,
     meanwhile: impl FnOnce(),
@@ -52,7 +52,7 @@ async fn a_stream_ends_when_its_permission_does() {
         let guard = server.protection.guard.clone().expect("a guard");
         assert_eq!(guard.reload_if_changed()[1], Reload::Reloaded);
     };
-    assert_eq!(followed_until_refused(&server, &client, revoke).await, "permission_denied");
+    assert_eq!(followed_until_rejected(&server, &client, revoke).await, "permission_denied");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -62,7 +62,7 @@ async fn a_stream_ends_when_its_token_does() {
     // The server accepts tokens until 30 seconds after they expire, so this one is valid for 2 more seconds.
     let token = callers.token_until("root", now_s() - 28);
     let client = client(&server, &callers, &token).await;
-    assert_eq!(followed_until_refused(&server, &client, || ()).await, "unauthenticated");
+    assert_eq!(followed_until_rejected(&server, &client, || ()).await, "unauthenticated");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,8 +74,8 @@ async fn an_acknowledgement_is_the_last_one_when_the_permission_is_gone() {
     write(&callers.path("policy.csv"), "p, root, *, consume\n");
     let guard = server.protection.guard.clone().expect("a guard");
     assert_eq!(guard.reload_if_changed()[1], Reload::Reloaded);
-    let refused = client.append(Batch::of(NewRecord::new("bad"))).await.expect_err("refused");
-    assert_eq!(refused.code(), "permission_denied");
+    let rejected = client.append(Batch::of(NewRecord::new("bad"))).await.expect_err("rejected");
+    assert_eq!(rejected.code(), "permission_denied");
     assert_eq!(server.log.info().next, Offset(2));
 }
 
@@ -96,25 +96,25 @@ async fn a_stream_of_appends_ends_when_its_permission_does() {
     let token = format!("Bearer {}", callers.token("root")).parse().expect("a header");
     request.metadata_mut().insert("authorization", token);
     let mut calls = v1::log_client::LogClient::new(channel.expect("connected"));
-    let answers = calls.produce_stream(request).await.expect("a stream");
-    let mut answers = answers.into_inner();
+    let responses = calls.produce_stream(request).await.expect("a stream");
+    let mut responses = responses.into_inner();
     let record = |value: &'static str| v1::ProduceRequest {
         record: Some(v1::Record { value: value.into(), ..v1::Record::default() }),
         expected_offset: None,
     };
     sender.send(record("may")).await.expect("sent");
-    assert_eq!(answers.message().await.expect("an answer").expect("one").offset, 1);
+    assert_eq!(responses.message().await.expect("a response").expect("one").offset, 1);
     write(&callers.path("policy.csv"), "p, root, *, consume\n");
     let guard = server.protection.guard.clone().expect("a guard");
     assert_eq!(guard.reload_if_changed()[1], Reload::Reloaded);
     // The permission is checked once a second. Until the next check, appends are accepted.
-    let refused = loop {
+    let rejected = loop {
         let next = server.log.info().next;
         let _ = sender.send(record("may not")).await;
-        match timeout(PATIENCE, answers.message()).await.expect("an answer") {
-            Ok(answer) => assert_eq!(answer.expect("one").offset, next.0),
+        match timeout(PATIENCE, responses.message()).await.expect("a response") {
+            Ok(response) => assert_eq!(response.expect("one").offset, next.0),
             Err(status) => break (status.code(), next),
         }
     };
-    assert_eq!(refused, (tonic::Code::PermissionDenied, server.log.info().next));
+    assert_eq!(rejected, (tonic::Code::PermissionDenied, server.log.info().next));
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::serving::Serving;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_is_one_line_with_its_offset_and_the_bytes_of_its_answer() {
+async fn a_call_is_one_line_with_its_offset_and_the_bytes_of_its_response() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
     command.args(["-v", "--log-format", "json", "serve", "--http-addr", "127.0.0.1:0"]);

@@ -95,20 +95,20 @@ async fn listener() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) content_type: String,
     pub(crate) text: String,
 }
 
-pub(crate) async fn scrape(server: SocketAddr, accept: &str) -> Answer {
-    let answer = send(server, "GET", "/metrics", accept).await;
-    assert_eq!(answer.status, 200);
-    answer
+pub(crate) async fn scrape(server: SocketAddr, accept: &str) -> HttpResponse {
+    let response = send(server, "GET", "/metrics", accept).await;
+    assert_eq!(response.status, 200);
+    response
 }
 
 /// Sends a request with one byte as its body, on a new connection.
-async fn send(server: SocketAddr, method: &str, path: &str, accept: &str) -> Answer {
+async fn send(server: SocketAddr, method: &str, path: &str, accept: &str) -> HttpResponse {
     send_with(server, method, path, &format!("Accept: {accept}\r\n")).await
 }
 
@@ -118,7 +118,7 @@ pub(crate) async fn send_with(
     method: &str,
     path: &str,
     headers: &str,
-) -> Answer {
+) -> HttpResponse {
     let mut stream = TcpStream::connect(server).await.expect("connected");
     let request = format!(
         "{method} {path} HTTP/1.1\r\nHost: localhost\r\n{headers}Connection: close\r\n\
@@ -127,9 +127,9 @@ pub(crate) async fn send_with(
     stream.write_all(request.as_bytes()).await.expect("sent");
     let mut bytes = String::new();
     timeout(PATIENCE, stream.read_to_string(&mut bytes)).await.expect("in time").expect("text");
-    let (head, text) = bytes.split_once("\r\n\r\n").expect("an answer");
+    let (head, text) = bytes.split_once("\r\n\r\n").expect("a response");
     let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status");
     let content_type = head.lines().find_map(|line| line.strip_prefix("content-type: "));
     let content_type = content_type.unwrap_or_default().to_owned();
-    Answer { status, content_type, text: text.to_owned() }
+    HttpResponse { status, content_type, text: text.to_owned() }
 }

@@ -44,7 +44,7 @@ fn named<'a>(spans: &'a [Span], name: &str) -> &'a Span {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_append_is_traced_from_the_caller_to_the_device() {
+async fn an_append_is_traced_from_the_caller_to_the_disk() {
     let (collector, address) = Collector::start().await;
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(&dir, address);
@@ -90,7 +90,7 @@ async fn a_call_of_grpc_is_traced_until_its_end() {
     assert!(format!("{code:?}").contains("\"OK\""), "{code:?}");
 }
 
-/// Starts two servers that hold one log. The first one follows.
+/// Starts a cluster of two nodes. The first is the follower.
 async fn serve_together(dir: &TempDir, collector: SocketAddr) -> [Serving; 2] {
     let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").expect("a port"));
     let [a, b] = free.map(|listener| listener.local_addr().expect("an address"));
@@ -127,8 +127,8 @@ async fn an_append_is_traced_from_the_server_that_was_asked_to_the_leader() {
     let servers = serve_together(&dir, address).await;
     let traceparent = format!("traceparent: 00-{TRACE}-{CALLER}-01\r\ntracestate: x=y\r\n");
     for server in &servers {
-        let answer = send_with(server.http, "POST", "/v1/records", &traceparent).await;
-        assert_eq!(answer.status, 201, "{}", answer.text);
+        let response = send_with(server.http, "POST", "/v1/records", &traceparent).await;
+        assert_eq!(response.status, 201, "{}", response.text);
     }
     let stop = |server: Serving| tokio::task::spawn_blocking(move || server.stop(Signal::TERM));
     for stopped in servers.map(stop) {
@@ -201,7 +201,7 @@ async fn traces_go_by_tls_if_the_endpoint_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_protocol_that_is_not_there_is_refused_at_the_start() {
+async fn a_protocol_that_is_not_there_is_rejected_at_the_start() {
     let (collector, address) = Collector::start().await;
     let dir = tempfile::tempdir().expect("a directory");
     let endpoint = format!("http://{address}");

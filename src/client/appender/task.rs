@@ -15,13 +15,13 @@ const MAX_LINGER: Duration = Duration::from_secs(365 * 86_400);
 #[derive(Debug)]
 pub(super) struct QueuedRecord {
     pub(super) record: NewRecord,
-    pub(super) answer: oneshot::Sender<Result<Offset, ClientError>>,
-    pub(super) room: Room,
+    pub(super) reply: oneshot::Sender<Result<Offset, ClientError>>,
+    pub(super) permits: Permits,
 }
 
 /// The room that a record takes until it is acknowledged.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct Permits {
     pub(super) _record: OwnedSemaphorePermit,
     pub(super) _bytes: OwnedSemaphorePermit,
 }
@@ -70,14 +70,14 @@ impl AppendTask {
 
     pub(super) async fn run(mut self) {
         loop {
-            let end = self.gather().await;
+            let end = self.collect_batch().await;
             let batch = std::mem::take(&mut self.batch);
             self.batch_bytes = 0;
             self.append(batch).await;
             match end {
                 BatchEnd::Complete => {}
-                BatchEnd::Flush(answer) => {
-                    let _ = answer.send(self.failed.clone().map_or(Ok(()), Err));
+                BatchEnd::Flush(reply) => {
+                    let _ = reply.send(self.failed.clone().map_or(Ok(()), Err));
                 }
                 BatchEnd::Closed => return,
             }
@@ -85,7 +85,7 @@ impl AppendTask {
     }
 
     /// Gathers a batch, until it is full, has lingered long enough, or is flushed.
-    async fn gather(&mut self) -> BatchEnd {
+    async fn collect_batch(&mut self) -> BatchEnd {
         if let Some(next) = self.next.take() {
             self.push(next);
         }
@@ -102,12 +102,12 @@ impl AppendTask {
                 }
             };
             match command {
-                Some(Command::Append(queued)) if self.has_room_for(&queued) => self.push(queued),
+                Some(Command::Append(queued)) if self.fits(&queued) => self.push(queued),
                 Some(Command::Append(queued)) => {
                     self.next = Some(queued);
                     return BatchEnd::Complete;
                 }
-                Some(Command::Flush(answer)) => return BatchEnd::Flush(answer),
+                Some(Command::Flush(reply)) => return BatchEnd::Flush(reply),
                 None => return BatchEnd::Closed,
             }
             deadline.get_or_insert_with(|| Instant::now() + self.config.linger);
@@ -119,7 +119,7 @@ impl AppendTask {
         self.batch.len() >= self.config.max_batch_records.max(1)
     }
 
-    fn has_room_for(&self, queued: &QueuedRecord) -> bool {
+    fn fits(&self, queued: &QueuedRecord) -> bool {
         let bytes = self.batch_bytes.saturating_add(queued.record.content_bytes());
         self.batch.is_empty() || bytes <= self.config.max_batch_bytes
     }
@@ -161,19 +161,19 @@ impl AppendTask {
 
     fn fail(&mut self, part: Vec<QueuedRecord>, error: ClientError) {
         self.failed.get_or_insert_with(|| error.clone());
-        for QueuedRecord { answer, room, .. } in part {
-            drop(room);
+        for QueuedRecord { reply, permits, .. } in part {
+            drop(permits);
             // Sending fails if the caller doesn't wait for the answer.
-            let _ = answer.send(Err(error.clone()));
+            let _ = reply.send(Err(error.clone()));
         }
     }
 }
 
 fn acknowledge(part: Vec<QueuedRecord>, appended: &Appended) {
     let offsets = (appended.first_offset.0..).map(Offset);
-    for (QueuedRecord { answer, room, .. }, offset) in part.into_iter().zip(offsets) {
-        drop(room);
-        let _ = answer.send(Ok(offset));
+    for (QueuedRecord { reply, permits, .. }, offset) in part.into_iter().zip(offsets) {
+        drop(permits);
+        let _ = reply.send(Ok(offset));
     }
 }
 

@@ -51,8 +51,8 @@ impl AccessList {
     #[must_use]
     #[doc(hidden)]
     pub fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
-        let answer = self.rules.get().decide(subject, log, action);
-        Decision { allowed: answer.allowed, rule: answer.rule }
+        let evaluation = self.rules.get().decide(subject, log, action);
+        Decision { allowed: evaluation.allowed, rule: evaluation.rule }
     }
 
     /// Loads the files again if they changed. If they can't be used, the old rules stay. Call this every second. It
@@ -161,22 +161,22 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_that_is_none_is_refused_where_it_stands() {
+    fn an_expression_that_is_none_is_rejected_where_it_stands() {
         let model = DEFAULT_MODEL.replace("r.sub == p.sub", "regexMatch(r.sub, p.sub)");
         // The bad rule is for another action than the first one, so most requests would never meet it.
         let (_dir, list) = open("p, .*, *, produce\np, a(, *, consume\n", Some(&model));
-        let said = list.expect_err("refused").to_string();
+        let said = list.expect_err("rejected").to_string();
         assert!(said.contains("policy.csv:2: `a(` is no expression for `regexMatch`"), "{said}");
     }
 
     #[test]
     fn files_that_are_not_there_or_make_no_sense_are_named() {
         let (_dir, list) = open("p, root, *, produce\n", Some("nonsense"));
-        let said = list.expect_err("refused").to_string();
+        let said = list.expect_err("rejected").to_string();
         assert!(said.contains("model.conf: "), "{said}");
         let policy_file = PathBuf::from("/nowhere/policy.csv");
         let missing = AccessList::open(AccessListConfig { policy_file, model_file: None });
-        let said = missing.expect_err("refused").to_string();
+        let said = missing.expect_err("rejected").to_string();
         assert!(said.starts_with("can't read /nowhere/policy.csv: "), "{said}");
     }
 }

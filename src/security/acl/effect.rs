@@ -15,11 +15,11 @@ thread_local! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     /// One rule that allows is enough. Policies have no rules that deny.
-    SomeAllows,
+    AllowOverride,
     /// One rule that allows is enough, unless another denies.
-    NoneDenies,
+    DenyOverride,
     /// The first matching rule decides.
-    First,
+    Priority,
 }
 
 impl Effect {
@@ -27,9 +27,9 @@ impl Effect {
     pub(super) fn parse(expression: &str) -> Option<Effect> {
         let expression: String = expression.split_whitespace().collect();
         match expression.as_str() {
-            "some(where(p_eft==allow))" => Some(Effect::SomeAllows),
-            "some(where(p_eft==allow))&&!some(where(p_eft==deny))" => Some(Effect::NoneDenies),
-            "priority(p_eft)||deny" => Some(Effect::First),
+            "some(where(p_eft==allow))" => Some(Effect::AllowOverride),
+            "some(where(p_eft==allow))&&!some(where(p_eft==deny))" => Some(Effect::DenyOverride),
+            "priority(p_eft)||deny" => Some(Effect::Priority),
             _ => None,
         }
     }
@@ -66,11 +66,11 @@ impl EffectorStream for Stream {
         let rule = self.next_rule;
         self.next_rule += 1;
         match (self.effect, kind) {
-            (_, EffectKind::Indeterminate) | (Effect::SomeAllows, EffectKind::Deny) => false,
+            (_, EffectKind::Indeterminate) | (Effect::AllowOverride, EffectKind::Deny) => false,
             (effect, EffectKind::Allow) => {
                 self.allowed = true;
                 self.decided_by.get_or_insert(rule);
-                effect != Effect::NoneDenies
+                effect != Effect::DenyOverride
             }
             (_, EffectKind::Deny) => {
                 (self.allowed, self.decided_by) = (false, Some(rule));
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn what_no_rule_allows_is_denied() {
-        for effect in [Effect::SomeAllows, Effect::NoneDenies, Effect::First] {
+        for effect in [Effect::AllowOverride, Effect::DenyOverride, Effect::Priority] {
             assert_eq!(decide(effect, &[]), (false, None));
             assert_eq!(decide(effect, &[Indeterminate]), (false, None));
             assert_eq!(decide(effect, &[Indeterminate, Allow, Allow]), (true, Some(1)));
@@ -103,17 +103,17 @@ mod tests {
 
     #[test]
     fn a_rule_that_denies_wins_or_the_first_does() {
-        assert_eq!(decide(Effect::SomeAllows, &[Deny, Allow]), (true, Some(1)));
-        assert_eq!(decide(Effect::NoneDenies, &[Allow, Deny]), (false, Some(1)));
-        assert_eq!(decide(Effect::NoneDenies, &[Deny, Allow]), (false, Some(0)));
-        assert_eq!(decide(Effect::First, &[Allow, Deny]), (true, Some(0)));
-        assert_eq!(decide(Effect::First, &[Indeterminate, Deny, Allow]), (false, Some(1)));
+        assert_eq!(decide(Effect::AllowOverride, &[Deny, Allow]), (true, Some(1)));
+        assert_eq!(decide(Effect::DenyOverride, &[Allow, Deny]), (false, Some(1)));
+        assert_eq!(decide(Effect::DenyOverride, &[Deny, Allow]), (false, Some(0)));
+        assert_eq!(decide(Effect::Priority, &[Allow, Deny]), (true, Some(0)));
+        assert_eq!(decide(Effect::Priority, &[Indeterminate, Deny, Allow]), (false, Some(1)));
     }
 
     #[test]
     fn effects_that_allow_by_default_are_not_known() {
-        assert_eq!(Effect::parse("some(where (p_eft == allow))"), Some(Effect::SomeAllows));
-        assert_eq!(Effect::parse("priority(p_eft) || deny"), Some(Effect::First));
+        assert_eq!(Effect::parse("some(where (p_eft == allow))"), Some(Effect::AllowOverride));
+        assert_eq!(Effect::parse("priority(p_eft) || deny"), Some(Effect::Priority));
         for expression in ["!some(where (p_eft == deny))", "", "allow"] {
             assert_eq!(Effect::parse(expression), None, "{expression}");
         }

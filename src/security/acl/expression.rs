@@ -104,22 +104,22 @@ mod tests {
     fn the_fields_with_expressions_are_found() {
         let matcher =
             r#"regexMatch(r_sub, p_sub) && (keyMatch2 (lower(r_obj, 1),p_obj)) || r_act == p_act"#;
-        let expressions = Expressions::of(matcher).expect("sound");
-        for (field, value, is_sound) in [
+        let expressions = Expressions::of(matcher).expect("valid");
+        for (field, value, is_valid) in [
             ("sub", "(a|b).*", true),
             ("sub", "(", false),
             ("obj", "/logs/:name/*", true),
             ("obj", "/logs/(", false),
             ("act", "(", true),
         ] {
-            assert_eq!(expressions.check(field, value).is_ok(), is_sound, "{field} {value}");
+            assert_eq!(expressions.check(field, value).is_ok(), is_valid, "{field} {value}");
         }
-        let of_braces = Expressions::of("keyMatch5(r_obj, p_obj)").expect("sound");
-        of_braces.check("obj", "/logs/{name}").expect("sound");
+        let of_braces = Expressions::of("keyMatch5(r_obj, p_obj)").expect("valid");
+        of_braces.check("obj", "/logs/{name}").expect("valid");
         for bad in ["/logs/{}", "/a/{x}({y}"] {
             of_braces.check("obj", bad).expect_err(bad);
         }
-        let said = expressions.check("sub", "a(").expect_err("refused");
+        let said = expressions.check("sub", "a(").expect_err("rejected");
         assert_eq!(said, "`a(` is no expression for `regexMatch`: unclosed group");
     }
 

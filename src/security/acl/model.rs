@@ -78,7 +78,7 @@ fn assertion<'a>(model: &'a DefaultModel, name: &str) -> Option<&'a Assertion> {
 mod tests {
     use super::*;
 
-    fn refusal(from: &str, to: &str) -> String {
+    fn rejection(from: &str, to: &str) -> String {
         let text = DEFAULT_MODEL.replace(from, to);
         assert_ne!(text, DEFAULT_MODEL, "{from}");
         Model::parse(&text).err().unwrap_or_else(|| panic!("{to} was taken"))
@@ -87,31 +87,33 @@ mod tests {
     #[test]
     fn the_model_of_the_original_is_taken() {
         let model = Model::parse(DEFAULT_MODEL).expect("a model");
-        assert_eq!(model.effect, Effect::SomeAllows);
+        assert_eq!(model.effect, Effect::AllowOverride);
         assert_eq!(model.fields("p"), Some(vec!["sub", "obj", "act"]));
         assert_eq!(model.fields("g"), None);
         assert!(model.knows_action("produce") && !model.knows_action("*"));
     }
 
     #[test]
-    fn a_model_that_makes_no_sense_here_is_refused() {
-        assert!(refusal("r = sub, obj, act", "r = sub, act").contains("r = sub, obj, act"));
-        assert!(refusal("p = sub, obj, act\n", "q = sub\n").contains("[policy_definition] p"));
-        assert!(refusal("m = r", "n = r").contains("[matchers] m"));
-        assert!(refusal("e = some", "f = some").contains("[policy_effect] e"));
-        assert!(refusal("some(where (p.eft == allow))", "allow").contains("effect"));
-        assert!(refusal("[matchers]", "[role_definition]\ng = _\n[matchers]").contains("roles"));
+    fn a_model_that_makes_no_sense_here_is_rejected() {
+        assert!(rejection("r = sub, obj, act", "r = sub, act").contains("r = sub, obj, act"));
+        assert!(rejection("p = sub, obj, act\n", "q = sub\n").contains("[policy_definition] p"));
+        assert!(rejection("m = r", "n = r").contains("[matchers] m"));
+        assert!(rejection("e = some", "f = some").contains("[policy_effect] e"));
+        assert!(rejection("some(where (p.eft == allow))", "allow").contains("effect"));
+        assert!(rejection("[matchers]", "[role_definition]\ng = _\n[matchers]").contains("roles"));
         assert!(Model::parse("").is_err());
         assert!(Model::parse("p, root, *, produce").is_err());
     }
 
     #[test]
-    fn an_allowing_default_is_refused() {
+    fn an_allowing_default_is_rejected() {
         let to = "!some(where (p.eft == deny))";
-        assert!(refusal("some(where (p.eft == allow))", to).contains("no rule allows"));
+        assert!(rejection("some(where (p.eft == allow))", to).contains("no rule allows"));
         // That effect orders rules by the hierarchy of roles, which isn't supported.
         let to = "subjectPriority(p.eft) || deny";
-        assert!(refusal("some(where (p.eft == allow))", to).contains("`priority(p.eft) || deny`"));
+        assert!(
+            rejection("some(where (p.eft == allow))", to).contains("`priority(p.eft) || deny`")
+        );
     }
 
     #[test]

@@ -105,7 +105,7 @@ fn check(fields: &[String], model: &Model) -> Result<(), String> {
             "eft" if !matches!(value.as_str(), "allow" | "deny") => {
                 return Err("its `eft` is neither `allow` nor `deny`".into());
             }
-            "eft" if value == "deny" && model.effect == Effect::SomeAllows => {
+            "eft" if value == "deny" && model.effect == Effect::AllowOverride => {
                 return Err("the model's effect ignores rules that deny".into());
             }
             _ => {}
@@ -196,8 +196,11 @@ mod tests {
             ("p, \"root, *, produce", "a quote isn't closed"),
             ("p, \"root\"x, *, produce", "something after a closing quote"),
         ] {
-            let refused = parse(&format!("p, a, *, produce\n{line}\n")).expect_err(line);
-            assert!(refused.starts_with("policy.csv:2: ") && refused.contains(said), "{refused}");
+            let rejected = parse(&format!("p, a, *, produce\n{line}\n")).expect_err(line);
+            assert!(
+                rejected.starts_with("policy.csv:2: ") && rejected.contains(said),
+                "{rejected}"
+            );
         }
     }
 
@@ -210,8 +213,8 @@ mod tests {
         let lines: Vec<usize> = policy.rules.iter().map(|(_, rule)| rule.line).collect();
         assert_eq!(lines, [3, 2, 4, 1]);
         for bad in ["high", "1.5", "99999999999999999999"] {
-            let refused = parse_with(&model, &format!("p, {bad}, a, x, produce")).expect_err(bad);
-            assert!(refused.contains("`priority` is no whole number"), "{refused}");
+            let rejected = parse_with(&model, &format!("p, {bad}, a, x, produce")).expect_err(bad);
+            assert!(rejected.contains("`priority` is no whole number"), "{rejected}");
         }
     }
 
@@ -220,15 +223,17 @@ mod tests {
         let model = DEFAULT_MODEL.replace("[matchers]", ROLES);
         let policy = parse_with(&model, "p, admins, *, admin\ng, root, admins").expect("a policy");
         assert_eq!(policy.roles, [["root", "admins"]]);
-        assert!(parse_with(&model, "g, root").expect_err("refused").contains("g, subject, role"));
+        assert!(parse_with(&model, "g, root").expect_err("rejected").contains("g, subject, role"));
         let model = DEFAULT_MODEL.replace("p = sub, obj, act", "p = sub, obj, act, eft");
         assert!(parse_with(&model, "p, root, *, admin, allow").is_ok());
         // The effect would ignore the rule, and nobody would notice.
-        let refused = parse_with(&model, "p, root, *, admin, deny").expect_err("refused");
-        assert!(refused.contains("ignores rules"), "{refused}");
+        let rejected = parse_with(&model, "p, root, *, admin, deny").expect_err("rejected");
+        assert!(rejected.contains("ignores rules"), "{rejected}");
         let both = "some(where (p.eft == allow)) && !some(where (p.eft == deny))";
         let model = model.replace("some(where (p.eft == allow))", both);
         assert!(parse_with(&model, "p, root, *, admin, deny").is_ok());
-        assert!(parse_with(&model, "p, root, *, admin, dny").expect_err("refused").contains("eft"));
+        assert!(
+            parse_with(&model, "p, root, *, admin, dny").expect_err("rejected").contains("eft")
+        );
     }
 }

@@ -26,7 +26,7 @@ pub(in crate::security) struct Rules {
 
 /// The answer to one question, or to several about the same request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct Evaluation {
     pub(super) allowed: bool,
     /// The rule that decided. `None` if no rule matches, or if one can't be evaluated; both deny.
     pub(super) rule: Option<Arc<Rule>>,
@@ -34,7 +34,7 @@ pub(super) struct Answer {
     index: Option<usize>,
 }
 
-impl Answer {
+impl Evaluation {
     const fn is_denied_by_a_rule(&self) -> bool {
         !self.allowed && self.rule.is_some()
     }
@@ -71,36 +71,41 @@ impl Rules {
 
     /// Decides whether `subject` may do this with the log of this name. If a rule can't be evaluated, the request is
     /// denied, whatever other rules say, since it may be the rule that forbids it.
-    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Answer {
+    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
         self.evaluate(subject, log, action).unwrap_or_else(|reason| {
             tracing::error!("access list: {reason}; denied");
-            Answer::default()
+            Evaluation::default()
         })
     }
 
     /// Asks for the rules of this log, and for those of all logs. A rule that denies wins over one that allows,
     /// except where the model lets the first matching rule decide.
-    fn evaluate(&self, subject: &str, log: &str, action: Action) -> Result<Answer, String> {
-        let of_log = self.ask(subject, log, action)?;
+    fn evaluate(&self, subject: &str, log: &str, action: Action) -> Result<Evaluation, String> {
+        let of_log = self.evaluate_object(subject, log, action)?;
         let needs_no_more = match self.effect {
-            Effect::SomeAllows => of_log.allowed,
-            Effect::NoneDenies | Effect::First => of_log.is_denied_by_a_rule(),
+            Effect::AllowOverride => of_log.allowed,
+            Effect::DenyOverride | Effect::Priority => of_log.is_denied_by_a_rule(),
         };
         if needs_no_more || log == ANY_LOG {
             return Ok(of_log);
         }
-        let of_all = self.ask(subject, ANY_LOG, action)?;
+        let of_all = self.evaluate_object(subject, ANY_LOG, action)?;
         let overrules = of_all.is_denied_by_a_rule()
-            && (self.effect != Effect::First || of_all.index < of_log.index);
+            && (self.effect != Effect::Priority || of_all.index < of_log.index);
         Ok(if of_log.allowed && !overrules { of_log } else { of_all })
     }
 
-    fn ask(&self, subject: &str, object: &str, action: Action) -> Result<Answer, String> {
+    fn evaluate_object(
+        &self,
+        subject: &str,
+        object: &str,
+        action: Action,
+    ) -> Result<Evaluation, String> {
         let allowed = self.enforce(subject, object, action)?;
         let index = Effect::decided_by();
         let rule = index.and_then(|index| self.rules.get(index)).cloned();
         // An empty policy has no rule, but Casbin asks the matcher about an empty one, which may match.
-        Ok(Answer {
+        Ok(Evaluation {
             allowed: allowed && rule.is_some(),
             index: index.filter(|_| rule.is_some()),
             rule,
@@ -142,8 +147,8 @@ mod tests {
 
     /// Returns whether a subject may append, and the line that decided.
     fn by(rules: &Rules, subject: &str, log: &str) -> (bool, Option<usize>) {
-        let answer = rules.decide(subject, log, Action::Produce);
-        (answer.allowed, answer.rule.map(|rule| rule.line))
+        let evaluation = rules.decide(subject, log, Action::Produce);
+        (evaluation.allowed, evaluation.rule.map(|rule| rule.line))
     }
 
     #[test]
@@ -166,7 +171,7 @@ mod tests {
         let rules = rules(&[], "");
         for action in Action::ALL {
             for subject in ["root", "", "*"] {
-                assert_eq!(rules.decide(subject, "log", action), Answer::default());
+                assert_eq!(rules.decide(subject, "log", action), Evaluation::default());
             }
         }
     }
@@ -227,10 +232,10 @@ mod tests {
     }
 
     #[test]
-    fn a_matcher_that_cannot_be_evaluated_is_refused() {
+    fn a_matcher_that_cannot_be_evaluated_is_rejected() {
         let text = DEFAULT_MODEL.replace("r.sub == p.sub", "nothing(r.sub)");
         let model = Model::parse(&text).expect("it parses");
-        let error = Rules::new(model, None, Policy::default()).err().expect("refused");
+        let error = Rules::new(model, None, Policy::default()).err().expect("rejected");
         assert!(error.to_string().starts_with("the model (default): asking it failed"), "{error}");
     }
 

@@ -1,4 +1,4 @@
-//! Who the guard lets through, and who it refuses.
+//! Who the guard lets through, and who it rejects.
 
 use std::path::Path;
 
@@ -27,9 +27,9 @@ fn guard_with_all(dir: &TestDir, key: &Pair) -> Guard {
 }
 
 fn reason(guard: &Guard, certificate: Option<&str>, bearer: Option<&str>) -> String {
-    let refused = guard.authenticate(&credentials(certificate, bearer)).expect_err("refused");
-    assert_eq!(refused.to_string(), "not authenticated");
-    refused.reason()
+    let rejected = guard.authenticate(&credentials(certificate, bearer)).expect_err("rejected");
+    assert_eq!(rejected.to_string(), "not authenticated");
+    rejected.reason()
 }
 
 #[test]
@@ -56,14 +56,15 @@ fn each_part_of_a_configuration_demands_that_callers_say_who_they_are() {
         let guard = Guard::new(config);
         assert!(guard.demands_identity());
         assert_eq!(reason(&guard, None, None), "neither a certificate nor a token was given");
-        let refused = guard.require(&Credentials::default(), Action::Metrics).expect_err("refused");
-        assert_eq!(refused.to_string(), "not authenticated");
+        let rejected =
+            guard.require(&Credentials::default(), Action::Metrics).expect_err("rejected");
+        assert_eq!(rejected.to_string(), "not authenticated");
         assert_eq!((guard.n_unauthenticated(), guard.n_denied()), (1, 0));
     }
 }
 
 #[test]
-fn without_an_access_list_every_authenticated_caller_may_do_everything() {
+fn without_an_acl_every_authenticated_caller_may_do_everything() {
     let guard = Guard::new(GuardConfig { has_client_ca: true, ..GuardConfig::default() });
     let subject = guard.require(&credentials(Some("bob"), None), Action::Admin).expect("known");
     assert_eq!(subject.name(), Some("bob"));
@@ -91,7 +92,7 @@ fn a_certificate_and_a_token_have_to_agree() {
 }
 
 #[test]
-fn a_bad_token_is_refused_beside_a_good_certificate() {
+fn a_bad_token_is_rejected_beside_a_good_certificate() {
     let dir = TestDir::new();
     let key = dir.ed25519("ed");
     let guard = guard_with_all(&dir, &key);
@@ -116,9 +117,9 @@ fn what_no_rule_allows_is_denied_and_counted() {
     assert_eq!(require("bob", Action::Consume), Ok(()));
     let denied = [("root", Action::Consume), ("bob", Action::Produce), ("eve", Action::Metrics)];
     for (name, action) in denied {
-        let refused = require(name, action).expect_err(name);
+        let rejected = require(name, action).expect_err(name);
         assert_eq!(
-            (refused, &*refused.to_string()),
+            (rejected, &*rejected.to_string()),
             (Refusal::Denied(Denied), "permission denied")
         );
     }
@@ -140,12 +141,12 @@ fn a_stream_ends_when_its_token_does_or_the_rules_change() {
     assert!(expires_at_s > now_s() + 60, "the leeway is part of it");
     assert_eq!(guard.require_still(&subject, Action::Produce), Ok(()));
     let expired = Subject::Named { name: "root".into(), expires_at_s: Some(now_s()) };
-    let refused = guard.require_still(&expired, Action::Produce).expect_err("expired");
-    assert!(matches!(refused, Refusal::Unauthenticated(_)));
+    let rejected = guard.require_still(&expired, Action::Produce).expect_err("expired");
+    assert!(matches!(rejected, Refusal::Unauthenticated(_)));
     dir.public("policy.csv", POLICY.replace("root", "eve"));
     assert_eq!(guard.reload_if_changed(), [Reload::Unchanged, Reload::Reloaded]);
-    let refused = guard.require_still(&subject, Action::Produce);
-    assert_eq!(refused, Err(Refusal::Denied(Denied)));
+    let rejected = guard.require_still(&subject, Action::Produce);
+    assert_eq!(rejected, Err(Refusal::Denied(Denied)));
 }
 
 #[test]
@@ -159,7 +160,7 @@ fn only_the_bearer_scheme_carries_a_token() {
 }
 
 #[test]
-fn files_of_both_kinds_are_looked_at_again() {
+fn files_of_both_kinds_are_reloaded() {
     let dir = TestDir::new();
     let (old, new) = (dir.ed25519("ed"), dir.ed25519("new"));
     let guard = guard_with_all(&dir, &old);

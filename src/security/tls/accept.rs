@@ -62,11 +62,11 @@ impl TlsAcceptor {
         config.alpn_protocols = vec![self.alpn.as_bytes().to_vec()];
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
         let accepted = timeout(within, acceptor.accept(stream)).await;
-        accepted.map_err(|_| AcceptError::TimedOut(within))?.map_err(refused)
+        accepted.map_err(|_| AcceptError::TimedOut(within))?.map_err(handshake_error)
     }
 }
 
-fn refused(error: io::Error) -> AcceptError {
+fn handshake_error(error: io::Error) -> AcceptError {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<Error>());
     match cause {
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => AcceptError::NotTls,

@@ -100,13 +100,13 @@ impl FileSource for ClientTlsOptions {
         let builder = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&VERSIONS)
             .map_err(setup_error)?
-            .with_root_certificates(pem::authorities(&self.ca, &contents.ca)?);
+            .with_root_certificates(pem::ca_certificates(&self.ca, &contents.ca)?);
         let mut config = match self.identity.as_ref().zip(contents.identity.as_ref()) {
             Some((files, identity)) => {
                 let (chain, key) = files.parse(identity)?;
                 Validity::of(&chain[0], &files.cert)?.warn_unless_now(&files.cert);
                 let built = builder.with_client_auth_cert(chain, key);
-                built.map_err(|error| files.refused(&error))?
+                built.map_err(|error| files.map_error(&error))?
             }
             None => builder.with_no_client_auth(),
         };

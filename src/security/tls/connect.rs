@@ -16,7 +16,7 @@ use tokio_rustls::client::TlsStream;
 use tower::Service;
 
 use super::{Alpn, ClientTls, ConnectError};
-use crate::net::{self, Transport, Unreached};
+use crate::net::{self, DialError, Transport};
 
 /// A connection after its handshake.
 type ClientConnection = TokioIo<TlsStream<TcpStream>>;
@@ -61,8 +61,8 @@ impl TlsConnector {
         };
         match net::connect(host, port, attempt).await {
             Ok(stream) => Ok(TokioIo::new(stream)),
-            Err(Unreached::Lookup(error)) => Err(ConnectError::Unreached(error)),
-            Err(Unreached::Addresses(failures)) => {
+            Err(DialError::Lookup(error)) => Err(ConnectError::Unreached(error)),
+            Err(DialError::Addresses(failures)) => {
                 // A failed handshake tells more than an address at which nothing listens.
                 let errors = failures.into_iter().map(|(_, error)| error);
                 let error = errors.min_by_key(|error| matches!(error, ConnectError::Unreached(_)));
@@ -76,7 +76,7 @@ impl TlsConnector {
         address: SocketAddr,
         host: &str,
     ) -> Result<TlsStream<TcpStream>, ConnectError> {
-        let server_name = self.tls.server_name(net::bare(host))?;
+        let server_name = self.tls.server_name(net::strip_brackets(host))?;
         let stream = net::tcp(address).await.map_err(ConnectError::Unreached)?;
         let connector = tokio_rustls::TlsConnector::from(self.tls.config(self.alpn));
         connector.connect(server_name, stream).await.map_err(ConnectError::Failed)
@@ -100,7 +100,7 @@ fn address(uri: &Uri) -> Result<(&str, u16), ConnectError> {
     let no_address = || ConnectError::NoAddress(uri.to_string());
     let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(no_address)?;
     let port = uri.port_u16().ok_or_else(no_address)?;
-    Ok((net::bare(host), port))
+    Ok((net::strip_brackets(host), port))
 }
 
 impl Service<Uri> for TlsConnector {

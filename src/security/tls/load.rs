@@ -41,7 +41,7 @@ impl From<Comparison> for Reloaded {
         match comparison {
             Comparison::Unchanged | Comparison::Restored => Reloaded::Unchanged,
             Comparison::Replaced => Reloaded::Changed,
-            Comparison::Refused(_) => Reloaded::Refused,
+            Comparison::Rejected(_) => Reloaded::Refused,
         }
     }
 }
@@ -68,7 +68,7 @@ impl IdentityFiles {
     }
 
     /// Translates the error with which rustls refuses the certificate or the key.
-    pub(super) fn refused(&self, error: &Error) -> TlsError {
+    pub(super) fn map_error(&self, error: &Error) -> TlsError {
         let reason = error.to_string();
         match error {
             Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => {

@@ -100,16 +100,17 @@ impl FileSource for TlsFiles {
         let client_ca = self.client_ca.as_deref().zip(contents.client_ca.as_deref());
         let builder = match client_ca {
             Some((path, bytes)) => {
-                let roots = pem::authorities(path, bytes)?;
+                let roots = pem::ca_certificates(path, bytes)?;
                 let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider);
                 builder.with_client_cert_verifier(verifier.build().map_err(setup_error)?)
             }
             None => builder.with_no_client_auth(),
         };
-        let mut config =
-            builder.with_single_cert(chain, key).map_err(|error| self.identity.refused(&error))?;
+        let mut config = builder
+            .with_single_cert(chain, key)
+            .map_err(|error| self.identity.map_error(&error))?;
         if client_ca.is_some() {
-            forget_sessions(&mut config);
+            disable_resumption(&mut config);
         }
         validity.warn_unless_now(&self.identity.cert);
         Ok(ServerSetup { config, not_after: validity.not_after })
@@ -123,7 +124,7 @@ impl FileSource for TlsFiles {
 /// Turns off sessions. A resumed session would keep the identity that was verified when it began, although the
 /// authorities may have changed since, or the certificate expired. The cost is a full handshake for each connection,
 /// which is small, since clients keep connections open.
-fn forget_sessions(config: &mut ServerConfig) {
+fn disable_resumption(config: &mut ServerConfig) {
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
 }

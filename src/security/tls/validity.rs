@@ -32,12 +32,12 @@ impl Validity {
     /// Logs a warning unless the certificate is valid now. It's no error, since the clock may be wrong, and a server
     /// that doesn't start helps nobody.
     pub(super) fn warn_unless_now(self, path: &Path) {
-        if let Some(complaint) = self.complaint(now()) {
-            tracing::warn!("the certificate in {} {complaint}", path.display());
+        if let Some(warning) = self.warning(now()) {
+            tracing::warn!("the certificate in {} {warning}", path.display());
         }
     }
 
-    fn complaint(self, now: i64) -> Option<String> {
+    fn warning(self, now: i64) -> Option<String> {
         let (not_before, not_after) = (Time(self.not_before), Time(self.not_after));
         if now > self.not_after {
             Some(format!("expired at {not_after}: others will refuse it; replace it"))
@@ -76,11 +76,11 @@ mod tests {
     fn a_certificate_is_valid_in_its_first_and_last_second() {
         let validity = Validity { not_before: 100, not_after: 200 };
         for now in [100, 150, 200] {
-            assert_eq!(validity.complaint(now), None, "{now}");
+            assert_eq!(validity.warning(now), None, "{now}");
         }
-        let early = validity.complaint(99).expect("too early");
+        let early = validity.warning(99).expect("too early");
         assert!(early.contains("not valid before 1970-01-01T00:01:40Z"), "{early}");
-        let late = validity.complaint(201).expect("too late");
+        let late = validity.warning(201).expect("too late");
         assert!(late.contains("expired at 1970-01-01T00:03:20Z"), "{late}");
     }
 }

@@ -32,7 +32,7 @@ impl Algorithm {
     }
 
     /// Returns the algorithm in the type of the library that signs and verifies.
-    pub(super) const fn of_library(self) -> jsonwebtoken::Algorithm {
+    pub(super) const fn to_jsonwebtoken(self) -> jsonwebtoken::Algorithm {
         match self {
             Algorithm::EdDsa => jsonwebtoken::Algorithm::EdDSA,
             Algorithm::Es256 => jsonwebtoken::Algorithm::ES256,

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_for_others_is_refused() {
+    fn a_token_for_others_is_rejected() {
         let of = |more: &str| {
             let config = TokenConfig { audience: Some("log".into()), ..config() };
             let json = format!(r#"{{"sub":"root","exp":1000060{more}}}"#);

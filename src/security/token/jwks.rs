@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::algorithm::Algorithm;
 use super::object::read_object;
-use super::public_key::{Verdict, VerificationKey};
+use super::public_key::{KeyResult, VerificationKey};
 use crate::encoding::decode;
 
 const MAX_KEYS: usize = 100;
@@ -89,7 +89,7 @@ impl SkippedKey {
 struct Jwk<'a>(&'a Map<String, Value>);
 
 impl Jwk<'_> {
-    fn key(&self) -> Verdict {
+    fn key(&self) -> KeyResult {
         let algorithm = self.algorithm()?;
         if self.0.contains_key("d") {
             return Err("it has a private part, `d`, which doesn't belong here".into());
@@ -202,9 +202,12 @@ mod tests {
             assert_eq!(read_both.keys[0].kid.as_deref(), Some("a"));
             let reason = &read_both.skipped[0].reason;
             assert!(reason.contains(said), "{reason}");
-            let refused = read(&set(&[bad])).err().expect("no key is left");
+            let rejected = read(&set(&[bad])).err().expect("no key is left");
             let reason = said.trim_start_matches("key 2");
-            assert!(refused.starts_with("has no key for") && refused.contains(reason), "{refused}");
+            assert!(
+                rejected.starts_with("has no key for") && rejected.contains(reason),
+                "{rejected}"
+            );
         }
     }
 
@@ -216,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_set_is_refused() {
+    fn what_is_no_set_is_rejected() {
         let twice = set(&[ed(r#","kid":"a","kid":"b""#)]);
         for (text, said) in [
             ("{}", "is not a JWKS file"),
@@ -225,8 +228,8 @@ mod tests {
             (&twice, "has a name twice"),
             (&set(&vec![ed(""); MAX_KEYS + 1]), "more than 100 keys"),
         ] {
-            let refused = read(text).err().expect(text);
-            assert!(refused.contains(said), "{refused}");
+            let rejected = read(text).err().expect(text);
+            assert!(rejected.contains(said), "{rejected}");
         }
         let latin1 = Jwks::parse(b"{\"keys\":\n[\"m\xfcller\"]}").err().expect("no UTF-8");
         assert!(latin1.starts_with("line 2 is not text"), "{latin1}");

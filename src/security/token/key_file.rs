@@ -7,7 +7,7 @@ use x509_parser::pem::Pem;
 use super::error::KeyError;
 use super::form::Form;
 use super::jwks::{Jwks, SkippedKey, UsableKeys};
-use super::public_key::{Verdict, VerificationKey};
+use super::public_key::{KeyResult, VerificationKey};
 use crate::security::exposure::exposure;
 use crate::security::file::{self, Access, FileError};
 use crate::security::secret::Secret;
@@ -88,7 +88,7 @@ pub(super) fn one_block(bytes: &[u8]) -> Result<Pem, String> {
     }
 }
 
-fn public_pem(bytes: &[u8]) -> Verdict {
+fn public_pem(bytes: &[u8]) -> KeyResult {
     // Other programs that use the file, such as openssl, can't read UTF-16, or use the bytes as a shared secret.
     if bytes.contains(&0) {
         return Err(

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_object_or_has_a_name_twice_is_refused() {
+    fn what_is_no_object_or_has_a_name_twice_is_rejected() {
         let deep = format!("{}{}", r#"{"a":"#.repeat(1000), "}".repeat(1000));
         for bad in [
             "",

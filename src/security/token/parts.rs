@@ -96,7 +96,7 @@ mod tests {
         format!("{}.{}.{}", encode(header), encode("{}"), encode("signature"))
     }
 
-    fn refusal(token: &str) -> TokenError {
+    fn rejection(token: &str) -> TokenError {
         TokenParts::of(token).expect_err(token)
     }
 
@@ -105,9 +105,9 @@ mod tests {
         let good = token(r#"{"alg":"HS256","typ":"JWT","kid":"a"}"#);
         assert_eq!(TokenParts::of(&good).expect("a token").header.kid.as_deref(), Some("a"));
         for garbage in ["", ".", "..", "...", "a.b", "e30.e30.e30", "\u{0}.é.\n", "Bearer x"] {
-            assert_eq!(refusal(garbage), TokenError::Malformed, "{garbage:?}");
+            assert_eq!(rejection(garbage), TokenError::Malformed, "{garbage:?}");
         }
-        assert_eq!(refusal(&format!("{good}.e30")), TokenError::Malformed);
+        assert_eq!(rejection(&format!("{good}.e30")), TokenError::Malformed);
         for header in [
             "",
             "[]",
@@ -119,25 +119,25 @@ mod tests {
             r#"{"alg":"HS256","kid":["a"]}"#,
             "{\"alg\"",
         ] {
-            assert_eq!(refusal(&token(header)), TokenError::Malformed, "{header}");
+            assert_eq!(rejection(&token(header)), TokenError::Malformed, "{header}");
         }
         let padded = good.replacen('.', "=.", 1);
-        assert_eq!(refusal(&padded), TokenError::Malformed);
+        assert_eq!(rejection(&padded), TokenError::Malformed);
     }
 
     #[test]
-    fn extensions_that_must_be_understood_are_refused() {
+    fn extensions_that_must_be_understood_are_rejected() {
         for crit in [r#"["b64"]"#, "[]", "null"] {
             let header = format!(r#"{{"alg":"HS256","b64":false,"crit":{crit}}}"#);
-            assert_eq!(refusal(&token(&header)), TokenError::Critical, "{crit}");
+            assert_eq!(rejection(&token(&header)), TokenError::Critical, "{crit}");
         }
     }
 
     #[test]
     fn what_is_too_long_is_not_looked_at() {
         let long = format!("{}.", "a".repeat(MAX_TOKEN_BYTES));
-        assert_eq!(refusal(&long), TokenError::TooLong);
-        assert_eq!(refusal(&long[..MAX_TOKEN_BYTES]), TokenError::Malformed);
+        assert_eq!(rejection(&long), TokenError::TooLong);
+        assert_eq!(rejection(&long[..MAX_TOKEN_BYTES]), TokenError::Malformed);
         assert_eq!(Unverified::read(&long), Err(TokenError::TooLong));
     }
 

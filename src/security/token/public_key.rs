@@ -25,7 +25,7 @@ pub(super) struct VerificationKey {
 }
 
 /// A key, or the reason why it can't be used.
-pub(super) type Verdict = Result<VerificationKey, String>;
+pub(super) type KeyResult = Result<VerificationKey, String>;
 
 impl VerificationKey {
     const fn new(algorithm: Algorithm, key: DecodingKey) -> VerificationKey {
@@ -36,7 +36,7 @@ impl VerificationKey {
         VerificationKey { kid: Some(kid), ..self }
     }
 
-    pub(super) fn ed25519(point: &[u8]) -> Verdict {
+    pub(super) fn ed25519(point: &[u8]) -> KeyResult {
         if point.len() != 32 {
             return Err("an Ed25519 key has 32 bytes".into());
         }
@@ -44,7 +44,7 @@ impl VerificationKey {
     }
 
     /// Takes an uncompressed point: the byte 4, then x and y.
-    pub(super) fn p256(point: &[u8]) -> Verdict {
+    pub(super) fn p256(point: &[u8]) -> KeyResult {
         match point {
             [4, coordinates @ ..] if coordinates.len() == 64 => {
                 Ok(VerificationKey::new(Algorithm::Es256, DecodingKey::from_ec_der(point)))
@@ -53,7 +53,7 @@ impl VerificationKey {
         }
     }
 
-    pub(super) fn rsa(modulus: &[u8], exponent: &[u8]) -> Verdict {
+    pub(super) fn rsa(modulus: &[u8], exponent: &[u8]) -> KeyResult {
         let (modulus, exponent) = (without_zeros(modulus), without_zeros(exponent));
         let bits =
             modulus.first().map_or(0, |first| 8 * modulus.len() - first.leading_zeros() as usize);
@@ -68,7 +68,7 @@ impl VerificationKey {
         Ok(VerificationKey::new(Algorithm::Rs256, key))
     }
 
-    pub(super) fn secret(secret: &[u8]) -> Verdict {
+    pub(super) fn secret(secret: &[u8]) -> KeyResult {
         if secret.len() < MIN_SECRET_BYTES {
             let n = secret.len();
             return Err(format!(
@@ -79,7 +79,7 @@ impl VerificationKey {
     }
 
     /// Parses the DER of a PEM block `PUBLIC KEY`.
-    pub(super) fn from_spki(der: &[u8]) -> Verdict {
+    pub(super) fn from_spki(der: &[u8]) -> KeyResult {
         let (rest, spki) = SubjectPublicKeyInfo::from_der(der)
             .map_err(|_| "what is in it isn't a public key".to_owned())?;
         if !rest.is_empty() {
@@ -107,7 +107,7 @@ impl VerificationKey {
 
     /// Whether this key made `signature`, with the key's algorithm.
     pub(super) fn verifies(&self, message: &str, signature: &str) -> bool {
-        let algorithm = self.algorithm.of_library();
+        let algorithm = self.algorithm.to_jsonwebtoken();
         jsonwebtoken::crypto::verify(signature, message.as_bytes(), &self.key, algorithm)
             .unwrap_or(false)
     }
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_that_are_too_weak_are_refused() {
+    fn keys_that_are_too_weak_are_rejected() {
         let modulus = |n_bits: usize| {
             let mut modulus = vec![0xff; n_bits / 8];
             modulus.insert(0, 0);
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_the_wrong_length_are_refused() {
+    fn keys_of_the_wrong_length_are_rejected() {
         assert!(VerificationKey::ed25519(&[7; 32]).is_ok());
         assert!(VerificationKey::ed25519(&[7; 33]).is_err());
         assert!(VerificationKey::p256(&[4; 65]).is_ok());

@@ -75,7 +75,7 @@ fn private_pem(pem: &[u8]) -> Result<(Algorithm, EncodingKey), String> {
         return Err("it is for none of Ed25519, P-256, RSA".into());
     };
     // Some keys fail only when they sign: those on another curve, and RSA keys that are too short.
-    match jsonwebtoken::crypto::sign(b"", &key, algorithm.of_library()) {
+    match jsonwebtoken::crypto::sign(b"", &key, algorithm.to_jsonwebtoken()) {
         Ok(_signature) => Ok((algorithm, key)),
         Err(_) => Err(match algorithm {
             Algorithm::Es256 => "its curve is not P-256".into(),

@@ -1,4 +1,4 @@
-//! Tokens that are accepted, and all kinds that are refused.
+//! Tokens that are accepted, and all kinds that are rejected.
 
 mod keys;
 mod providers;
@@ -54,7 +54,7 @@ fn each_kind_of_key_verifies_what_it_signed_and_nothing_else() {
 }
 
 #[test]
-fn a_token_that_is_not_signed_is_refused() {
+fn a_token_that_is_not_signed_is_rejected() {
     let dir = TestDir::new();
     let ed = dir.ed25519("ed");
     let verifier = verifier(&[&ed.public, &dir.private("secret", SECRET)]);
@@ -95,7 +95,7 @@ fn a_public_key_is_no_secret_whatever_a_header_says() {
 }
 
 #[test]
-fn other_algorithms_of_the_same_family_are_refused() {
+fn other_algorithms_of_the_same_family_are_rejected() {
     let dir = TestDir::new();
     let secret = dir.private("secret", SECRET);
     for name in ["HS512", "HS384", "PS256", "RS512", "ES384", "ES256K"] {
@@ -105,7 +105,7 @@ fn other_algorithms_of_the_same_family_are_refused() {
 }
 
 #[test]
-fn a_token_that_was_changed_is_refused() {
+fn a_token_that_was_changed_is_rejected() {
     let dir = TestDir::new();
     let ed = dir.ed25519("ed");
     let verifier = verifier(&[&ed.public]);

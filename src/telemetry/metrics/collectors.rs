@@ -31,16 +31,16 @@ pub(super) struct LogCollector(pub(super) Probe<Option<LogFigures>>);
 
 impl Collector for LogCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(figures) = (self.0)() else { return Ok(()) };
+        let Some(stats) = (self.0)() else { return Ok(()) };
         let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
-        put("proglog_lowest_offset", "The first offset still kept", figures.lowest_offset)?;
-        put("proglog_next_offset", "The offset the next append will get", figures.next_offset)?;
-        put("proglog_segments", "Segments of the log", figures.n_segments)?;
-        put("proglog_store_bytes", "Bytes of frames in the stores", figures.store_bytes)?;
+        put("proglog_lowest_offset", "The first offset still kept", stats.lowest_offset)?;
+        put("proglog_next_offset", "The offset the next append will get", stats.next_offset)?;
+        put("proglog_segments", "Segments of the log", stats.n_segments)?;
+        put("proglog_store_bytes", "Bytes of frames in the stores", stats.store_bytes)?;
         put(
             "proglog_writable",
             "Whether appends are accepted: 1, or 0 after damage, a failure or with a full disk",
-            u64::from(figures.is_writable),
+            u64::from(stats.is_writable),
         )
     }
 }

@@ -61,36 +61,36 @@ impl fmt::Debug for RaftCollector {
 
 impl Collector for RaftCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(figures) = (self.0)() else { return Ok(()) };
+        let Some(stats) = (self.0)() else { return Ok(()) };
         let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
         put(
             "proglog_raft_is_leader",
             "Whether this server leads its cluster",
-            u64::from(figures.is_leader),
+            u64::from(stats.is_leader),
         )?;
-        put("proglog_raft_term", "Raft term, which rises with each election", figures.term)?;
+        put("proglog_raft_term", "Raft term, which rises with each election", stats.term)?;
         put(
             "proglog_raft_commit_offset",
             "Offset after the last record that this server knows to be committed",
-            figures.commit_offset,
+            stats.commit_offset,
         )?;
         put(
             "proglog_raft_proposals_pending_bytes",
             "Bytes of values, keys and headers that wait for a majority, at the leader",
-            figures.proposals_pending_bytes,
+            stats.proposals_pending_bytes,
         )?;
         put(
             "proglog_raft_quorum_reachable",
             "Whether this server is in touch with a majority of the voters",
-            u64::from(figures.is_quorum_reachable),
+            u64::from(stats.is_quorum_reachable),
         )?;
         counter(
             &mut encoder,
             "proglog_raft_leader_changes",
             "Changes of the leader that this server has seen",
-            figures.n_leader_changes as f64,
+            stats.n_leader_changes as f64,
         )?;
-        encode_peers(&mut encoder, &figures.peers)
+        encode_peers(&mut encoder, &stats.peers)
     }
 }
 

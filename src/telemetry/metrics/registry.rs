@@ -62,20 +62,20 @@ impl Metrics {
 
     /// Shows the figures of a log, as long as there are any. Call each `watch_` method once for a server.
     #[doc(hidden)]
-    pub fn watch_log(&self, figures: impl Fn() -> Option<LogFigures> + Send + Sync + 'static) {
-        self.collect(LogCollector(Box::new(figures)));
+    pub fn watch_log(&self, stats: impl Fn() -> Option<LogFigures> + Send + Sync + 'static) {
+        self.collect(LogCollector(Box::new(stats)));
     }
 
     /// Shows the figures of a file system, as long as there are any.
     #[doc(hidden)]
-    pub fn watch_disk(&self, figures: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
-        self.collect(DiskCollector(Box::new(figures)));
+    pub fn watch_disk(&self, stats: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
+        self.collect(DiskCollector(Box::new(stats)));
     }
 
     /// Shows how a server sees its cluster, as long as it belongs to one.
     #[doc(hidden)]
-    pub fn watch_raft(&self, figures: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
-        self.collect(RaftCollector(Box::new(figures)));
+    pub fn watch_raft(&self, stats: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
+        self.collect(RaftCollector(Box::new(stats)));
     }
 
     /// Shows the numbers of requests that were refused: since their sender lacked the permission, and since they had no

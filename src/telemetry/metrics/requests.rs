@@ -63,7 +63,7 @@ struct RequestLabels {
 pub struct RequestMetrics {
     connections: Family<ProtocolLabels, Gauge>,
     connections_delayed: Family<ProtocolLabels, Counter>,
-    connections_refused: Family<ProtocolLabels, Counter>,
+    connections_rejected: Family<ProtocolLabels, Counter>,
     requests: Family<RequestLabels, Counter>,
     durations: Family<MethodLabels, Histogram>,
 }
@@ -83,7 +83,7 @@ impl RequestMetrics {
         let metrics = RequestMetrics {
             connections: Family::default(),
             connections_delayed: Family::default(),
-            connections_refused: Family::default(),
+            connections_rejected: Family::default(),
             requests: Family::default(),
             durations: Family::new_with_constructor(durations::histogram),
         };
@@ -91,7 +91,7 @@ impl RequestMetrics {
             // These series are shown from the start, with the value 0.
             drop(metrics.connections.get_or_create_owned(&ProtocolLabels { protocol }));
             drop(metrics.connections_delayed.get_or_create_owned(&ProtocolLabels { protocol }));
-            drop(metrics.connections_refused.get_or_create_owned(&ProtocolLabels { protocol }));
+            drop(metrics.connections_rejected.get_or_create_owned(&ProtocolLabels { protocol }));
         }
         registry.register(
             "proglog_connections",
@@ -106,7 +106,7 @@ impl RequestMetrics {
         registry.register(
             "proglog_connections_refused",
             "Connections closed unserved, since too many waited from their address",
-            metrics.connections_refused.clone(),
+            metrics.connections_rejected.clone(),
         );
         registry.register("proglog_requests", "Requests answered", metrics.requests.clone());
         registry.register(
@@ -132,7 +132,7 @@ impl RequestMetrics {
 
     /// Counts a connection that is closed without being served.
     pub fn connection_refused(&self, protocol: Protocol) {
-        self.connections_refused.get_or_create_owned(&ProtocolLabels { protocol }).inc();
+        self.connections_rejected.get_or_create_owned(&ProtocolLabels { protocol }).inc();
     }
 
     /// Counts a request and its outcome. The number of different values for `method` has to be bounded.
@@ -156,8 +156,16 @@ impl RequestMetrics {
         usual: &'static str,
     ) -> MethodMetrics {
         let (requests, durations) = (self.requests.clone(), self.durations.clone());
-        let (own_durations, usual_answers) = (OnceLock::new(), OnceLock::new());
-        MethodMetrics { protocol, method, usual, requests, durations, own_durations, usual_answers }
+        let (own_durations, usual_responses) = (OnceLock::new(), OnceLock::new());
+        MethodMetrics {
+            protocol,
+            method,
+            usual,
+            requests,
+            durations,
+            own_durations,
+            usual_responses,
+        }
     }
 
     /// Records the time until an answer began.
@@ -183,7 +191,7 @@ pub struct MethodMetrics {
     /// The method's histogram. Created at the first request, so that methods that nobody has called aren't shown.
     own_durations: OnceLock<Histogram>,
     /// The counter of answers with the usual code, created at the first of them.
-    usual_answers: OnceLock<Counter>,
+    usual_responses: OnceLock<Counter>,
 }
 
 impl MethodMetrics {
@@ -196,7 +204,7 @@ impl MethodMetrics {
     /// Counts a request and its outcome.
     pub fn answered(&self, code: &'static str) {
         if code == self.usual {
-            self.usual_answers.get_or_init(|| self.counter(code)).inc();
+            self.usual_responses.get_or_init(|| self.counter(code)).inc();
         } else {
             self.counter(code).inc();
         }

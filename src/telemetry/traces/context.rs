@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trace_goes_on_under_a_span_of_its_own() {
+    fn a_trace_continues_under_a_span_of_its_own() {
         let sent = passed_on("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
         let sent = sent["traceparent"].to_str().expect("text");
         assert!(sent.starts_with(&format!("00-{TRACE}-")) && sent.ends_with("-01"), "{sent}");
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trace_goes_on_in_a_message_without_headers() {
+    fn a_trace_continues_in_a_message_without_headers() {
         let tracer = SdkTracerProvider::builder().build().tracer("test");
         let layer = tracing_opentelemetry::layer().with_tracer(tracer);
         with_default(tracing_subscriber::registry().with(layer), || {

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use tower::{Service, ServiceExt};
 
 /// The longest answer of a collector that is read.
-const MAX_ANSWER_BYTES: usize = 1 << 20;
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Sends the exporter's requests over connections that `C` makes.
 #[derive(Clone, Debug)]
@@ -58,15 +58,15 @@ where
 {
     let stream = connector.oneshot(request.uri().clone()).await.map_err(Into::into)?;
     let (mut sender, connection) = http1::handshake(stream).await?;
-    let answered = async move {
-        let answer = sender.send_request(to_origin(request)?).await?;
-        let (parts, body) = answer.into_parts();
-        let body = Limited::new(body, MAX_ANSWER_BYTES).collect().await?;
+    let exchange = async move {
+        let response = sender.send_request(to_origin(request)?).await?;
+        let (parts, body) = response.into_parts();
+        let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await?;
         Ok(Response::from_parts(parts, body.to_bytes()))
     };
     // The connection ends when the sender is dropped, after the answer.
-    let (answered, _) = tokio::join!(answered, connection);
-    answered
+    let (exchange, _) = tokio::join!(exchange, connection);
+    exchange
 }
 
 /// Converts a request to the form that servers expect: the host in a header, and only the path in the first line.

@@ -7,19 +7,19 @@ use std::time::Duration;
 
 use tracing_subscriber::fmt::MakeWriter;
 
-use super::authority::{Authority, TestDir, client, expired, server, set_mode, set_modified};
-use super::authority::{HOST, PemIdentity};
+use super::ca::{HOST, PemIdentity};
+use super::ca::{TestCa, TestDir, client, expired, server, set_mode, set_modified};
 use super::pair::{PATIENCE, connect};
 use crate::security::tls::{IdentityFiles, Reloaded, ServerTls, TlsFiles};
 
 #[tokio::test]
 async fn a_new_certificate_is_for_new_connections() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let server = dir.server(&authority.server(), None);
-    let client = dir.client(&authority, None);
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let server = dir.server(&ca.server(), None);
+    let client = dir.client(&ca, None);
     let mut open = connect(&server, &client).await.expect("a connection");
     assert_eq!(server.reload_if_changed(), Reloaded::Unchanged);
-    dir.identity("server", &authority.server());
+    dir.identity("server", &ca.server());
     assert_eq!(server.reload_if_changed(), Reloaded::Changed);
     assert_eq!(server.reload_if_changed(), Reloaded::Unchanged);
     open.talk().await;
@@ -30,32 +30,32 @@ async fn a_new_certificate_is_for_new_connections() {
 
 #[tokio::test]
 async fn a_client_takes_new_files_too() {
-    let (dir, authority, next) = (TestDir::new(), Authority::new("ca"), Authority::new("next"));
+    let (dir, ca, next) = (TestDir::new(), TestCa::new("ca"), TestCa::new("next"));
     let server = dir.server(&next.server(), None);
-    let client = dir.client(&authority, None);
+    let client = dir.client(&ca, None);
     assert!(connect(&server, &client).await.is_err(), "not trusted yet");
-    dir.write("ca.pem", &format!("{}{}", authority.pem(), next.pem()));
+    dir.write("ca.pem", &format!("{}{}", ca.pem(), next.pem()));
     assert_eq!(client.reload_if_changed(), Reloaded::Changed);
     connect(&server, &client).await.expect("both are trusted");
 }
 
 #[test]
 fn files_are_replaced_in_any_way() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let files = dir.server_files(&authority.server(), None);
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let files = dir.server_files(&ca.server(), None);
     let server = ServerTls::load(files.clone()).expect("TLS");
     let IdentityFiles { cert, key } = files.identity;
     let changed = |how| assert_eq!(server.reload_if_changed(), Reloaded::Changed, "{how}");
 
     // The files are written over, and get their old times back: only the bytes differ.
     let times = [&cert, &key].map(|path| fs::metadata(path).expect("a file").modified());
-    dir.identity("server", &authority.server());
+    dir.identity("server", &ca.server());
     for (path, time) in [&cert, &key].into_iter().zip(times) {
         set_modified(path, time.expect("a time"));
     }
     changed("written over");
 
-    let next = dir.identity("next", &authority.server());
+    let next = dir.identity("next", &ca.server());
     fs::rename(next.cert, &cert).expect("a new name");
     fs::rename(next.key, &key).expect("a new name");
     changed("renamed");
@@ -64,13 +64,13 @@ fn files_are_replaced_in_any_way() {
 /// Kubernetes replaces the files of a secret by swapping a link to their directory.
 #[test]
 fn a_link_is_swapped() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
     let put = |version: &str, issued: &PemIdentity| {
         fs::create_dir(dir.path(version)).expect("a directory");
         dir.identity(&format!("{version}/tls"), issued);
     };
-    put("..1", &authority.server());
-    put("..2", &authority.server());
+    put("..1", &ca.server());
+    put("..2", &ca.server());
     symlink("..1", dir.path("..data")).expect("a link");
     symlink("..data/tls.pem", dir.path("tls.pem")).expect("a link");
     symlink("..data/tls-key.pem", dir.path("tls-key.pem")).expect("a link");
@@ -83,11 +83,11 @@ fn a_link_is_swapped() {
 
 #[tokio::test]
 async fn a_broken_file_changes_nothing() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let (old, next) = (authority.server(), authority.server());
-    let files = dir.server_files(&old, Some(&authority));
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let (old, next) = (ca.server(), ca.server());
+    let files = dir.server_files(&old, Some(&ca));
     let server = Arc::new(ServerTls::load(files.clone()).expect("TLS"));
-    let client = dir.client(&authority, Some(&authority.client("root")));
+    let client = dir.client(&ca, Some(&ca.client("root")));
     let IdentityFiles { cert, key } = files.identity;
     let client_ca = files.client_ca.expect("a path");
     for (what, path, text) in [
@@ -96,7 +96,7 @@ async fn a_broken_file_changes_nothing() {
         ("of another key", &cert, next.cert.as_str()),
         ("no key", &key, next.cert.as_str()),
         ("of another certificate", &key, next.key.as_str()),
-        ("no authority", &client_ca, ""),
+        ("no CA", &client_ca, ""),
     ] {
         let before = fs::read(path).expect("a file");
         fs::write(path, text).expect("a file");
@@ -146,8 +146,8 @@ fn logged(work: impl FnOnce()) -> Vec<String> {
 
 #[test]
 fn bad_files_are_logged_once_and_so_is_their_recovery() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let old = authority.server();
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let old = ca.server();
     let server = ServerTls::load(dir.server_files(&old, None)).expect("TLS");
     let look_often = || (0..5).map(|_| server.reload_if_changed()).last();
     let lines = logged(|| {
@@ -160,7 +160,7 @@ fn bad_files_are_logged_once_and_so_is_their_recovery() {
         look_often();
         dir.write("server.pem", "");
         look_often();
-        dir.identity("server", &authority.server());
+        dir.identity("server", &ca.server());
         look_often();
     });
     let expected = [
@@ -177,14 +177,14 @@ fn bad_files_are_logged_once_and_so_is_their_recovery() {
 
 #[test]
 fn a_certificate_that_is_not_valid_now_causes_a_warning() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let files = dir.server_files(&authority.sign(&expired(server(HOST))), None);
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let files = dir.server_files(&ca.sign(&expired(server(HOST))), None);
     let lines = logged(|| {
         let server = ServerTls::load(files).expect("a warning is all");
         assert_eq!(server.not_after(), 978_307_200);
         let mut params = client("x");
         params.not_after = rcgen::date_time_ymd(2030, 1, 1);
-        dir.identity("server", &authority.sign(&params));
+        dir.identity("server", &ca.sign(&params));
         assert_eq!(server.reload_if_changed(), Reloaded::Changed);
         assert_eq!(server.not_after(), 1_893_456_000);
     });
@@ -194,10 +194,10 @@ fn a_certificate_that_is_not_valid_now_causes_a_warning() {
 
 #[tokio::test]
 async fn changed_files_are_noticed_without_a_call() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let server = dir.server(&authority.sign(&expired(server(HOST))), None);
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let server = dir.server(&ca.sign(&expired(server(HOST))), None);
     let reloading = tokio::spawn(Arc::clone(&server).reload_every(Duration::from_millis(5)));
-    dir.identity("server", &authority.server());
+    dir.identity("server", &ca.server());
     let changed = async {
         while server.not_after() < 2_000_000_000 {
             tokio::time::sleep(Duration::from_millis(1)).await;

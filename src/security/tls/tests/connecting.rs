@@ -15,7 +15,7 @@ use tokio::net::TcpListener;
 use tonic::transport::Endpoint;
 use tower::Service;
 
-use super::authority::{Authority, HOST, TestDir, server};
+use super::ca::{HOST, TestCa, TestDir, server};
 use super::pair::PATIENCE;
 use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions, ConnectError, ServerTls};
 
@@ -25,9 +25,9 @@ async fn listener() -> (TcpListener, Uri) {
     (listener, format!("https://{address}").parse().expect("a URI"))
 }
 
-/// Accepts one connection, and answers each request on it.
+/// Accepts one connection, and responds to each request on it.
 fn serve(listener: TcpListener, tls: Arc<ServerTls>) {
-    let answer = |request: Request<Incoming>| async move {
+    let response = |request: Request<Incoming>| async move {
         assert_eq!(request.uri().scheme_str(), Some("https"));
         Ok::<_, Infallible>(Response::new(Empty::<Bytes>::new()))
     };
@@ -36,7 +36,7 @@ fn serve(listener: TcpListener, tls: Arc<ServerTls>) {
         let accepted = tls.acceptor(Alpn::Http2).accept(stream, PATIENCE).await;
         let Ok(stream) = accepted else { return };
         let served = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
-            .serve_connection(TokioIo::new(stream), service_fn(answer));
+            .serve_connection(TokioIo::new(stream), service_fn(response));
         // This ends with an error when the client closes the connection.
         let _ = served.await;
     });
@@ -44,25 +44,25 @@ fn serve(listener: TcpListener, tls: Arc<ServerTls>) {
 
 #[tokio::test]
 async fn tonic_connects_with_a_tls_connector() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let tls = dir.server(&authority.server(), Some(&authority));
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let tls = dir.server(&ca.server(), Some(&ca));
     let (listener, uri) = listener().await;
     serve(listener, tls);
-    let client = dir.client(&authority, Some(&authority.client("root")));
+    let client = dir.client(&ca, Some(&ca.client("root")));
     let endpoint = Endpoint::from(uri);
     let connected = endpoint.connect_with_connector(client.connector(PATIENCE)).await;
     let mut channel = connected.expect("a channel");
-    poll_fn(|context| channel.poll_ready(context)).await.expect("room for a call");
-    channel.call(Request::<tonic::body::Body>::default()).await.expect("an answer");
+    poll_fn(|context| channel.poll_ready(context)).await.expect("ready for a call");
+    channel.call(Request::<tonic::body::Body>::default()).await.expect("a response");
 }
 
 #[tokio::test]
 async fn a_server_of_http_1_is_asked_for_that() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let client = dir.client(&authority, None);
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let client = dir.client(&ca, None);
     for (alpn, fits) in [(Alpn::Http1, true), (Alpn::Http2, false)] {
         let (listener, uri) = listener().await;
-        let tls = dir.server(&authority.server(), None);
+        let tls = dir.server(&ca.server(), None);
         let accepting = tokio::spawn(async move {
             let (stream, _) = listener.accept().await.expect("a connection");
             tls.acceptor(Alpn::Http1).accept(stream, PATIENCE).await.is_ok()
@@ -79,14 +79,14 @@ async fn error_of(client: &Arc<ClientTls>, uri: &Uri, within: Duration) -> Conne
 
 #[tokio::test]
 async fn the_certificate_has_to_name_the_host_unless_another_name_is_set() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
     for (host, names_host, expected) in
         [("127.0.0.1", false, true), (HOST, false, false), (HOST, true, true)]
     {
         let (listener, uri) = listener().await;
-        serve(listener, dir.server(&authority.sign(&server(host)), None));
+        serve(listener, dir.server(&ca.sign(&server(host)), None));
         let options = ClientTlsOptions {
-            ca: dir.write("ca.pem", &authority.pem()),
+            ca: dir.write("ca.pem", &ca.pem()),
             identity: None,
             server_name: names_host.then(|| HOST.to_owned()),
         };
@@ -98,8 +98,8 @@ async fn the_certificate_has_to_name_the_host_unless_another_name_is_set() {
 
 #[tokio::test]
 async fn an_untrusted_server_causes_another_error_than_a_missing_one() {
-    let (dir, authority, other) = (TestDir::new(), Authority::new("ca"), Authority::new("ca"));
-    let client = dir.client(&authority, None);
+    let (dir, ca, other) = (TestDir::new(), TestCa::new("ca"), TestCa::new("ca"));
+    let client = dir.client(&ca, None);
     let (untrusted, uri) = listener().await;
     serve(untrusted, dir.server(&other.server(), None));
     let error = error_of(&client, &uri, PATIENCE).await;
@@ -111,9 +111,9 @@ async fn an_untrusted_server_causes_another_error_than_a_missing_one() {
 }
 
 #[tokio::test]
-async fn a_server_without_tls_or_without_an_answer_is_not_waited_for() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let client = dir.client(&authority, None);
+async fn a_server_without_tls_or_without_a_response_is_not_waited_for() {
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let client = dir.client(&ca, None);
     let (plain, uri) = listener().await;
     tokio::spawn(async move {
         let (mut stream, _) = plain.accept().await.expect("a connection");

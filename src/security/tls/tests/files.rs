@@ -2,21 +2,21 @@
 
 use std::fs;
 
-use super::authority::{Authority, HOST, TestDir, set_mode};
+use super::ca::{HOST, TestCa, TestDir, set_mode};
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles};
 
 /// The files of a server, of which a test replaces one to see the error.
-struct Refusal {
+struct Rejection {
     dir: TestDir,
     files: TlsFiles,
 }
 
-impl Refusal {
-    fn new() -> Refusal {
-        let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-        let files = dir.server_files(&authority.server(), Some(&authority));
-        ServerTls::load(files.clone()).expect("sound files");
-        Refusal { dir, files }
+impl Rejection {
+    fn new() -> Rejection {
+        let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+        let files = dir.server_files(&ca.server(), Some(&ca));
+        ServerTls::load(files.clone()).expect("valid files");
+        Rejection { dir, files }
     }
 
     fn message(&self) -> String {
@@ -35,8 +35,8 @@ impl Refusal {
 
 #[test]
 fn each_message_names_the_file_and_what_it_lacks() {
-    let refusal = Refusal::new();
-    let other = Authority::new("other").server();
+    let rejection = Rejection::new();
+    let other = TestCa::new("other").server();
     let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     let broken_key = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
     let encrypted =
@@ -57,8 +57,8 @@ fn each_message_names_the_file_and_what_it_lacks() {
         ("client-ca.pem", "", "there is no certificate in"),
         ("client-ca.pem", broken, "can't be used"),
     ] {
-        let message = refusal.with(name, text);
-        let path = refusal.dir.path(name);
+        let message = rejection.with(name, text);
+        let path = rejection.dir.path(name);
         assert!(message.contains(said), "{name} {text:?}: {message}");
         assert!(message.contains(path.to_str().expect("UTF-8")), "{name}: {message}");
     }
@@ -66,8 +66,8 @@ fn each_message_names_the_file_and_what_it_lacks() {
 
 #[test]
 fn no_message_quotes_a_key() {
-    let refusal = Refusal::new();
-    let key = Authority::new("other").server().key;
+    let rejection = Rejection::new();
+    let key = TestCa::new("other").server().key;
     let body: Vec<&str> = key.lines().filter(|line| !line.starts_with('-')).collect();
     let damaged = [
         key.replace("-----END", "----END"),
@@ -76,26 +76,26 @@ fn no_message_quotes_a_key() {
         body.concat(),
     ];
     for text in damaged {
-        let message = refusal.with("server-key.pem", &text);
+        let message = rejection.with("server-key.pem", &text);
         assert!(body.iter().all(|line| !message.contains(line)), "{message}");
     }
 }
 
 #[test]
-fn a_key_that_others_can_read_is_refused() {
-    let refusal = Refusal::new();
-    let key = &refusal.files.identity.key;
+fn a_key_that_others_can_read_is_rejected() {
+    let rejection = Rejection::new();
+    let key = &rejection.files.identity.key;
     set_mode(key, 0o644);
-    let message = refusal.message();
+    let message = rejection.message();
     assert!(message.contains(&format!("run `chmod 600 {}`", key.display())), "{message}");
 }
 
 #[test]
 fn errors_of_a_client_say_which_file_is_wrong() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let (own, other) = (authority.client("root"), authority.client("root"));
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let (own, other) = (ca.client("root"), ca.client("root"));
     let options = ClientTlsOptions {
-        ca: dir.write("ca.pem", &authority.pem()),
+        ca: dir.write("ca.pem", &ca.pem()),
         identity: Some(dir.identity("client", &own)),
         server_name: None,
     };
@@ -114,5 +114,5 @@ fn errors_of_a_client_say_which_file_is_wrong() {
         assert!(said.contains("no name of a server"), "{said}");
     }
     let server_name = Some(HOST.to_owned());
-    ClientTls::load(ClientTlsOptions { server_name, ..options }).expect("sound files");
+    ClientTls::load(ClientTlsOptions { server_name, ..options }).expect("valid files");
 }

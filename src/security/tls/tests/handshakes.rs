@@ -9,22 +9,22 @@ use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, NamedGroup, ProtocolVersion, version};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-use super::authority::{Authority, PemIdentity, TestDir};
+use super::ca::{PemIdentity, TestCa, TestDir};
 use super::pair::{PATIENCE, connect, connect_by};
 use crate::security::tls::load::provider;
-use crate::security::tls::pem::authorities;
+use crate::security::tls::pem::ca_certificates;
 use crate::security::tls::{AcceptError, Alpn, ServerTls, peer_subject};
 
-fn plain_server() -> (TestDir, Authority, Arc<ServerTls>) {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let server = dir.server(&authority.server(), None);
-    (dir, authority, server)
+fn plain_server() -> (TestDir, TestCa, Arc<ServerTls>) {
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let server = dir.server(&ca.server(), None);
+    (dir, ca, server)
 }
 
 #[tokio::test]
 async fn a_client_needs_no_certificate_unless_one_is_demanded() {
-    let (dir, authority, server) = plain_server();
-    let mut pair = connect(&server, &dir.client(&authority, None)).await.expect("a connection");
+    let (dir, ca, server) = plain_server();
+    let mut pair = connect(&server, &dir.client(&ca, None)).await.expect("a connection");
     pair.talk().await;
     assert_eq!(peer_subject(&pair.server), Ok(None));
     let (_, connection) = pair.server.get_ref();
@@ -36,10 +36,10 @@ async fn a_client_needs_no_certificate_unless_one_is_demanded() {
 
 #[tokio::test]
 async fn the_subject_of_a_client_is_its_common_name() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let server = dir.server(&authority.server(), Some(&authority));
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let server = dir.server(&ca.server(), Some(&ca));
     for name in ["root", " Root ", "rööt", "a,b=c"] {
-        let client = dir.client(&authority, Some(&authority.client(name)));
+        let client = dir.client(&ca, Some(&ca.client(name)));
         let mut pair = connect(&server, &client).await.expect("a connection");
         pair.talk().await;
         let subject = peer_subject(&pair.server).expect("one name").expect("a certificate");
@@ -47,8 +47,8 @@ async fn the_subject_of_a_client_is_its_common_name() {
     }
 }
 
-fn client_config(authority: &Authority, alpn: &[u8]) -> ClientConfig {
-    let roots = authorities("ca.pem".as_ref(), authority.pem().as_bytes()).expect("authorities");
+fn client_config(ca: &TestCa, alpn: &[u8]) -> ClientConfig {
+    let roots = ca_certificates("ca.pem".as_ref(), ca.pem().as_bytes()).expect("CAs");
     let builder = ClientConfig::builder_with_provider(provider());
     let builder = builder.with_protocol_versions(&[&version::TLS12]).expect("TLS 1.2");
     let mut config = builder.with_root_certificates(roots).with_no_client_auth();
@@ -58,8 +58,8 @@ fn client_config(authority: &Authority, alpn: &[u8]) -> ClientConfig {
 
 #[tokio::test]
 async fn tls_1_2_is_spoken() {
-    let (_dir, authority, server) = plain_server();
-    let client = Arc::new(client_config(&authority, b"h2"));
+    let (_dir, ca, server) = plain_server();
+    let client = Arc::new(client_config(&ca, b"h2"));
     let mut pair = connect_by(&server, client).await.expect("a connection");
     pair.talk().await;
     let (_, connection) = pair.server.get_ref();
@@ -67,28 +67,28 @@ async fn tls_1_2_is_spoken() {
 }
 
 #[tokio::test]
-async fn a_client_that_asks_for_another_protocol_is_refused() {
-    let (_dir, authority, server) = plain_server();
-    let client = Arc::new(client_config(&authority, b"http/1.1"));
-    let refused = connect_by(&server, client).await.expect_err("h2 is served");
-    let said = refused.server.expect("the server's error").to_string();
+async fn a_client_that_asks_for_another_protocol_is_rejected() {
+    let (_dir, ca, server) = plain_server();
+    let client = Arc::new(client_config(&ca, b"http/1.1"));
+    let rejected = connect_by(&server, client).await.expect_err("h2 is served");
+    let said = rejected.server.expect("the server's error").to_string();
     assert!(said.contains("known protocol"), "{said}");
 }
 
 #[tokio::test]
 async fn a_client_of_plain_http_is_told_from_a_broken_one() {
-    let (_dir, _authority, server) = plain_server();
+    let (_dir, _ca, server) = plain_server();
     for (alpn, request) in [
         (Alpn::Http1, "GET / HTTP/1.1\r\nhost: x\r\n\r\n"),
         (Alpn::Http2, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
     ] {
         let (near, mut far) = duplex(1024);
-        far.write_all(request.as_bytes()).await.expect("room");
+        far.write_all(request.as_bytes()).await.expect("written");
         let error = server.acceptor(alpn).accept(near, PATIENCE).await.expect_err("not TLS");
         assert!(matches!(error, AcceptError::NotTls), "{error}");
-        let mut answer = Vec::new();
-        far.read_to_end(&mut answer).await.expect("an alert");
-        assert_eq!(answer.first(), Some(&21), "an alert of TLS: {answer:?}");
+        let mut response = Vec::new();
+        far.read_to_end(&mut response).await.expect("an alert");
+        assert_eq!(response.first(), Some(&21), "an alert of TLS: {response:?}");
     }
     let (near, far) = duplex(1024);
     drop(far);
@@ -98,7 +98,7 @@ async fn a_client_of_plain_http_is_told_from_a_broken_one() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_says_nothing_is_not_waited_for() {
-    let (_dir, _authority, server) = plain_server();
+    let (_dir, _ca, server) = plain_server();
     let (near, _far) = duplex(1024);
     let within = Duration::from_secs(10);
     let error = server.acceptor(Alpn::Http1).accept(near, within).await.expect_err("silence");
@@ -107,11 +107,11 @@ async fn a_client_that_says_nothing_is_not_waited_for() {
 
 #[tokio::test]
 async fn the_chain_is_sent_whole() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let mut issued: PemIdentity = authority.server();
-    issued.cert.push_str(&authority.pem());
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let mut issued: PemIdentity = ca.server();
+    issued.cert.push_str(&ca.pem());
     let server = dir.server(&issued, None);
-    let pair = connect(&server, &dir.client(&authority, None)).await.expect("a connection");
+    let pair = connect(&server, &dir.client(&ca, None)).await.expect("a connection");
     let (_, connection) = pair.client.get_ref();
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(issued.cert.as_bytes()).collect();
     assert_eq!(connection.peer_certificates(), Some(chain.expect("PEM").as_slice()));

@@ -1,6 +1,6 @@
-//! Servers and clients connected with each other, with authorities and certificates made for each test.
+//! Servers and clients connected with each other, with CAs and certificates made for each test.
 
-mod authority;
+mod ca;
 mod changed_files;
 mod clients;
 mod connecting;

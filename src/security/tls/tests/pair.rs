@@ -8,7 +8,7 @@ use rustls::{ClientConfig, HandshakeKind};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio_rustls::{client, server};
 
-use super::authority::HOST;
+use super::ca::HOST;
 use crate::security::tls::{AcceptError, Alpn, ClientTls, ServerTls};
 
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
@@ -52,14 +52,14 @@ pub(super) async fn connect_by(
 impl Pair {
     /// Sends some bytes in both directions.
     pub(super) async fn talk(&mut self) {
-        let (mut question, mut answer) = ([0; 5], [0; 4]);
+        let (mut question, mut response) = ([0; 5], [0; 4]);
         self.client.write_all(b"hello").await.expect("a client that writes");
         self.client.flush().await.expect("a client that flushes");
         self.server.read_exact(&mut question).await.expect("a server that reads");
         self.server.write_all(b"well").await.expect("a server that writes");
         self.server.flush().await.expect("a server that flushes");
-        self.client.read_exact(&mut answer).await.expect("a client that reads");
-        assert_eq!((&question, &answer), (b"hello", b"well"));
+        self.client.read_exact(&mut response).await.expect("a client that reads");
+        assert_eq!((&question, &response), (b"hello", b"well"));
     }
 
     /// Returns the server's certificate, as the client got it.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustls::HandshakeKind;
 
-use super::authority::{Authority, TestDir};
+use super::ca::{TestCa, TestDir};
 use super::pair::connect;
 use crate::security::tls::{ClientTls, Reloaded, ServerTls, peer_subject};
 
@@ -20,46 +20,46 @@ async fn second_handshake(server: &Arc<ServerTls>, client: &ClientTls) -> Handsh
 
 #[tokio::test]
 async fn a_client_without_a_certificate_may_resume() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let server = dir.server(&authority.server(), None);
-    let client = dir.client(&authority, None);
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let server = dir.server(&ca.server(), None);
+    let client = dir.client(&ca, None);
     assert_eq!(second_handshake(&server, &client).await, HandshakeKind::Resumed);
 }
 
 #[tokio::test]
 async fn a_client_with_a_certificate_shows_it_each_time() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let server = dir.server(&authority.server(), Some(&authority));
-    let client = dir.client(&authority, Some(&authority.client("root")));
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let server = dir.server(&ca.server(), Some(&ca));
+    let client = dir.client(&ca, Some(&ca.client("root")));
     let kind = second_handshake(&server, &client).await;
     assert!(!matches!(kind, HandshakeKind::Resumed), "{kind:?}");
 }
 
 #[tokio::test]
 async fn no_session_outlives_a_certificate_of_the_server() {
-    let (dir, authority) = (TestDir::new(), Authority::new("ca"));
-    let server = dir.server(&authority.server(), None);
-    let client = dir.client(&authority, None);
+    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let server = dir.server(&ca.server(), None);
+    let client = dir.client(&ca, None);
     assert_eq!(second_handshake(&server, &client).await, HandshakeKind::Resumed);
-    dir.identity("server", &authority.server());
+    dir.identity("server", &ca.server());
     assert_eq!(server.reload_if_changed(), Reloaded::Changed);
     let pair = connect(&server, &client).await.expect("a connection");
     assert!(!matches!(pair.kind(), HandshakeKind::Resumed), "{:?}", pair.kind());
 }
 
 #[tokio::test]
-async fn a_client_is_out_once_its_authority_is() {
-    let (dir, authority, next) = (TestDir::new(), Authority::new("ca"), Authority::new("next"));
-    let server = dir.server(&authority.server(), Some(&authority));
-    let client = dir.client(&authority, Some(&authority.client("root")));
+async fn a_client_is_out_once_its_ca_is() {
+    let (dir, ca, next) = (TestDir::new(), TestCa::new("ca"), TestCa::new("next"));
+    let server = dir.server(&ca.server(), Some(&ca));
+    let client = dir.client(&ca, Some(&ca.client("root")));
     let mut open = connect(&server, &client).await.expect("a connection");
     open.talk().await;
     dir.write("client-ca.pem", &next.pem());
     assert_eq!(server.reload_if_changed(), Reloaded::Changed);
-    let refused = connect(&server, &client).await.expect_err("its authority is gone");
-    assert!(refused.server.expect("an error").to_string().contains("UnknownIssuer"));
-    let client = dir.client(&authority, Some(&next.client("root")));
-    let pair = connect(&server, &client).await.expect("the new authority is trusted");
+    let rejected = connect(&server, &client).await.expect_err("its CA is gone");
+    assert!(rejected.server.expect("an error").to_string().contains("UnknownIssuer"));
+    let client = dir.client(&ca, Some(&next.client("root")));
+    let pair = connect(&server, &client).await.expect("the new CA is trusted");
     assert_eq!(peer_subject(&pair.server).expect("a name").expect("one").as_str(), "root");
     open.talk().await;
 }

@@ -20,7 +20,7 @@ JYHpgkcmLCbaq8SRbwIDAQAB
 -----END PUBLIC KEY-----
 ";
 
-fn refusal(key_files: &[&Path]) -> String {
+fn rejection(key_files: &[&Path]) -> String {
     let key_files = key_files.iter().map(|file| file.to_path_buf()).collect();
     let config = TokenConfig { key_files, ..TokenConfig::default() };
     Verifier::new(config).expect_err("no such verifier").to_string()
@@ -74,7 +74,7 @@ fn keys_of_a_jwks_file_are_those_of_the_pem_files() {
     let ec_key = format!(r#"{{"kty":"EC","crv":"P-256","kid":"a","x":"{x}","y":"{y}"}}"#);
     let oct_key = format!(r#"{{"kty":"oct","kid":"b","k":"{}"}}"#, base64url(SECRET));
     let both = format!(r#"{{"keys":[{ec_key},{oct_key}]}}"#);
-    let said = refusal(&[&dir.public("jwks.json", &both)]);
+    let said = rejection(&[&dir.public("jwks.json", &both)]);
     assert!(said.contains("holds a secret, but others can read"), "{said}");
     let verifier = verifier(&[&dir.private("jwks.json", &both)]);
     for key in [&ec.private, &secret] {
@@ -83,7 +83,7 @@ fn keys_of_a_jwks_file_are_those_of_the_pem_files() {
 }
 
 #[test]
-fn files_that_are_no_keys_for_verifying_are_refused() {
+fn files_that_are_no_keys_for_verifying_are_rejected() {
     let dir = TestDir::new();
     let ed = dir.ed25519("ed");
     let p384 = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).expect("a key");
@@ -103,14 +103,14 @@ fn files_that_are_no_keys_for_verifying_are_refused() {
         (dir.public("odd", pem.replace("PUBLIC KEY", "LETTER")), "has a `LETTER`"),
         (dir.private("ssh", format!("ssh-ed25519 {}", "A".repeat(68))), "is a key of OpenSSH"),
     ] {
-        let refused = refusal(&[&file]);
-        assert!(refused.contains(said), "{refused}");
-        assert!(!refused.contains("more than 32"), "{refused}");
+        let rejected = rejection(&[&file]);
+        assert!(rejected.contains(said), "{rejected}");
+        assert!(!rejected.contains("more than 32"), "{rejected}");
     }
 }
 
 #[test]
-fn files_that_are_no_keys_for_signing_are_refused() {
+fn files_that_are_no_keys_for_signing_are_rejected() {
     let dir = TestDir::new();
     let ed = dir.ed25519("ed");
     let p384 = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).expect("a key");
@@ -125,8 +125,8 @@ fn files_that_are_no_keys_for_signing_are_refused() {
         (dir.private("sealed", pem.replace("PRIVATE", "ENCRYPTED PRIVATE")), "is encrypted"),
         (dir.private("jwks", "{\"keys\":[]}"), "neither a PEM private key nor a secret"),
     ] {
-        let refused = SigningKey::read(&file, None).expect_err(said).to_string();
-        assert!(refused.contains(said), "{refused}");
+        let rejected = SigningKey::read(&file, None).expect_err(said).to_string();
+        assert!(rejected.contains(said), "{rejected}");
     }
 }
 
@@ -154,7 +154,7 @@ fn keys_are_read_whatever_an_editor_made_of_their_files() {
 }
 
 #[test]
-fn a_public_key_in_utf16_is_refused_and_never_a_secret() {
+fn a_public_key_in_utf16_is_rejected_and_never_a_secret() {
     let dir = TestDir::new();
     let public = fs::read_to_string(dir.ed25519("ed").public).expect("PEM");
     let utf16 =

@@ -110,8 +110,8 @@ fn the_other_servers_of_a_cluster_are_shown_by_name() {
     let lag = Some(LagFigures { n_records: 2, store_bytes: 70 });
     let last_contact = Duration::from_millis(1500);
     let c = PeerFigures { name: "c".to_owned(), last_contact, lag, is_shut_out: false };
-    let figures = RaftFigures { n_leader_changes: 4, peers: vec![b, c], ..RaftFigures::default() };
-    metrics.watch_raft(move || Some(figures.clone()));
+    let stats = RaftFigures { n_leader_changes: 4, peers: vec![b, c], ..RaftFigures::default() };
+    metrics.watch_raft(move || Some(stats.clone()));
     for line in [
         "proglog_raft_leader_changes_total 4.0",
         "proglog_raft_peer_shut_out{peer=\"b\"} 1.0",

@@ -1,4 +1,4 @@
-//! Servers of a cluster within the test's process. Each can be hidden from clients, while it goes on in the cluster.
+//! Cluster nodes within the test's process. Each can be hidden from clients, while it stays in the cluster.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use crate::nodes::{config, listen, until};
 
 /// A server of a cluster, and its port for clients.
-pub(crate) struct Member {
+pub(crate) struct TestNode {
     pub(crate) address: SocketAddr,
     node: Node,
     config: ServerConfig,
@@ -22,10 +22,10 @@ pub(crate) struct Member {
 }
 
 /// Founds a cluster. Clients are told the addresses that `told` makes of the real ones.
-pub(crate) async fn found<const N: usize>(
+pub(crate) async fn bootstrap<const N: usize>(
     protection: &Protection,
     told: impl Fn(SocketAddr) -> String,
-) -> (TempDir, [Member; N]) {
+) -> (TempDir, [TestNode; N]) {
     let dir = tempfile::tempdir().expect("a directory");
     let (mut ports, mut peers) = (Vec::new(), Vec::new());
     for number in 0..N {
@@ -46,24 +46,24 @@ pub(crate) async fn found<const N: usize>(
                 grace: Duration::from_secs(1),
                 ..ServerConfig::for_records_of(1000)
             };
-            let mut member = Member { address, node, config, serving: None };
-            member.serve(for_clients);
-            member
+            let mut test_node = TestNode { address, node, config, serving: None };
+            test_node.serve(for_clients);
+            test_node
         }
     });
-    let members: Vec<Member> = join_all(starting).await;
-    for member in &members {
+    let nodes: Vec<TestNode> = join_all(starting).await;
+    for test_node in &nodes {
         until("every server knows where clients reach the others", async || {
-            let cluster = member.node.log().cluster()?;
+            let cluster = test_node.node.log().cluster()?;
             let mut known = cluster.servers.iter().map(|server| server.grpc_address.is_some());
             (cluster.servers.len() == N && known.all(|is_known| is_known)).then_some(())
         })
         .await;
     }
-    (dir, members.try_into().ok().expect("all of them"))
+    (dir, nodes.try_into().ok().expect("all of them"))
 }
 
-impl Member {
+impl TestNode {
     fn serve(&mut self, listener: TcpListener) {
         let (trigger, shutdown) = server::shutdown();
         let listeners = Listeners { http: None, grpc: Some(listener) };

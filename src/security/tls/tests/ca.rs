@@ -17,7 +17,7 @@ use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls
 /// The name of all servers in tests.
 pub(super) const HOST: &str = "log.test";
 
-pub(super) struct Authority(CertifiedIssuer<'static, KeyPair>);
+pub(super) struct TestCa(CertifiedIssuer<'static, KeyPair>);
 
 /// A certificate and its key in PEM.
 pub(super) struct PemIdentity {
@@ -25,13 +25,13 @@ pub(super) struct PemIdentity {
     pub(super) key: String,
 }
 
-impl Authority {
-    pub(super) fn new(name: &str) -> Authority {
+impl TestCa {
+    pub(super) fn new(name: &str) -> TestCa {
         let mut params = named(name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         let key = KeyPair::generate().expect("a key");
-        Authority(CertifiedIssuer::self_signed(params, key).expect("an authority"))
+        TestCa(CertifiedIssuer::self_signed(params, key).expect("a CA"))
     }
 
     pub(super) fn pem(&self) -> String {
@@ -110,24 +110,24 @@ impl TestDir {
     pub(super) fn server_files(
         &self,
         issued: &PemIdentity,
-        client_ca: Option<&Authority>,
+        client_ca: Option<&TestCa>,
     ) -> TlsFiles {
         let identity = self.identity("server", issued);
-        let client_ca = client_ca.map(|authority| self.write("client-ca.pem", &authority.pem()));
+        let client_ca = client_ca.map(|ca| self.write("client-ca.pem", &ca.pem()));
         TlsFiles { identity, client_ca }
     }
 
     pub(super) fn server(
         &self,
         issued: &PemIdentity,
-        client_ca: Option<&Authority>,
+        client_ca: Option<&TestCa>,
     ) -> Arc<ServerTls> {
         let files = self.server_files(issued, client_ca);
         Arc::new(ServerTls::load(files).expect("a server's TLS"))
     }
 
     /// Creates a client that trusts `ca`.
-    pub(super) fn client(&self, ca: &Authority, issued: Option<&PemIdentity>) -> Arc<ClientTls> {
+    pub(super) fn client(&self, ca: &TestCa, issued: Option<&PemIdentity>) -> Arc<ClientTls> {
         let options = ClientTlsOptions {
             ca: self.write("ca.pem", &ca.pem()),
             identity: issued.map(|issued| self.identity("client", issued)),
