@@ -1,4 +1,4 @@
-//! Appends to a server, reads back, and follows the log.
+//! Appends to a server, reads back, and tails the log.
 //!
 //! `cargo run --example client -- localhost:8400`
 
@@ -18,7 +18,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let record = client.read(appended.first_offset).await?;
     println!("offset {} holds {:?}", record.offset, String::from_utf8_lossy(&record.value));
 
-    // The appender gathers single records into batches, and keeps them in order.
+    // The appender batches single records and keeps them in order.
     let appender = client.appender(AppenderConfig::default());
     for number in 0..1000 {
         appender.append(NewRecord::new(format!("record {number}"))).await?;

@@ -11,7 +11,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let dir: PathBuf = std::env::args_os().nth(1).ok_or("name a directory")?.into();
     let log = Log::open(&dir, LogConfig::default())?;
 
-    // Appends both records or none. Both are on the device when this returns.
+    // Appends both records or none. Both are durable when this returns.
     let records = [NewRecord::new(b"hello"), NewRecord::new(b"world")];
     let appended = log.append(&Append { records: &records, ..Append::default() })?;
     println!("appended offsets {} to {}", appended.first_offset, appended.last_offset);

@@ -27,7 +27,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
         }
         [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes),
-        // These have no mark. Texts contain no NUL, but in UTF-16 every other byte of ASCII characters is one.
+        // These have no BOM. Texts contain no NUL, but in UTF-16 every other byte of ASCII characters is one.
         [1..=0x7f, 0, ..] => from_utf16(bytes, u16::from_le_bytes),
         [0, 1..=0x7f, ..] => from_utf16(bytes, u16::from_be_bytes),
         _ => from_utf8(bytes.strip_prefix(UTF8_BOM).unwrap_or(bytes)),

@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// How long an attempt runs before the next one starts beside it.
+/// How long an attempt runs before the next one starts in parallel (RFC 8305's Connection Attempt Delay).
 pub(crate) const ATTEMPT_DELAY: Duration = Duration::from_millis(300);
 
 /// Long enough for the system's resolver to get past two dead name servers.
@@ -59,8 +59,8 @@ impl<E: Display> DialError<E> {
     }
 }
 
-/// Resolves `host`, and returns the result of the first `attempt` at one of its addresses that succeeds. An attempt has
-/// to limit its own time.
+/// Resolves `host`, and returns the result of the first `attempt` at one of its addresses that succeeds. An attempt
+/// must enforce its own timeout.
 pub(crate) async fn connect<T, E, F: Future<Output = Result<T, E>>>(
     host: &str,
     port: u16,
@@ -72,8 +72,8 @@ pub(crate) async fn connect<T, E, F: Future<Output = Result<T, E>>>(
     first.map_err(|errors| DialError::Addresses(addresses.into_iter().zip(errors).collect()))
 }
 
-/// Starts the attempts in order, each when another has failed or the one before has had its head start. Returns the first
-/// success, or all errors in the order of the attempts.
+/// Starts the attempts in order, each when another has failed or the one before has had [`ATTEMPT_DELAY`]. Returns the
+/// first success, or all errors in the order of the attempts.
 pub(crate) async fn first_success<T, E>(
     attempts: Vec<impl Future<Output = Result<T, E>>>,
 ) -> Result<T, Vec<E>> {
@@ -94,7 +94,7 @@ pub(crate) async fn first_success<T, E>(
     Err(errors.into_iter().map(|(_, error)| error).collect())
 }
 
-/// Limits the time of an attempt.
+/// Runs an attempt with a timeout.
 pub(crate) async fn within<T, E: Display>(
     limit: Duration,
     attempt: impl Future<Output = Result<T, E>>,
@@ -108,7 +108,7 @@ pub(crate) fn no_response(limit: Duration) -> String {
     format!("no response within {limit:?}")
 }
 
-/// Opens a TCP connection that sends short messages at once.
+/// Opens a TCP connection with `TCP_NODELAY`.
 pub(crate) async fn tcp(address: SocketAddr) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_attempt_that_hangs_delays_the_next_by_its_head_start() {
+    async fn an_attempt_that_hangs_delays_the_next_by_the_attempt_delay() {
         for (attempts, expected, expected_ms) in [
             ([(299, Ok(1)), (0, Ok(2))], Ok(1), 299),
             ([(9000, Ok(1)), (10, Ok(2))], Ok(2), 310),

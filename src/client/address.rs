@@ -7,7 +7,7 @@ use tonic::codegen::http::uri::Authority;
 use super::{ClientConfig, ClientError};
 use crate::net;
 
-/// Parses an address. It is refused if a token would be sent there without TLS, unless it is on this machine.
+/// Parses an address. Rejects it if a token would be sent in plaintext to a host other than loopback.
 pub(crate) fn authority(address: &str, config: &ClientConfig) -> Result<Authority, ClientError> {
     let bad = || ClientError::BadAddress { address: address.to_owned() };
     let authority: Authority = address.parse().map_err(|_| bad())?;

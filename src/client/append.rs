@@ -1,8 +1,8 @@
-//! Appending a batch exactly once, whatever happens to the connection.
+//! Appends, and their idempotent retries.
 //!
-//! When an attempt breaks off, the server may have appended the batch. A batch that names the offset that it has to
-//! get can be sent again nevertheless. If it was appended, the log has grown, and the server refuses the second
-//! attempt. The records at the expected offsets then show whether they are those of this batch.
+//! If the response is lost, the server may have appended the batch. A batch with an expected offset is still safe to
+//! retry: if the first attempt succeeded, the server rejects the second with `offset_mismatch`, and reading the
+//! expected offsets shows whether they hold this batch.
 
 use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
@@ -12,19 +12,18 @@ use crate::service::{Appended, Batch, NewRecord, Offset, Record};
 use crate::wire::v1;
 
 impl Client {
-    /// Appends a batch, of which readers see all records or none. Returns once it has the durability that the answer
-    /// names.
+    /// Appends a batch atomically. Returns once the batch has the durability that the result reports.
     ///
-    /// A batch without [`Batch::expected_offset`] is sent again only if the server certainly didn't append it. A
-    /// batch with an expected offset is sent again after any temporary failure, and is never appended twice. (If
-    /// another writer appends equal records at the same offsets, they count as this batch.)
+    /// A batch without [`Batch::expected_offset`] is retried only if the server certainly didn't append it. With an
+    /// expected offset the append is idempotent, so it is retried after any transient failure. (If another writer
+    /// appends equal records at the same offsets, they count as this batch.)
     ///
-    /// Dropping the future early doesn't undo the append: it may still happen.
+    /// Dropping the future early doesn't cancel the append: it may still happen.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with the server's answer; [`ClientError::OutcomeUnknown`] if the batch may have been
-    /// appended. With any other error it was not. If the server's disk failed during the append (codes `io` and
-    /// `disk_full`), the first records may be in the log after the server is started again.
+    /// [`ClientError::Refused`] if the server rejects the batch; [`ClientError::OutcomeUnknown`] if the batch may have
+    /// been appended. With any other error it was not. If the server's disk failed during the append (codes `io` and
+    /// `disk_full`), the first records may be in the log after the server restarts.
     pub async fn append(&self, batch: Batch) -> Result<Appended, ClientError> {
         let mut send = BatchSend::new(self, &batch);
         let request = request(batch);
@@ -45,8 +44,7 @@ impl Client {
     }
 }
 
-/// Converts a batch to a request. Cloning that for another attempt is cheap, since it shares the bytes of values and
-/// keys.
+/// Converts a batch to a request. Cloning it for a retry is cheap, since it shares the bytes of values and keys.
 fn request(batch: Batch) -> v1::ProduceBatchRequest {
     v1::ProduceBatchRequest {
         records: batch.records.into_iter().map(v1::Record::from).collect(),
@@ -54,13 +52,13 @@ fn request(batch: Batch) -> v1::ProduceBatchRequest {
     }
 }
 
-/// The sending of one batch, over several attempts if necessary.
+/// The retry state of one batch.
 struct BatchSend<'a> {
     client: &'a Client,
     records: Vec<NewRecord>,
     expected: Option<Offset>,
     backoff: Backoff,
-    /// How an attempt failed that may have appended the batch.
+    /// The error of an attempt that may have appended the batch.
     indeterminate: Option<String>,
 }
 
@@ -74,14 +72,13 @@ impl<'a> BatchSend<'a> {
     fn acknowledged(&self, response: &v1::ProduceBatchResponse) -> Result<Appended, ClientError> {
         let (first, last) = (Offset(response.first_offset), Offset(response.last_offset));
         if last.next().since(first) != self.records.len() as u64 {
-            return Err(self.unknown(format!("offsets {first} to {last} were answered")));
+            return Err(self.unknown(format!("the server acknowledged offsets {first} to {last}")));
         }
         let durability = response.durability().into();
         Ok(Appended { first_offset: first, last_offset: last, durability })
     }
 
-    /// Decides what follows from a failed attempt. Returns the outcome if the batch is in the log nevertheless, and
-    /// `None` if it has to be sent again.
+    /// Returns the result if the batch is in the log despite the failure, or `None` to retry.
     async fn handle_failure(
         &mut self,
         failed: AttemptFailure,
@@ -106,8 +103,8 @@ impl<'a> BatchSend<'a> {
         }
     }
 
-    /// Returns the error if there is no further attempt: the last failure, unless an earlier attempt may have
-    /// appended the batch.
+    /// Returns the error to report when retries end: the last failure, unless an earlier attempt may have appended the
+    /// batch.
     fn final_error(&self, failed: AttemptFailure) -> ClientError {
         match &self.indeterminate {
             Some(reason) => self.unknown(reason.clone()),
@@ -127,12 +124,12 @@ impl<'a> BatchSend<'a> {
         let unknown = |error: ClientError| self.unknown(error.to_string());
         let status = self.client.info(&[]).await.map_err(unknown)?;
         if status.next <= first {
-            // The log hasn't grown after all. An earlier attempt may still be on its way to it.
+            // The log hasn't grown after all. An earlier attempt may still be in flight.
             return Err(self.final_error(failed));
         }
         if status.next < end {
-            // A batch is appended as a whole, so this one isn't in the log. It can't be appended later either, since
-            // its offset is taken.
+            // Appends are atomic, so this one isn't in the log. It can't be appended later either, since its offset is
+            // taken.
             return Err(self.client.error(failed));
         }
         if !self.is_stored_at(first, end).await.map_err(unknown)? {

@@ -1,9 +1,7 @@
-//! An appender: gathers single records into batches. The records that arrive while one batch is under way make up the
-//! next one.
+//! The appender batches single records: those that arrive while one batch is in flight form the next.
 //!
-//! Only one batch is under way at a time. Several could overtake each other on their way through the server, and
-//! after a failure nobody could tell which of them are in the log. The log's syncs are shared nevertheless, since a
-//! batch grows while the one before it is under way.
+//! Only one batch is in flight at a time. Concurrent batches could be reordered in the server, and after a failure it
+//! would be unclear which were appended. The cost of fsync is still amortized, since the next batch grows meanwhile.
 
 mod task;
 
@@ -18,11 +16,10 @@ use self::task::{AppendTask, Command, Permits, QueuedRecord};
 use super::{AppenderConfig, Client, ClientError};
 use crate::service::{NewRecord, Offset};
 
-/// Appends records in the order in which it gets them. After the first failure it appends nothing more, so that the log
-/// never has a gap between its records.
+/// Appends records in submission order. After the first failure it appends nothing more, so that the log never has a
+/// gap between its records.
 ///
-/// After it is dropped, the records that it got are still appended, but nobody waits for that. [`Appender::close`]
-/// does.
+/// Dropping it doesn't discard queued records, but only [`Appender::close`] waits for them.
 #[derive(Debug)]
 pub struct Appender {
     commands: mpsc::Sender<Command>,
@@ -31,13 +28,13 @@ pub struct Appender {
     max_in_flight_bytes: u32,
 }
 
-/// A future that resolves to the offset of an appended record. Dropping it doesn't undo the append.
+/// A future that resolves to the offset of an appended record. Dropping it doesn't cancel the append.
 #[derive(Debug)]
 pub struct PendingOffset(oneshot::Receiver<Result<Offset, ClientError>>);
 
 impl Client {
-    /// Creates an appender, which gathers single records into batches and appends them in order. Has to be called
-    /// within a runtime.
+    /// Creates an appender, which batches single records and appends them in order. Must be called within a Tokio
+    /// runtime.
     #[must_use]
     pub fn appender(&self, config: AppenderConfig) -> Appender {
         Appender::start(self.clone(), config)
@@ -59,7 +56,8 @@ impl Appender {
         }
     }
 
-    /// Queues a record, as soon as there is room for it. The [`PendingOffset`] resolves to the outcome.
+    /// Queues a record. Applies backpressure: waits while the in-flight limits are reached. The [`PendingOffset`]
+    /// resolves to the result.
     ///
     /// # Errors
     /// [`ClientError::NotSent`] if the appender's task has ended, which only a panic can cause.

@@ -1,4 +1,4 @@
-//! The failure of one attempt at a call: whether the server answered, and whether it may have done what was asked.
+//! Classifies a failed attempt: whether it may have taken effect, can be retried, or calls for failover.
 
 use std::error::Error;
 use std::time::Duration;
@@ -13,18 +13,17 @@ use crate::wire::status::DOMAIN;
 /// Why one attempt failed.
 #[derive(Clone, Debug)]
 pub(super) enum AttemptFailure {
-    /// The server refused the call. It did nothing, unless the code is `answer_lost`.
+    /// The server rejected the call. It had no effect, unless the code is `answer_lost`.
     Rejected(Refusal),
     /// The request was never sent.
     Unsent(String),
     /// The connection broke after the request may have arrived.
     ConnectionLost(String),
-    /// No answer came in time. The request may have arrived.
+    /// The deadline passed. The request may have arrived.
     TimedOut(Duration),
-    /// The answer violates the protocol, but it is certain that nothing was done.
+    /// The response violates the protocol, but the call certainly had no effect.
     Protocol(String),
-    /// The answer doesn't tell whether anything was done: the server met an internal error, or something between client
-    /// and server answered.
+    /// The call may have taken effect: the server had an internal error, or a proxy responded.
     Indeterminate(String),
 }
 
@@ -51,7 +50,7 @@ impl AttemptFailure {
         }
     }
 
-    /// Whether the server may have done what was asked.
+    /// Whether the call may have taken effect.
     pub(super) fn is_indeterminate(&self) -> bool {
         match self {
             AttemptFailure::ConnectionLost(_)
@@ -62,10 +61,10 @@ impl AttemptFailure {
         }
     }
 
-    /// Whether another attempt may succeed.
+    /// Whether a retry may succeed.
     pub(super) fn is_retryable(&self) -> bool {
         match self {
-            // Only calls that may be repeated get here after a lost answer.
+            // Only idempotent calls get here after a lost response.
             AttemptFailure::Rejected(rejection) => {
                 rejection.retry_after.is_some() || rejection.code == ANSWER_LOST
             }
@@ -76,12 +75,12 @@ impl AttemptFailure {
         }
     }
 
-    /// Whether the connection is of no more use.
+    /// Whether the connection is dead.
     pub(super) const fn has_lost_connection(&self) -> bool {
         matches!(self, AttemptFailure::Unsent(_) | AttemptFailure::ConnectionLost(_))
     }
 
-    /// Whether another server of the cluster may do what this one doesn't, though it can be reached.
+    /// Whether this node is reachable but can't serve the call, while another one might.
     pub(super) fn should_fail_over(&self) -> bool {
         match self {
             AttemptFailure::Rejected(rejection) => {
@@ -95,8 +94,8 @@ impl AttemptFailure {
         }
     }
 
-    /// Whether the call may succeed at once over another connection: this one had ended before, or its server is of no
-    /// use until a person mends it.
+    /// Whether to retry immediately on a new connection: this one was already closed, or its node is unavailable until
+    /// an operator intervenes.
     pub(super) fn needs_another_connection(&self) -> bool {
         match self {
             AttemptFailure::Rejected(rejection) => rejection.code == TAKES_NO_PART,
@@ -105,7 +104,7 @@ impl AttemptFailure {
         }
     }
 
-    /// Returns the pause that the server asks for.
+    /// Returns the retry delay that the server requests.
     pub(super) fn retry_after(&self) -> Option<Duration> {
         if let AttemptFailure::Rejected(rejection) = self { rejection.retry_after } else { None }
     }
@@ -157,7 +156,7 @@ fn rejection(status: &Status, info: ErrorInfo) -> Refusal {
 fn message_too_large(status: &Status) -> Refusal {
     Refusal {
         code: "batch_too_large".to_owned(),
-        message: format!("the server takes no message of this size: {}", status.message()),
+        message: format!("the message exceeds the server's size limit: {}", status.message()),
         hint: "append the batch in parts".to_owned(),
         ..Refusal::default()
     }

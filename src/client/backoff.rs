@@ -1,5 +1,4 @@
-//! The pauses between attempts at a call: each is twice as long as the one before, and partly random. After a deadline
-//! there are no further attempts.
+//! Exponential backoff with jitter, up to a deadline.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
@@ -8,7 +7,7 @@ use tokio::time::Instant;
 
 use super::RetryConfig;
 
-/// The state of the repeated attempts at one call.
+/// The backoff state of one call.
 #[derive(Clone, Debug)]
 pub(super) struct Backoff {
     config: RetryConfig,
@@ -23,7 +22,7 @@ impl Backoff {
     }
 
     /// Returns the time of the next attempt after a failure; `None` once the deadline has passed. `requested` is the
-    /// pause that the server asks for.
+    /// retry delay that the server requests.
     pub(super) fn next_attempt(&mut self, requested: Option<Duration>) -> Option<Instant> {
         let now = Instant::now();
         let spent = now - *self.started.get_or_insert(now);
@@ -42,7 +41,7 @@ impl Backoff {
     }
 }
 
-/// Shortens a pause to between half and all of it. `share` is random, from 0 to 1.
+/// Scales a delay to 50 to 100 % of its length. `fraction` is random, from 0 to 1.
 fn with_jitter(delay: Duration, fraction: f64) -> Duration {
     delay.mul_f64(0.5 + fraction / 2.0)
 }

@@ -1,4 +1,4 @@
-//! A client: calls with deadlines, which are repeated if they fail.
+//! The client: unary calls with deadlines and retries.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
 /// A client of a server, or of a cluster. Cheap to clone; all clones share the connection.
 ///
-/// Any server of a cluster will do, so there is one connection, to one of them. When that server is gone or can't do
-/// what it is asked for, the client turns to another one. Each server tells it where the others are, so the address of
-/// one that can be reached is enough. With a token but without TLS, it uses only the servers that it was given.
+/// Any node of a cluster serves any call, so the client keeps one connection, and fails over when its node is down or
+/// unavailable. It discovers the other nodes, so one reachable address is enough. With a token but without TLS,
+/// discovery is off.
 ///
 /// A connection carries as many concurrent calls as the server allows, by default 1,024. For more, create another
 /// client.
@@ -38,7 +38,7 @@ pub(super) struct Shared {
 
 impl Client {
     /// Connects to a server at `host:port`, or to the first one of several that responds, as in `a:8400,b:8400,c:8400`.
-    /// If the connection breaks later, the next call replaces it. Logs a warning with `tracing` if the servers belong to
+    /// If the connection breaks later, the next call reconnects. Logs a warning with `tracing` if the servers belong to
     /// different clusters.
     ///
     /// # Errors
@@ -60,7 +60,7 @@ impl Client {
         Ok(Client { shared: Arc::new(Shared { address, config, servers }) })
     }
 
-    /// Returns a client that shares this connection, and repeats failed attempts by other rules.
+    /// Returns a client that shares this connection, with another retry policy.
     pub(crate) fn with_retry(&self, retry: RetryConfig) -> Client {
         let mut shared = Shared::clone(&self.shared);
         shared.config.retry = retry;
@@ -82,7 +82,7 @@ impl Client {
     /// Reads the record at `offset`.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with the code `offset_out_of_range`, `corrupt` or `lost`; or no answer in time.
+    /// [`ClientError::Refused`] with the code `offset_out_of_range`, `corrupt` or `lost`; or a timeout.
     pub async fn read(&self, offset: Offset) -> Result<Record, ClientError> {
         let request = v1::ConsumeRequest { offset: offset.0 };
         let call =
@@ -125,7 +125,7 @@ impl Client {
         self.call_with_retries(call).await.map(LogStatus::from)
     }
 
-    /// Repeats a call until it succeeds, fails for good, or the time for attempts is over.
+    /// Retries a call until it succeeds, fails permanently, or the retry deadline passes.
     pub(super) async fn call_with_retries<T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         call: impl Fn(Connection) -> F,
@@ -140,8 +140,8 @@ impl Client {
         }
     }
 
-    /// Waits until the next attempt. Returns the error if there won't be one after this failure: it lasts, and there is no
-    /// other server that may not have it.
+    /// Sleeps until the next retry. Returns the error instead if the retry deadline has passed, or if the failure is
+    /// permanent and failover can't help.
     pub(super) async fn back_off(
         &self,
         backoff: &mut Backoff,
@@ -151,7 +151,7 @@ impl Client {
             || (failed.should_fail_over() && self.shared.servers.has_alternatives());
         let next = if may_retry { backoff.next_attempt(failed.retry_after()) } else { None };
         let Some(next) = next else { return Err(self.error(failed)) };
-        tracing::debug!(address = self.address(), ?failed, "trying again");
+        tracing::debug!(address = self.address(), ?failed, "retrying");
         sleep_until(next).await;
         Ok(())
     }
@@ -181,7 +181,7 @@ impl Client {
         response.await.map(Response::into_inner)
     }
 
-    /// Waits for an answer that comes over this connection. If it fails, the next call may go to another server.
+    /// Waits for a response on this connection. After a failure, the next call may fail over.
     pub(super) async fn await_response<T>(
         &self,
         connection: &Connection,

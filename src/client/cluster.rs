@@ -1,4 +1,4 @@
-//! Calls about the cluster that holds the log.
+//! Cluster status and administration calls.
 
 use super::backoff::Backoff;
 use super::dialer::Connection;
@@ -7,10 +7,10 @@ use crate::service::{ClusterChange, ClusterInfo};
 use crate::wire::v1;
 
 impl Client {
-    /// Returns the servers of a replicated log, as the one that answers sees them.
+    /// Returns the cluster's members, as the responding node sees them.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with the code `no_cluster` if the log isn't replicated; or no answer in time.
+    /// [`ClientError::Refused`] with the code `no_cluster` if the log isn't replicated; or a timeout.
     pub async fn cluster(&self) -> Result<ClusterInfo, ClientError> {
         let call = |mut connection: Connection| async move {
             connection.cluster_calls.get_cluster(v1::GetClusterRequest {}).await
@@ -18,10 +18,10 @@ impl Client {
         self.call_with_retries(call).await.map(ClusterInfo::from)
     }
 
-    /// Changes which servers hold a replicated log, or which one leads.
+    /// Changes the cluster's membership, or transfers leadership.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with the code `change_refused`, and the reason in its message; or no answer in time.
+    /// [`ClientError::Refused`] with the code `change_refused`, and the reason in its message; or a timeout.
     pub async fn change_cluster(&self, change: ClusterChange) -> Result<(), ClientError> {
         let request = v1::ChangeClusterRequest { change: Some(change.into()) };
         let call = |mut connection: Connection| {
@@ -32,7 +32,7 @@ impl Client {
         loop {
             match self.attempt(call).await {
                 Ok(_) => return Ok(()),
-                // A change that may have been made isn't made again.
+                // Changes aren't idempotent, so one that may have taken effect isn't retried.
                 Err(failed) if failed.is_indeterminate() => return Err(self.error(failed)),
                 Err(failed) => self.back_off(&mut backoff, failed).await?,
             }

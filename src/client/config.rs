@@ -12,23 +12,24 @@ use crate::service::Offset;
 pub struct ClientConfig {
     /// TLS, with the client's certificate if it has one. Default none.
     pub tls: Option<Arc<ClientTls>>,
-    /// The token that is sent with each call. Without TLS it is only sent to servers on this machine. Default none.
+    /// The token that is sent with each call. Without TLS it is only sent to loopback addresses. Default none.
     pub token: Option<Token>,
-    /// How long each address of a server may take to connect and respond. A DNS lookup has 30 s of its own. Default 5 s.
+    /// The timeout for each address of a server to connect and respond. The DNS lookup has a separate timeout of 30 s.
+    /// Default 5 s.
     pub connect_timeout: Duration,
-    /// How long one attempt at a call may take: until its answer, or, in a stream that doesn't follow the log, until
-    /// the next records. Default 30 s.
+    /// The deadline of one attempt: for its response or, in a stream without `follow`, for the next chunk. Default 30
+    /// s.
     pub call_timeout: Duration,
-    /// How failed attempts are repeated.
+    /// The retry policy.
     pub retry: RetryConfig,
-    /// How long a server may be silent before the client sends a ping. Default 10 s.
+    /// The idle time after which the client sends a keepalive ping. Default 10 s.
     pub keep_alive_interval: Duration,
-    /// How long the server has to answer a ping. Default 10 s.
+    /// The timeout for a keepalive ping. Default 10 s.
     pub keep_alive_timeout: Duration,
     /// The longest message that is sent or accepted. Default 1 GiB and 1 MiB, since a record may have nearly 1 GiB, and
     /// the server limits its records itself.
     pub max_message_bytes: usize,
-    /// Whether requests are compressed with gzip. The server may then compress its answers, too. Default no.
+    /// Whether requests are compressed with gzip. The server may then compress its responses, too. Default no.
     pub gzip: bool,
 }
 
@@ -48,16 +49,16 @@ impl Default for ClientConfig {
     }
 }
 
-/// How failed attempts at a call are repeated.
+/// The retry policy: exponential backoff with jitter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetryConfig {
-    /// How long after the first failure another attempt may begin. In a stream, this time starts again with each
-    /// message that arrives, and after it has followed an idle log for `max_pause`. Zero for no second attempt. Default 30 s.
+    /// The retry deadline, counted from the first failure. A stream resets it with each message, and after tailing an
+    /// idle log for `max_pause`. Zero disables retries. Default 30 s.
     pub total: Duration,
-    /// The pause before the second attempt. Each further pause is twice as long. Half of each pause is random, so that
-    /// clients that failed together don't come back together. Default 50 ms.
+    /// The delay before the first retry. It doubles with each retry. Half of each delay is jitter, so that clients that
+    /// failed together don't retry together. Default 50 ms.
     pub first_pause: Duration,
-    /// The longest pause, even if the server asks for a longer one. Default 2 s.
+    /// The maximum delay, even if the server requests a longer one. Default 2 s.
     pub max_pause: Duration,
 }
 
@@ -71,7 +72,7 @@ impl Default for RetryConfig {
     }
 }
 
-/// The sizes of an [`Appender`](super::Appender)'s batches, and the limits of the records that it holds.
+/// The batch sizes and in-flight limits of an [`Appender`](super::Appender).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppenderConfig {
     /// How long a batch that isn't full waits for more records. Default zero.
@@ -85,9 +86,8 @@ pub struct AppenderConfig {
     /// The most bytes of records that may be unacknowledged at a time. A larger record waits until it is alone. Default
     /// 16 MiB.
     pub max_in_flight_bytes: u32,
-    /// The offset that the first record has to get. Each batch then has to follow directly after the one before, so
-    /// that a batch with an unknown outcome can be sent again safely. The appender has to be the only writer of the
-    /// log. Default none.
+    /// The expected offset of the first record. Each batch must then directly follow the previous one, which makes
+    /// retries idempotent. The appender has to be the only writer of the log. Default none.
     pub expected_offset: Option<Offset>,
 }
 

@@ -1,5 +1,5 @@
-//! Makes connections: to the first of several servers that responds. A process that hangs still accepts connections, so
-//! a server has to respond to `GetServers`, which needs neither a leader nor the disk.
+//! Connects to the first of several servers that responds. A hung process still accepts connections, so each server is
+//! probed with `GetServers`, which needs neither a leader nor the disk.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -24,11 +24,10 @@ use crate::wire::v1::cluster_client::ClusterClient;
 use crate::wire::v1::log_client::LogClient;
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
-/// The longest time for connecting to a server that the user hasn't listed. The network may not lead to it at all, and
-/// a listed one may be back meanwhile.
+/// The connect timeout for a discovered node. It may be unroutable from here, and a listed one may be back meanwhile.
 const DISCOVERED_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The bytes that a server may send before the client has read them: in one stream, and on the connection.
+/// The HTTP/2 flow-control windows: per stream, and per connection.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 
@@ -46,20 +45,20 @@ pub(super) struct Connection {
     pub(super) id: u64,
 }
 
-/// A new connection, and what its server has said about its cluster, unless it has rejected the call.
+/// A new connection, and its `GetServers` response, if there was one.
 pub(super) type Connected = (Connection, Option<GetServersResponse>);
 
 /// A server that may be connected to.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub(super) uri: Uri,
-    /// Whether the user has named it, and not only another server.
+    /// Whether the user listed it; otherwise it was discovered.
     pub(super) is_listed: bool,
     /// The cluster that it has to belong to; 0 if that isn't known.
     pub(super) cluster: u64,
 }
 
-/// Connects as the configuration of a client says.
+/// Opens connections with a client's configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Dialer(ClientConfig);
 
@@ -72,12 +71,12 @@ impl Dialer {
         &self.0
     }
 
-    /// Whether servers may be used that the user hasn't listed. Without TLS anybody could listen there for the token.
+    /// Whether discovered nodes may be used. Without TLS, anyone listening at such an address could steal the token.
     pub(super) const fn may_discover(&self) -> bool {
         self.0.token.is_none() || self.0.tls.is_some()
     }
 
-    /// Connects to one of the servers, preferably to an early one. The error says how each has failed.
+    /// Connects to one of the servers, preferring earlier ones. The error says how each has failed.
     pub(super) async fn connect(
         &self,
         candidates: &[Candidate],
@@ -123,7 +122,7 @@ impl Dialer {
                 _ if server.is_listed => None,
                 _ => return Err(status.message().to_owned()),
             },
-            // With nothing to choose or to check, a slow server gets the time of a call.
+            // With nothing to choose or to check, a slow server gets the full call timeout.
             Err(_) if is_sole && server.cluster == 0 => None,
             Err(_) => return Err(net::no_response(within)),
         };
@@ -131,8 +130,7 @@ impl Dialer {
         Ok((connection, response))
     }
 
-    /// Makes a channel that ends with its connection, instead of replacing that by itself: the next connection may have
-    /// to lead to another server.
+    /// Creates a channel that doesn't reconnect by itself, since the client may have to fail over to another node.
     async fn channel(&self, address: SocketAddr, server: &Uri) -> Result<Channel, String> {
         let ClientConfig { connect_timeout, keep_alive_interval, keep_alive_timeout, .. } = self.0;
         let tls = self.0.tls.as_ref().map(|tls| tls.connector(connect_timeout));
@@ -168,8 +166,8 @@ impl Dialer {
 }
 
 impl Candidate {
-    /// An address that a server has named may lead elsewhere from here, such as to another cluster on this machine. And a list
-    /// may have a server of another cluster by mistake: records would go there as soon as the others are gone.
+    /// An advertised address may lead elsewhere from here, such as to another cluster on this machine. The user may
+    /// also have listed a node of another cluster by mistake, which would get the records after a failover.
     fn check_cluster(&self, response: &GetServersResponse) -> Result<(), String> {
         match cluster_of(response) {
             _ if self.cluster == 0 => Ok(()),
@@ -180,7 +178,7 @@ impl Candidate {
     }
 }
 
-/// The cluster of a server: 0 if it stands alone, `None` if it doesn't know yet.
+/// The cluster of a server: 0 if it is standalone, `None` if it doesn't know yet.
 pub(super) fn cluster_of(response: &GetServersResponse) -> Option<u64> {
     (response.cluster_id != 0 || !response.servers.is_empty()).then_some(response.cluster_id)
 }

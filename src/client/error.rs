@@ -9,11 +9,11 @@ use crate::service::Offset;
 /// Any failure of a [`Client`](super::Client).
 #[derive(Clone, Debug, Error)]
 pub enum ClientError {
-    /// The server refused the call.
+    /// The server rejected the call.
     #[error("{}", .0.message)]
     Refused(Box<Refusal>),
-    /// The server can't be reached, or the connection broke, and further attempts failed, too. An append with this
-    /// error did not happen.
+    /// The server can't be reached, or the connection broke, and retries failed. An append with this error did not
+    /// happen.
     #[error("can't reach {}", with_address(.address, .reason))]
     Unavailable {
         /// The server's address.
@@ -21,15 +21,15 @@ pub enum ClientError {
         /// How the last attempt failed.
         reason: String,
     },
-    /// The server didn't answer in time.
-    #[error("{address} has not answered within {after:?}")]
+    /// The call timed out.
+    #[error("{address} did not respond within {after:?}")]
     Deadline {
         /// The server's address.
         address: String,
         /// The deadline.
         after: Duration,
     },
-    /// An append was sent, but no answer came: the connection broke, or the deadline passed.
+    /// An append was sent, but no response came: the connection broke, or the deadline passed.
     #[error("it is unknown whether {} appended: {reason}", records_were(*.n_records))]
     OutcomeUnknown {
         /// The number of records in the batch.
@@ -45,16 +45,16 @@ pub enum ClientError {
         /// Why the earlier record was not appended.
         reason: String,
     },
-    /// The answer violates the protocol, or isn't one of this protocol at all.
-    #[error("{address} gave an unexpected answer: {reason}")]
+    /// The response violates the protocol, or isn't from proglog at all.
+    #[error("{address} sent an unexpected response: {reason}")]
     Protocol {
         /// The server's address.
         address: String,
-        /// What is wrong with the answer.
+        /// What is wrong with the response.
         reason: String,
     },
     /// The token isn't sent, since without TLS others could read it.
-    #[error("a token isn't sent to {address} without TLS: others could read it on the way")]
+    #[error("a token isn't sent to {address} without TLS: others could read it in transit")]
     InsecureToken {
         /// The server's address.
         address: String,
@@ -78,18 +78,18 @@ fn records_were(n_records: usize) -> String {
     if n_records == 1 { "1 record was".into() } else { format!("{n_records} records were") }
 }
 
-/// The answer of a server that refuses a call.
+/// A server's rejection of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Refusal {
     /// The stable name of the error, the same as over HTTP and on the command line, such as `offset_out_of_range`.
     pub code: String,
-    /// The message for people.
+    /// The human-readable message.
     pub message: String,
     /// What the caller can do next. May be empty.
     pub hint: String,
     /// The numbers in the message, such as `lowest` and `next`.
     pub numbers: Vec<(String, u64)>,
-    /// The time after which another attempt may succeed. If it is there, nothing was appended.
+    /// The delay after which a retry may succeed. If it is set, nothing was appended.
     pub retry_after: Option<Duration>,
 }
 
@@ -124,18 +124,18 @@ impl ClientError {
         match self {
             ClientError::Refused(refusal) => &refusal.hint,
             ClientError::Unavailable { .. } => {
-                "check that the server runs and listens there for gRPC, and whether it demands TLS"
+                "check that the server runs and listens there for gRPC, and whether it requires TLS"
             }
             ClientError::Deadline { .. } => "check the server's load, or allow more time",
             ClientError::OutcomeUnknown { .. } => {
-                "read the end of the log before appending again; an append that expects an offset can be repeated safely"
+                "read the end of the log before appending again; an append with an expected offset is safe to retry"
             }
             ClientError::NotSent { .. } => "fix the earlier failure, then append the rest again",
             ClientError::Protocol { .. } => {
                 "check that the address is that of proglog's gRPC interface"
             }
             ClientError::InsecureToken { .. } => {
-                "name the authority of the server's certificate, with --tls-ca on the command line"
+                "give the CA of the server's certificate, with --tls-ca on the command line"
             }
             ClientError::BadAddress { .. } => "such as localhost:8400",
         }

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use super::dialer::{Candidate, Connected, Dialer, cluster_of};
 use crate::net::ATTEMPT_DELAY;
 
-/// Compares the other listed servers with the one in use. Waits only briefly, for the sake of programs that end soon;
+/// Compares the other listed servers with the one in use. Waits only briefly, so that short-lived programs still warn;
 /// slower servers are compared in the background.
 pub(super) async fn warn(dialer: &Dialer, listed: &[Uri], (used, response): &Connected) {
     let others: Vec<Uri> = listed.iter().filter(|uri| **uri != used.server).cloned().collect();
@@ -45,7 +45,7 @@ async fn probe(dialer: &Dialer, uri: Uri) -> Option<(Uri, u64)> {
 fn describe((server, cluster): &(Uri, u64)) -> String {
     let server = server.authority().map_or("", |authority| authority.as_str());
     match cluster {
-        0 => format!("{server} stands alone"),
+        0 => format!("{server} is standalone"),
         _ => format!("{server} is in cluster {cluster:016x}"),
     }
 }

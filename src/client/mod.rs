@@ -19,12 +19,12 @@
 //! ```
 //!
 //! Invariants
-//! - A failed read is repeated until its time is over. A failed append is repeated only if the server certainly didn't
-//!   append it, or if it names the offset that it has to get: then a second attempt can't append it twice.
+//! - Reads are retried until the retry deadline. An append is retried only if the server certainly didn't append it, or
+//!   if it has an expected offset, which makes it idempotent.
 //! - If it can't be known whether a batch was appended, the error is [`ClientError::OutcomeUnknown`]. All other errors
 //!   mean that it wasn't, with one exception: the server's disk failed.
-//! - Records of two logs are never mixed. After a new connection, a stream reads the last record that it returned once
-//!   more, and ends with `log_replaced` if the server has a different one at that offset.
+//! - Records of two logs are never mixed. After reconnecting, a stream rereads the last record that it returned, and
+//!   ends with `log_replaced` if the server has a different one at that offset.
 //! - Every wait has a deadline, except that for records that don't exist yet.
 
 mod address;

@@ -1,5 +1,4 @@
-//! Fingerprints of records. After a new connection, a stream compares that of the last record that it returned, to find
-//! out whether the server still has the same log.
+//! Record fingerprints. After reconnecting, a stream compares that of its last record to detect a replaced log.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -27,8 +26,8 @@ impl RecordFingerprint {
     }
 }
 
-/// Creates the failure of a stream whose server has a different log by now. It takes the form of a refusal, since it
-/// follows from the server's answers, and callers handle refusals already.
+/// Creates the error for a replaced log. It has the form of a rejection, since it follows from the server's responses,
+/// and callers already handle rejections.
 pub(super) fn log_replaced(address: &str, last: Offset, next: Option<u64>) -> AttemptFailure {
     let what = match next {
         Some(next) if next <= last.0 => {

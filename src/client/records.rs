@@ -1,4 +1,4 @@
-//! Streams of records: chunk after chunk, over several connections if they break.
+//! Record streams that resume after a lost connection.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ use crate::wire::v1;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RecordsOptions {
     /// The offset before which the stream ends. Without it, the stream ends at the end that the log had when the server
-    /// got the request, or never if it follows the log.
+    /// got the request, or never with `follow`.
     pub end: Option<Offset>,
-    /// Whether to wait for more records at the end of the log.
+    /// Whether to tail the log: wait for more records at its end.
     pub follow: bool,
     /// The most records in one chunk. With 0, the server decides.
     pub max_records: u32,
@@ -32,13 +32,13 @@ pub struct RecordsOptions {
 
 type OpenStream = (Connection, Streaming<v1::ConsumeBatchResponse>);
 
-/// A stream of records in the order of their offsets. When the connection breaks, it goes on over a new one, after the
-/// last record that it returned, unless the server has a different record there now.
+/// A stream of records in offset order. If the connection breaks, it reconnects and resumes after the last record that
+/// it returned, unless the server now has a different record there.
 #[derive(Debug)]
 pub struct Records {
     client: Client,
     position: Offset,
-    /// The last record that was returned. At the start of a stream that follows, the record before its position.
+    /// The last record that was returned. At the start of a tailing stream, the record before its position.
     last_record: Option<RecordFingerprint>,
     options: RecordsOptions,
     /// Records are skipped until one has reached this time, in Unix microseconds.
@@ -76,7 +76,7 @@ impl Records {
     /// Skips the records before a time, in Unix microseconds.
     ///
     /// [`Client::info`] finds the offset of a time. If no record has reached it yet, that is the end of the log, where
-    /// older records may still be appended: a stream that follows from there needs this.
+    /// older records may still be appended: a stream that tails from there needs this.
     #[must_use]
     pub fn since(mut self, timestamp_us: u64) -> Records {
         self.start_time_us = Some(timestamp_us);
@@ -89,7 +89,7 @@ impl Records {
         self.position
     }
 
-    /// Reads the next chunk; `None` at the end, and after an error. A stream that follows waits without a deadline.
+    /// Reads the next chunk; `None` at the end, and after an error. A tailing stream waits without a deadline.
     ///
     /// # Errors
     /// The server could not be reached for too long, or [`ClientError::Refused`] with one of these codes:
@@ -112,7 +112,7 @@ impl Records {
             self.stream = None;
             if self.options.follow && failed.is_retryable() {
                 let position = self.position;
-                tracing::info!(%position, ?failed, "the connection is lost; trying again");
+                tracing::info!(%position, ?failed, "connection lost; retrying");
             }
             let paused = self.client.back_off(&mut self.backoff, failed).await;
             self.is_done = paused.is_err();
@@ -142,7 +142,7 @@ impl Records {
         let after = if self.options.follow { Duration::MAX } else { self.client.call_timeout() };
         let start = Instant::now();
         let message = self.client.await_response(connection, after, messages.message()).await;
-        // Proxies cut streams that are idle. One that has lasted was a success, though it had no records.
+        // Proxies close idle streams. One that stayed open for a while counts as a success, even without records.
         if self.options.follow && start.elapsed() > self.client.shared.config.retry.max_pause {
             self.backoff.reset();
         }
@@ -201,8 +201,8 @@ impl Records {
         }
     }
 
-    /// Recognizes the failure to open a stream in a log that ends before the last record that was returned: it is a
-    /// different log.
+    /// Reports `log_replaced` if the stream couldn't be opened because the log now ends before the last returned
+    /// record.
     fn explain(&self, failed: AttemptFailure) -> AttemptFailure {
         let (AttemptFailure::Rejected(rejection), Some(last_record)) = (&failed, self.last_record)
         else {

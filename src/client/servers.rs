@@ -1,11 +1,10 @@
-//! The servers that a client may use, and the connection to one of them.
+//! Node discovery and failover: the servers that a client may use, and its connection to one of them.
 //!
 //! Invariants
-//! - Any server of a cluster takes any call, so a client needs only one that can be reached.
-//! - The servers that the user lists come first. Others are those that a server has named: they never get a token without
-//!   TLS.
-//! - Once a server has said to which cluster it belongs, none of another one is used.
-//! - No call is cut off when a client turns to another server: the connection that it leaves ends with its last call.
+//! - Any node serves any call, so a client needs only one reachable node.
+//! - Listed servers are tried before discovered ones. Discovered ones never get a token without TLS.
+//! - Once the cluster ID is known, no node of another cluster is used.
+//! - Failover aborts no call: the old connection closes after its last call in flight.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -18,10 +17,10 @@ use super::dialer::{Candidate, Connection, Dialer, LogCalls, cluster_of};
 use super::{ClientConfig, ClientError, authority, mixed_clusters};
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
-/// How often a client that makes calls asks who belongs to the cluster.
+/// How often an active client refreshes its list of nodes.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The most servers that are remembered. No cluster has as many.
+/// The limit on discovered nodes, above the size of any cluster.
 const MAX_DISCOVERED: usize = 32;
 
 /// The servers of one client, and of its clones.
@@ -33,12 +32,12 @@ pub(super) struct Servers {
     current: tokio::sync::Mutex<Current>,
 }
 
-/// What a server has told about its cluster.
+/// The result of the last discovery.
 #[derive(Debug, Default)]
 struct Discovered {
     cluster: u64,
     servers: Vec<Uri>,
-    /// The connection over which a server was last asked, and when.
+    /// The connection ID and the time of the last refresh.
     refreshed: Option<(u64, Instant)>,
 }
 
@@ -55,12 +54,12 @@ struct Current {
 #[derive(Clone, Debug)]
 struct PreviousServer {
     uri: Uri,
-    /// Whether it can be reached, but doesn't do what it is asked for.
+    /// Whether it is reachable, but rejects calls or times out.
     is_rejecting: bool,
 }
 
 impl Servers {
-    /// `addresses` has one or more, between commas.
+    /// `addresses` is a comma-separated list.
     pub(super) fn new(addresses: &str, config: &ClientConfig) -> Result<Servers, ClientError> {
         let listed = addresses.split(',').map(|address| uri(address.trim(), config));
         Ok(Servers {
@@ -71,7 +70,7 @@ impl Servers {
         })
     }
 
-    /// Returns the connection for the next call. Makes one if there is none; the error says why that failed.
+    /// Returns the connection for the next call. Connects if there is none; the error says why that failed.
     pub(super) async fn connection(&self) -> Result<Connection, String> {
         let asked_at = Instant::now();
         let mut current = self.current.lock().await;
@@ -79,7 +78,7 @@ impl Servers {
             return Ok(connection.clone());
         }
         match &current.failure {
-            // Calls that have waited for the same attempt don't repeat it one after the other.
+            // Calls that waited for the same attempt share its failure, instead of each reconnecting in turn.
             Some((failed_at, reason)) if *failed_at >= asked_at => return Err(reason.clone()),
             _ => {}
         }
@@ -101,7 +100,7 @@ impl Servers {
         }
     }
 
-    /// Leaves the server of a connection if a call failed for a reason that another server may not have.
+    /// Drops the connection if a call failed for a reason that may not apply to another node.
     pub(super) async fn fail_over(&self, connection: &Connection, failed: &AttemptFailure) {
         let (is_gone, is_rejecting) = (failed.has_lost_connection(), failed.should_fail_over());
         if !is_gone && (!is_rejecting || !self.has_alternatives()) {
@@ -129,13 +128,13 @@ impl Servers {
         let others = rotated(&discovered.servers, previous).map(candidate(false));
         let mut all: Vec<Candidate> = listed.chain(others).collect();
         if let Some(previous) = previous.filter(|previous| previous.is_rejecting) {
-            // This sort keeps the order of the others.
+            // A stable sort keeps the order of the others.
             all.sort_by_key(|candidate| candidate.uri == previous.uri);
         }
         all
     }
 
-    /// Asks who else belongs to the cluster, unless that was done lately. Doesn't wait for the answer.
+    /// Refreshes the list of nodes in the background, if it is stale.
     pub(super) fn discover_if_due(self: &Arc<Self>, connection: &Connection) {
         let mut discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
         let is_fresh = discovered
@@ -149,7 +148,7 @@ impl Servers {
         tokio::spawn(async move { servers.discover(&connection).await });
     }
 
-    /// Asks who else belongs to the cluster. Without an answer, what was known before stays.
+    /// Refreshes the list of nodes. On failure, the old list stays.
     async fn discover(&self, connection: &Connection) {
         let (mut calls, within) = (connection.calls.clone(), self.dialer.config().connect_timeout);
         if let Ok(Ok(response)) = timeout(within, calls.get_servers(GetServersRequest {})).await {
@@ -157,7 +156,7 @@ impl Servers {
         }
     }
 
-    /// Remembers what a server has said about its cluster.
+    /// Stores the cluster ID and the nodes of a `GetServers` response.
     fn record_discovery(&self, connection: &Connection, response: GetServersResponse) {
         // A server that is starting doesn't know yet. It is asked again after the first call that succeeds.
         let Some(cluster) = cluster_of(&response) else { return };
@@ -187,7 +186,7 @@ pub(crate) async fn connect_directly(
     }
 }
 
-/// The servers from the one after `left` on, and then those before.
+/// The servers in round-robin order, starting after `previous`.
 fn rotated(servers: &[Uri], previous: Option<&PreviousServer>) -> impl Iterator<Item = Uri> {
     let previous =
         previous.and_then(|previous| servers.iter().position(|server| *server == previous.uri));

@@ -10,9 +10,9 @@ pub struct LogStatus {
     pub lowest: Offset,
     /// The offset the next append will get.
     pub next: Offset,
-    /// The offset below which no record can be undone.
+    /// The offset below which no record can be truncated from the tail.
     pub committed: Offset,
-    /// What the oldest and the newest record tell: their timestamps, and whether records have checksums.
+    /// The timestamps of the oldest and the newest record, and whether records have checksums.
     pub ends: Ends,
     /// The number of segments.
     pub n_segments: u64,
@@ -22,7 +22,7 @@ pub struct LogStatus {
     pub durability: Durability,
     /// The longest record that is accepted, in bytes: value, key and headers together.
     pub max_record_bytes: u64,
-    /// Why appends are refused, if they are: the code and the message of the error.
+    /// Why appends are rejected, if they are: the code and the message of the error.
     pub refusal: Option<(String, String)>,
     /// For each time in the request, the first offset at or after it; `next` if there is none.
     pub offsets_at: Vec<Offset>,

@@ -14,7 +14,7 @@ use crate::encoding::decode;
 use crate::security::{FileError, read_secret};
 use crate::telemetry;
 
-/// The age from which on the contents of a token file are read again for a call.
+/// How long the contents of a token file are cached.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// A token that authenticates the client. Cheap to clone. No message and no `Debug` output shows it.
@@ -39,7 +39,7 @@ pub enum BadToken {
     #[error(transparent)]
     File(#[from] FileError),
     /// The text is empty, or has characters that no token has.
-    #[error("this is no token: a token is one word of letters, digits, `-`, `_` and `.`")]
+    #[error("not a token: a token is one word of letters, digits, `-`, `_` and `.`")]
     NoToken,
 }
 
@@ -52,8 +52,8 @@ impl Token {
         Ok(Token(Arc::new(TokenSource::Fixed(value(token)?))))
     }
 
-    /// Uses the token in a file, which only its owner may be able to read. The file is read again while the client
-    /// runs, so that the token can be renewed.
+    /// Uses the token in a file, which must be readable only by its owner. The file is reloaded while the client runs,
+    /// so that the token can be rotated.
     ///
     /// # Errors
     /// [`BadToken`].

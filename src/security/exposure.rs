@@ -1,10 +1,10 @@
-//! Checks whether too many users have access to a file that holds a secret.
+//! Checks that the permissions of a secret's file aren't too open.
 //!
 //! As a rule only the owner may have access. There are two more ways to give a secret to a service that runs as an
 //! unprivileged user. With both, the group has the permission to read:
 //! - root owns the file and lets one group read it, as Kubernetes does with `fsGroup`;
 //! - systemd puts the file into a directory for this service alone (`LoadCredential=`). There the permissions of the
-//!   group stand for an access control list that names the service's user.
+//!   group stand for a POSIX ACL that names the service's user.
 
 use std::env;
 use std::fs;

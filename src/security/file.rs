@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Mode, OFlags};
 use thiserror::Error;
 
-/// The longest file that is read. A key has some hundred bytes, and a bundle of all public authorities some hundred
-/// thousand.
+/// The longest file that is read. A key has some hundred bytes, and a bundle of all public CAs some hundred thousand.
 const MAX_BYTES: u64 = 1 << 20;
 
 /// A file that can't be used.
@@ -79,7 +78,7 @@ pub(super) fn read_public(path: &Path) -> Result<Vec<u8>, FileError> {
 /// The owner and the permissions of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Access {
-    /// The user's number.
+    /// The owner's UID.
     pub(super) owner: u32,
     pub(super) mode: u32,
 }

@@ -1,4 +1,4 @@
-//! The guard: identifies the caller of each request, and decides whether the caller may do what it asks for.
+//! The guard: authenticates and authorizes each request.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -22,20 +22,20 @@ pub struct Credentials<'a> {
     pub bearer: Option<&'a str>,
 }
 
-/// What a [`Guard`] decides by.
+/// The configuration of a [`Guard`].
 #[derive(Debug, Default)]
 pub struct GuardConfig {
-    /// Verifies bearer tokens. Without it, tokens are refused.
+    /// Verifies bearer tokens. Without it, tokens are rejected.
     pub verifier: Option<Verifier>,
-    /// The rules of who may do what. Without them, every authenticated caller may do everything.
+    /// The ACL. Without one, every authenticated caller may do everything.
     pub access_list: Option<AccessList>,
-    /// The name of the log in the access list.
+    /// The name of the log in the ACL.
     pub log_name: String,
-    /// Whether TLS asks callers for a certificate.
+    /// Whether mutual TLS is on.
     pub has_client_ca: bool,
 }
 
-/// Decides about every request and every stream, whatever the protocol.
+/// Authenticates and authorizes every request and every stream, whatever the protocol.
 #[derive(Debug)]
 pub struct Guard {
     verifier: Option<Verifier>,
@@ -70,18 +70,18 @@ enum Reason {
     SubjectMismatch,
 }
 
-/// The error for a caller that may not do what it asked for. The message is for the caller.
+/// The error for an unauthorized caller. The message is for the caller.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 #[error("permission denied")]
 pub struct Denied;
 
-/// The error for the caller. It doesn't tell why.
+/// A rejection, as the caller sees it: without the reason.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum Refusal {
     /// The caller isn't authenticated.
     #[error(transparent)]
     Unauthenticated(#[from] Unauthenticated),
-    /// The caller may not do what it asked for.
+    /// The caller isn't authorized.
     #[error(transparent)]
     Denied(#[from] Denied),
 }
@@ -96,7 +96,7 @@ impl Guard {
         Guard { verifier, access_list, log_name, demands_identity, n_unauthenticated, n_denied }
     }
 
-    /// Identifies the caller, and checks that it may do this. Refusals are counted and logged.
+    /// Authenticates and authorizes the caller. Rejections are counted and logged.
     ///
     /// # Errors
     ///
@@ -114,7 +114,7 @@ impl Guard {
         Ok(subject)
     }
 
-    /// Identifies the caller, whatever it may do. Refusals are counted and logged.
+    /// Authenticates the caller, without authorizing an action. Rejections are counted and logged.
     ///
     /// # Errors
     ///
@@ -124,11 +124,11 @@ impl Guard {
         self.authenticate(credentials).map_err(|error| self.unauthenticated(error, None))
     }
 
-    /// Checks that the subject of a stream is still valid and may still do this.
+    /// Checks again, during a stream, that the subject's credentials are valid and the action is authorized.
     ///
     /// # Errors
     ///
-    /// The subject's certificate or token has expired, or the access list has changed.
+    /// The subject's certificate or token has expired, or the ACL has changed.
     #[doc(hidden)]
     pub fn require_still(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
@@ -140,12 +140,12 @@ impl Guard {
         self.require_allowed(subject, action)
     }
 
-    /// Identifies the caller. If it has a certificate and a token, both have to be for the same subject.
+    /// Authenticates the caller. If it has a certificate and a token, both have to be for the same subject.
     ///
     /// # Errors
     ///
     /// The token is bad, even if the certificate is good; the two are for different subjects; or there are no
-    /// credentials although some are demanded.
+    /// credentials although some are required.
     #[doc(hidden)]
     pub fn authenticate(&self, credentials: &Credentials<'_>) -> Result<Subject, Unauthenticated> {
         self.identify(credentials, now_s()).map_err(|reason| Unauthenticated { reason })
@@ -174,7 +174,7 @@ impl Guard {
         Ok(Subject::Named { name: claims.subject, expires_at_s: Some(expires_at_s) })
     }
 
-    /// Checks that a subject may do this. Without an access list it may.
+    /// Authorizes an action. Without an ACL, all are allowed.
     ///
     /// # Errors
     ///
@@ -206,13 +206,13 @@ impl Guard {
         error.into()
     }
 
-    /// Returns the number of refusals of callers that weren't authenticated.
+    /// Returns the number of authentication failures.
     #[must_use]
     pub fn n_unauthenticated(&self) -> u64 {
         self.n_unauthenticated.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of refusals of callers that may not do what they asked for.
+    /// Returns the number of authorization failures.
     #[must_use]
     pub fn n_denied(&self) -> u64 {
         self.n_denied.load(Ordering::Relaxed)
@@ -224,8 +224,8 @@ impl Guard {
         self.demands_identity
     }
 
-    /// Loads token keys and the access list again if their files changed, and returns both results. Call it every
-    /// second. It blocks on the disk, so async code must not call it.
+    /// Reloads the token keys and the ACL if their files changed, and returns both results. Call it every second. It
+    /// blocks on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> [Reload; 2] {
         let keys = self.verifier.as_ref().map(Verifier::reload_if_changed);
         let rules = self.access_list.as_ref().map(AccessList::reload_if_changed);

@@ -1,21 +1,21 @@
 //! Authentication, authorization and TLS: who is calling, and what they may do.
 //!
 //! [`Guard`] makes every decision. HTTP and gRPC pass it the caller's credentials and the action that the caller wants,
-//! and get back a subject or a refusal. Below it, `token` verifies bearer tokens and `acl` evaluates the access list.
-//! [`tls`] does handshakes and reads the subject of verified certificates. Keys, certificates and policies are loaded
-//! again when their files change.
+//! and get back a subject or a rejection. Below it, `token` verifies bearer tokens and `acl` evaluates the ACL. [`tls`]
+//! does handshakes and reads the subject of verified certificates. Keys, certificates and policies are reloaded when
+//! their files change.
 //!
 //! It imports no other layer of this crate, only the leaf `encoding`.
 //!
 //! Invariants
 //! - A secret is read only from a file that nobody but its owner can read or write, or the group that root gave it to.
 //!   It appears in no message and in no `Debug` output.
-//! - The cryptography is chosen here and passed on explicitly. Nothing depends on a default of the process.
+//! - The crypto provider is chosen here and passed explicitly. Nothing depends on a process-wide default.
 //! - A key is for one algorithm. The header of a token can't choose another.
-//! - Whatever isn't understood is refused: unknown keys, claims of the wrong type, senseless rules in an access list.
-//!   With an access list, everything that no rule allows is denied.
-//! - A file that turns bad changes nothing: what was loaded before stays in force.
-//! - Callers are told that they were refused, never why. The log says why, but holds no token and no key.
+//! - Whatever isn't understood is rejected: unknown keys, claims of the wrong type, invalid rules in an ACL. With an
+//!   ACL, everything that no rule allows is denied.
+//! - A failed reload changes nothing: the previous configuration stays in use.
+//! - Callers are told that they were rejected, never why. The log says why, but holds no token and no key.
 
 mod acl;
 mod exposure;

@@ -1,4 +1,4 @@
-//! Values that are built from files, and built again when the contents of the files change.
+//! Hot reload: values that are built from files, and rebuilt when their contents change.
 //!
 //! The contents are compared, not times or inodes, so a change is noticed however a file is replaced: written
 //! over, renamed, restored with its old time, or by swapping a symbolic link above it, as Kubernetes does. The
@@ -6,7 +6,7 @@
 //!
 //! Invariants
 //! - Readers take no lock, and only see values that were built without an error.
-//! - Files that can't be used change nothing. They are logged once, not at each look, and so is their recovery.
+//! - Files that can't be used change nothing. They are logged once, not at each poll, and so is their recovery.
 
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,26 +28,26 @@ pub(super) trait FileSource: Send + Sync + 'static {
     fn build(&self, contents: &Self::Contents) -> Result<Self::Value, Self::Error>;
 }
 
-/// The result of looking at the files of keys or rules.
+/// The result of reloading keys or an ACL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reload {
-    /// The files hold what is in force.
+    /// The files match the current configuration.
     Unchanged,
-    /// The files changed since the last look, and their contents are in force.
+    /// The files changed since the last poll, and were loaded.
     Reloaded,
-    /// The files can't be used, for this reason. What was loaded before stays in force.
+    /// The files can't be used, for this reason. The previous configuration stays in use.
     Refused(String),
 }
 
-/// The result of comparing files with the value in force.
+/// The result of comparing files with the current value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Comparison {
     Unchanged,
-    /// The files couldn't be used at the last look. Now they hold again what is in force.
+    /// The files were invalid at the last poll, and now match the current value again.
     Restored,
-    /// The value in force is a new one.
+    /// A new value was loaded.
     Replaced,
-    /// The files can't be used, for this reason. The value in force stays.
+    /// The files can't be used, for this reason. The current value stays.
     Rejected(String),
 }
 
@@ -70,9 +70,9 @@ pub(super) struct LiveValue<S: FileSource> {
 }
 
 struct History<C> {
-    /// The contents that the value in force was built from.
+    /// The contents that the current value was built from.
     loaded: C,
-    /// The outcome of the last look, if the files couldn't be used.
+    /// The outcome of the last poll, if the files couldn't be used.
     rejected: Option<BadContents<C>>,
 }
 
@@ -94,7 +94,7 @@ impl<S: FileSource> LiveValue<S> {
         &self.source
     }
 
-    /// The value in force.
+    /// The current value.
     pub(super) fn get(&self) -> Guard<Arc<S::Value>> {
         self.value.load()
     }
@@ -112,7 +112,7 @@ impl<S: FileSource> LiveValue<S> {
             if history.rejected.take().is_none() {
                 return Comparison::Unchanged;
             }
-            tracing::info!("{name}: the files are good again, and as they were");
+            tracing::info!("{name}: the files are valid again, and unchanged");
             return Comparison::Restored;
         }
         if let Some(reason) = history.rejection_reason(&contents) {
@@ -122,7 +122,7 @@ impl<S: FileSource> LiveValue<S> {
             Ok(value) => {
                 self.value.store(Arc::new(value));
                 *history = History { loaded: contents, rejected: None };
-                tracing::info!("{name}: the changed files are in force");
+                tracing::info!("{name}: reloaded the changed files");
                 Comparison::Replaced
             }
             Err(error) => history.reject(name, Some(contents), error.to_string()),
@@ -131,7 +131,7 @@ impl<S: FileSource> LiveValue<S> {
 }
 
 impl<C: PartialEq> History<C> {
-    /// The reason why these contents were refused at the last look, if they were.
+    /// The reason why these contents were rejected at the last poll, if they were.
     fn rejection_reason(&self, contents: &C) -> Option<&str> {
         let rejected = self.rejected.as_ref()?;
         (rejected.contents.as_ref() == Some(contents)).then_some(&rejected.reason)
@@ -139,7 +139,7 @@ impl<C: PartialEq> History<C> {
 
     fn reject(&mut self, name: &str, contents: Option<C>, reason: String) -> Comparison {
         if self.rejected.as_ref().is_none_or(|rejected| rejected.reason != reason) {
-            tracing::warn!("{name}: {reason}; what was loaded before stays in force");
+            tracing::warn!("{name}: {reason}; keeping the previous version");
         }
         self.rejected = Some(BadContents { contents, reason: reason.clone() });
         Comparison::Rejected(reason)
@@ -157,7 +157,7 @@ pub(super) async fn reload_every<T: Send + 'static>(
     loop {
         ticks.tick().await;
         if let Err(error) = tokio::task::spawn_blocking(reload.clone()).await {
-            tracing::error!(%error, "can't look for changed files");
+            tracing::error!(%error, "can't check for changed files");
         }
     }
 }

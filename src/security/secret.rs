@@ -7,7 +7,7 @@ use std::path::Path;
 use super::exposure::exposure;
 use super::file::{self, FileError};
 
-/// Secret bytes. They are never printed, and overwritten when dropped, as far as the compiler allows that promise.
+/// Secret bytes. They are never printed, and are zeroized on drop (best effort).
 pub struct Secret(Vec<u8>);
 
 /// Reads a secret from a file. Only its owner may have access, or the group or service that root or systemd gave it to.
@@ -34,8 +34,7 @@ impl From<Vec<u8>> for Secret {
     }
 }
 
-/// Compares the contents of files. Don't use it for bytes from a caller: its duration tells how many bytes at the start
-/// are equal.
+/// Compares the contents of files. Not constant-time, so don't use it for bytes from a caller.
 impl PartialEq for Secret {
     fn eq(&self, other: &Secret) -> bool {
         self.0 == other.0

@@ -10,14 +10,14 @@ const MAX_SUBJECT_BYTES: usize = 256;
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// A caller without a name, on a server that demands none.
+    /// A caller without a name, on a server that requires none.
     Anonymous,
     /// A caller whose name was verified.
     Named {
         /// The certificate's common name, or the token's `sub`.
         name: String,
         /// The time when the certificate or the token expires, in seconds since 1970. That of a token includes the
-        /// leeway for clocks.
+        /// leeway for clock skew.
         expires_at_s: Option<u64>,
     },
 }

@@ -1,7 +1,7 @@
 //! Telemetry: metrics for Prometheus, and traces.
 //!
-//! A leaf: it imports no other layer, so all layers but `log` can use it. Figures that only other layers know are
-//! read at each scrape, by closures that those layers pass in.
+//! A leaf: it imports no other layer, so all layers but `log` can use it. Values that only other layers know are read
+//! at each scrape, by closures that those layers pass in.
 //!
 //! Invariants
 //! - Nothing is global: each of two servers in one process has its own metrics.

@@ -90,7 +90,7 @@ async fn servers_of_different_clusters_cause_a_warning() {
     let (_dir, [first, second]) = bootstrap(&protection, |address| address.to_string()).await;
     let (_other_dir, [stranger]) = bootstrap(&protection, |address| address.to_string()).await;
     let alone = Server::start().await;
-    for (other, said) in [(stranger.address, "is in cluster"), (alone.address, "stands alone")] {
+    for (other, said) in [(stranger.address, "is in cluster"), (alone.address, "is standalone")] {
         let addresses = format!("{},{},{other}", first.address, second.address);
         let mut info = proglog(&["info", "--server", &addresses]);
         // A server that is slow at this moment isn't waited for.

@@ -21,8 +21,8 @@ async fn client(server: &Server, callers: &Callers, token: &str) -> Client {
     Client::connect(&address, config).await.expect("connected")
 }
 
-/// Follows the log while records are appended, until the tailing reader is rejected, and returns the code of its error. Calls
-/// `meanwhile` after the first record.
+/// Follows the log while records are appended, until the tailing reader is rejected, and returns the code of its error.
+/// Calls `meanwhile` after the first record.
 async fn followed_until_rejected(
     server: &Server,
     client: &Client,

@@ -1,4 +1,4 @@
-//! The task of an appender: gathers records into batches, appends them, and answers for each record.
+//! The appender's background task: builds batches, appends them, and delivers each record's result.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::service::{Appended, Batch, NewRecord, Offset};
 /// The longest time that a batch lingers. A year is as good as forever, and doesn't overflow an `Instant`.
 const MAX_LINGER: Duration = Duration::from_secs(365 * 86_400);
 
-/// A record in the queue, and the answer that its caller waits for.
+/// A queued record, and the channel for its result.
 #[derive(Debug)]
 pub(super) struct QueuedRecord {
     pub(super) record: NewRecord,
@@ -19,7 +19,7 @@ pub(super) struct QueuedRecord {
     pub(super) permits: Permits,
 }
 
-/// The room that a record takes until it is acknowledged.
+/// A record's share of the in-flight limits, held until it is acknowledged.
 #[derive(Debug)]
 pub(super) struct Permits {
     pub(super) _record: OwnedSemaphorePermit,
@@ -30,11 +30,11 @@ pub(super) struct Permits {
 #[derive(Debug)]
 pub(super) enum Command {
     Append(QueuedRecord),
-    /// Answer once all records before this command are appended.
+    /// Reply once all records before this command are appended.
     Flush(oneshot::Sender<Result<(), ClientError>>),
 }
 
-/// The reason why no more records are gathered into a batch.
+/// Why a batch was closed.
 enum BatchEnd {
     /// The batch is full, or has lingered long enough.
     Complete,
@@ -84,7 +84,7 @@ impl AppendTask {
         }
     }
 
-    /// Gathers a batch, until it is full, has lingered long enough, or is flushed.
+    /// Collects records until the batch is full, has lingered long enough, or is flushed.
     async fn collect_batch(&mut self) -> BatchEnd {
         if let Some(next) = self.next.take() {
             self.push(next);
@@ -129,8 +129,8 @@ impl AppendTask {
         self.batch.push(queued);
     }
 
-    /// Appends a batch. If it is refused because it, or one of its records, is too large, it is halved until only that
-    /// record is refused and all records before it are appended.
+    /// Appends a batch. If it is rejected as too large, it is bisected until only the oversized record is rejected and
+    /// all records before it are appended.
     async fn append(&mut self, batch: Vec<QueuedRecord>) {
         let mut parts = vec![batch];
         while let Some(mut part) = parts.pop() {
@@ -163,7 +163,7 @@ impl AppendTask {
         self.failed.get_or_insert_with(|| error.clone());
         for QueuedRecord { reply, permits, .. } in part {
             drop(permits);
-            // Sending fails if the caller doesn't wait for the answer.
+            // Sending fails if the caller has dropped its `PendingOffset`.
             let _ = reply.send(Err(error.clone()));
         }
     }

@@ -1,4 +1,4 @@
-//! The access list of a server, kept up to date with its files.
+//! A server's ACL, reloaded when its files change.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use super::rules::Rules;
 use crate::security::reload::{FileSource, LiveValue, Reload};
 use crate::security::text::read_text;
 
-/// The files of an access list.
+/// The files of an ACL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessListConfig {
     /// The policy file: one rule a line.
@@ -31,7 +31,7 @@ pub struct Decision {
     pub rule: Option<Arc<Rule>>,
 }
 
-/// The rules of who may do what.
+/// An access control list (ACL).
 pub struct AccessList {
     rules: LiveValue<AccessListConfig>,
 }
@@ -41,13 +41,13 @@ impl AccessList {
     ///
     /// # Errors
     ///
-    /// A file can't be read, the model isn't supported, or a line of the policy is no valid rule.
+    /// A file can't be read, the model isn't supported, or a line of the policy is not a valid rule.
     pub fn open(config: AccessListConfig) -> Result<AccessList, AccessListError> {
         Ok(AccessList { rules: LiveValue::load(config)? })
     }
 
     /// Decides whether `subject` may do this with the log of this name. A rule has to allow it, for that log or for
-    /// `*`. A rule that denies wins.
+    /// `*`. A deny rule wins.
     #[must_use]
     #[doc(hidden)]
     pub fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
@@ -55,14 +55,14 @@ impl AccessList {
         Decision { allowed: evaluation.allowed, rule: evaluation.rule }
     }
 
-    /// Loads the files again if they changed. If they can't be used, the old rules stay. Call this every second. It
-    /// blocks on the disk, so async code must not call it.
+    /// Reloads the files if they changed. If they can't be used, the old rules stay. Call this every second. It blocks
+    /// on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> Reload {
         self.rules.reload_if_changed().into()
     }
 }
 
-/// The text of the files of an access list.
+/// The text of the files of an ACL.
 #[derive(PartialEq)]
 pub(in crate::security) struct AccessListText {
     model: Option<String>,
@@ -75,7 +75,7 @@ impl FileSource for AccessListConfig {
     type Error = AccessListError;
 
     fn name(&self) -> &'static str {
-        "access list"
+        "ACL"
     }
 
     fn read(&self) -> Result<AccessListText, AccessListError> {
@@ -161,12 +161,15 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_that_is_none_is_rejected_where_it_stands() {
+    fn an_invalid_pattern_is_rejected_with_its_line() {
         let model = DEFAULT_MODEL.replace("r.sub == p.sub", "regexMatch(r.sub, p.sub)");
         // The bad rule is for another action than the first one, so most requests would never meet it.
         let (_dir, list) = open("p, .*, *, produce\np, a(, *, consume\n", Some(&model));
         let said = list.expect_err("rejected").to_string();
-        assert!(said.contains("policy.csv:2: `a(` is no expression for `regexMatch`"), "{said}");
+        assert!(
+            said.contains("policy.csv:2: `a(` is not a valid pattern for `regexMatch`"),
+            "{said}"
+        );
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The actions that an access list allows or denies.
+//! The actions that an ACL allows or denies.
 
 use std::fmt;
 

@@ -11,12 +11,12 @@ thread_local! {
     static DECIDED_BY: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// How matching rules that allow and that deny are combined. Without a matching rule, all effects deny.
+/// How matching allow and deny rules are combined. Without a matching rule, all effects deny.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// One rule that allows is enough. Policies have no rules that deny.
+    /// One allow rule is enough. Policies have no deny rules.
     AllowOverride,
-    /// One rule that allows is enough, unless another denies.
+    /// One allow rule is enough, unless a deny rule matches.
     DenyOverride,
     /// The first matching rule decides.
     Priority,

@@ -1,4 +1,4 @@
-//! The errors of loading an access list.
+//! The errors of loading an ACL.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use thiserror::Error;
 
 use crate::security::file::FileError;
 
-/// Why the files of an access list can't be used.
+/// Why the files of an ACL can't be used.
 #[derive(Debug, Error)]
 pub enum AccessListError {
     /// A file can't be read.
@@ -26,7 +26,7 @@ pub enum AccessListError {
         /// What is wrong with it.
         reason: String,
     },
-    /// A line of the policy is no valid rule.
+    /// A line of the policy is not a valid rule.
     #[error("{}:{line}: {reason}", path.display())]
     Policy {
         /// The policy file.

@@ -60,7 +60,7 @@ fn compile((name, placeholder): PatternFunction, text: &str) -> Result<(), Strin
     tried.map(drop).map_err(|error| {
         // The last line of the error says what is wrong. Those before it only mark the place.
         let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
-        format!("`{}` is no expression for `{name}`: {reason}", text.escape_debug())
+        format!("`{}` is not a valid pattern for `{name}`: {reason}", text.escape_debug())
     })
 }
 
@@ -120,7 +120,7 @@ mod tests {
             of_braces.check("obj", bad).expect_err(bad);
         }
         let said = expressions.check("sub", "a(").expect_err("rejected");
-        assert_eq!(said, "`a(` is no expression for `regexMatch`: unclosed group");
+        assert_eq!(said, "`a(` is not a valid pattern for `regexMatch`: unclosed group");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Access lists: which subject may do what. Casbin evaluates them, from a model and a policy file.
+//! Access control lists (ACLs). Casbin evaluates them, from a model and a policy file.
 //!
 //! The policy holds the rules, and the model defines how a request is matched with them. The default model is that of
 //! the Go original: subject, object and action have to be equal to those of the rule. The original always asked for the
@@ -6,11 +6,11 @@
 //! others can name logs.
 //!
 //! Invariants
-//! - What no rule allows is denied. Models that allow by default are refused.
-//! - A rule that denies wins, whether it is for the log's name or for `*`, unless the model lets the first matching
-//!   rule decide.
+//! - The default is deny. Models that allow by default are rejected.
+//! - A deny rule wins, whether it is for the log's name or for `*`, unless the model lets the first matching rule
+//!   decide.
 //! - If a rule can't be evaluated, the request is denied.
-//! - A policy file is used as a whole or not at all.
+//! - A policy file is applied atomically.
 
 mod access_list;
 mod action;

@@ -1,7 +1,7 @@
 //! The policy file: one rule a line, in Casbin's CSV format.
 //!
-//! Casbin skips lines that it can't parse. Here each of them is an error. Otherwise a typo would only be noticed when
-//! somebody is wrongly refused, or wrongly admitted.
+//! Casbin skips lines that it can't parse. Here each of them is an error. Otherwise a typo would go unnoticed until a
+//! caller is wrongly denied or allowed.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -95,11 +95,11 @@ fn check(fields: &[String], model: &Model) -> Result<(), String> {
             "act" if !model.knows_action(value) => {
                 let actions = Action::ALL.map(Action::as_str).join(", ");
                 let value = value.escape_debug();
-                return Err(format!("`{value}` is no action: use one of {actions}"));
+                return Err(format!("`{value}` is not an action: use one of {actions}"));
             }
             "priority" if value.parse::<i64>().is_err() => {
                 return Err(
-                    "its `priority` is no whole number; the rule with the lowest wins".into()
+                    "its `priority` is not an integer; the rule with the lowest wins".into()
                 );
             }
             "eft" if !matches!(value.as_str(), "allow" | "deny") => {
@@ -181,10 +181,10 @@ mod tests {
         for (line, said) in [
             (
                 "p, root, *, prodce",
-                "`prodce` is no action: use one of produce, consume, admin, metrics",
+                "`prodce` is not an action: use one of produce, consume, admin, metrics",
             ),
-            ("p, root, *, *", "`*` is no action"),
-            ("p, root, *, produce # all", "is no action"),
+            ("p, root, *, *", "`*` is not an action"),
+            ("p, root, *, produce # all", "is not an action"),
             ("p, root, *", "has 2 fields after the `p`"),
             ("p, root, *, produce, allow", "has 4 fields"),
             ("p, root, *, produce,", "has 4 fields"),
@@ -214,7 +214,7 @@ mod tests {
         assert_eq!(lines, [3, 2, 4, 1]);
         for bad in ["high", "1.5", "99999999999999999999"] {
             let rejected = parse_with(&model, &format!("p, {bad}, a, x, produce")).expect_err(bad);
-            assert!(rejected.contains("`priority` is no whole number"), "{rejected}");
+            assert!(rejected.contains("`priority` is not an integer"), "{rejected}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! The rules of an access list, evaluated by Casbin.
+//! The rules of an ACL, evaluated by Casbin.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -16,7 +16,7 @@ use super::policy::{Policy, Rule};
 /// The object of rules that are for all logs.
 pub(super) const ANY_LOG: &str = "*";
 
-/// The rules of an access list, as Casbin evaluates them.
+/// The rules of an ACL, as Casbin evaluates them.
 pub(in crate::security) struct Rules {
     enforcer: Enforcer,
     effect: Effect,
@@ -24,7 +24,7 @@ pub(in crate::security) struct Rules {
     rules: Vec<Arc<Rule>>,
 }
 
-/// The answer to one question, or to several about the same request.
+/// The result of evaluating a request, for one object or for both.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Evaluation {
     pub(super) allowed: bool,
@@ -73,13 +73,13 @@ impl Rules {
     /// denied, whatever other rules say, since it may be the rule that forbids it.
     pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
         self.evaluate(subject, log, action).unwrap_or_else(|reason| {
-            tracing::error!("access list: {reason}; denied");
+            tracing::error!("ACL: {reason}; denied");
             Evaluation::default()
         })
     }
 
-    /// Asks for the rules of this log, and for those of all logs. A rule that denies wins over one that allows,
-    /// except where the model lets the first matching rule decide.
+    /// Evaluates the request for this log and for `*`. A deny rule wins over an allow rule, except where the model lets
+    /// the first matching rule decide.
     fn evaluate(&self, subject: &str, log: &str, action: Action) -> Result<Evaluation, String> {
         let of_log = self.evaluate_object(subject, log, action)?;
         let needs_no_more = match self.effect {
@@ -116,8 +116,8 @@ impl Rules {
         let request = (subject, object, action.as_str());
         // Some of Casbin's functions panic on some arguments. The enforcer has no state that a panic could break.
         let enforced = catch_unwind(AssertUnwindSafe(|| self.enforcer.enforce(request)));
-        let enforced = enforced.map_err(|_| "asking it failed: Casbin panicked".to_owned())?;
-        enforced.map_err(|error| format!("asking it failed: {error}"))
+        let enforced = enforced.map_err(|_| "evaluation failed: Casbin panicked".to_owned())?;
+        enforced.map_err(|error| format!("evaluation failed: {error}"))
     }
 }
 
@@ -236,7 +236,7 @@ mod tests {
         let text = DEFAULT_MODEL.replace("r.sub == p.sub", "nothing(r.sub)");
         let model = Model::parse(&text).expect("it parses");
         let error = Rules::new(model, None, Policy::default()).err().expect("rejected");
-        assert!(error.to_string().starts_with("the model (default): asking it failed"), "{error}");
+        assert!(error.to_string().starts_with("the model (default): evaluation failed"), "{error}");
     }
 
     #[test]

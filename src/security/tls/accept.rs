@@ -11,7 +11,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::{AcceptError, ServerTls};
 
-/// The protocol inside of TLS. A client that offers only others is refused.
+/// The application protocol (ALPN). A client that offers only others is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alpn {
     /// HTTP/1.1.
@@ -31,7 +31,7 @@ impl Alpn {
     }
 }
 
-/// Does handshakes with clients, each with the certificates in force when it begins. Cheap to clone.
+/// Performs server handshakes, each with the certificates that are current when it begins. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct TlsAcceptor {
     tls: Arc<ServerTls>,
@@ -48,7 +48,7 @@ impl ServerTls {
 }
 
 impl TlsAcceptor {
-    /// Does the handshake on a new connection, and verifies the client's certificate if one is demanded.
+    /// Performs the handshake on a new connection, and verifies the client's certificate if one is required.
     ///
     /// # Errors
     /// [`AcceptError`]. The client causes it, so it deserves no warning.

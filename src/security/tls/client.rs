@@ -1,4 +1,4 @@
-//! The client's side of TLS: the authorities that it trusts, and its own certificate.
+//! The client's side of TLS: the CAs that it trusts, and its own certificate.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -17,9 +17,9 @@ use crate::security::reload::{FileSource, LiveValue, reload_every};
 /// The servers that a client trusts, and its own certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientTlsOptions {
-    /// A PEM file: the authorities that sign the certificates of servers.
+    /// A PEM file: the CAs that sign the certificates of servers.
     pub ca: PathBuf,
-    /// The client's own certificate and key, for servers that demand one.
+    /// The client's own certificate and key, for servers that require one.
     pub identity: Option<IdentityFiles>,
     /// The name that a server's certificate has to have, if it isn't the host that the client connects to.
     pub server_name: Option<String>,
@@ -41,18 +41,18 @@ impl ClientTls {
         Ok(ClientTls { current: LiveValue::load(options)?, server_name })
     }
 
-    /// Loads the files again if they changed. If they can't be used, the old ones stay in force. Blocks on the disk.
+    /// Reloads the files if they changed. If they can't be used, the old ones stay in use. Blocks on the disk.
     pub fn reload_if_changed(&self) -> Reloaded {
         self.current.reload_if_changed().into()
     }
 
-    /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Has to be
-    /// polled within a runtime.
+    /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Must be polled
+    /// within a Tokio runtime.
     pub async fn reload_every(self: Arc<Self>, period: Duration) {
         reload_every(period, move || self.reload_if_changed()).await;
     }
 
-    /// Returns the configuration in force, for a connection with this protocol.
+    /// Returns the current configuration, for a connection with this protocol.
     pub(super) fn config(&self, alpn: Alpn) -> Arc<ClientConfig> {
         let current = self.current.get();
         if alpn == Alpn::Http2 {

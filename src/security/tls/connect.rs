@@ -51,7 +51,7 @@ impl TlsConnector {
     /// Makes a connection.
     ///
     /// # Errors
-    /// [`ConnectError`]. A server that refuses the client's certificate may do that after the handshake: then the first
+    /// [`ConnectError`]. A server that rejects the client's certificate may do that after the handshake: then the first
     /// read from the connection fails.
     pub async fn connect(&self, uri: &Uri) -> Result<ClientConnection, ConnectError> {
         let (host, port) = address(uri)?;
@@ -83,7 +83,7 @@ impl TlsConnector {
     }
 }
 
-/// Connects to one address of `host`, with TLS if there is a connector. The caller limits the time.
+/// Connects to one address of `host`, with TLS if there is a connector. The caller enforces the timeout.
 pub(crate) async fn open(
     address: SocketAddr,
     host: &str,

@@ -66,12 +66,12 @@ pub enum TlsError {
         key: PathBuf,
     },
     /// The name can't be that of a server.
-    #[error("`{name}` is no name of a server: use a DNS name or an IP address, without a port")]
+    #[error("`{name}` is not a valid server name: use a DNS name or an IP address, without a port")]
     BadServerName {
         /// The name.
         name: String,
     },
-    /// The TLS library refused the configuration.
+    /// The TLS library rejected the configuration.
     #[error("can't set up TLS: {0}")]
     Setup(String),
 }
@@ -84,9 +84,9 @@ pub enum AcceptError {
     #[error("the TLS handshake wasn't done within {0:?}")]
     TimedOut(Duration),
     /// The client sent something else, such as a plain HTTP request.
-    #[error("the client doesn't use TLS, which this server demands: use https, or --tls-ca")]
+    #[error("the client doesn't use TLS, which this server requires: use https, or --tls-ca")]
     NotTls,
-    /// One side refused the other's certificate, or they have no protocol or cipher in common.
+    /// One side rejected the other's certificate, or they have no protocol or cipher in common.
     #[error("the TLS handshake failed: {0}")]
     Failed(io::Error),
 }
@@ -107,7 +107,7 @@ pub enum ConnectError {
     /// The TCP connection failed.
     #[error("{0}")]
     Unreached(io::Error),
-    /// One side refused the other's certificate, or the server doesn't use TLS.
+    /// One side rejected the other's certificate, or the server doesn't use TLS.
     #[error("the TLS handshake failed: {0}")]
     Failed(io::Error),
 }

@@ -1,5 +1,5 @@
-//! What servers and clients load alike: a certificate with its key, and the provider of cryptography. Errors of rustls
-//! get the name of the file.
+//! What servers and clients load alike: a certificate with its key, and the crypto provider. Errors of rustls get the
+//! name of the file.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,20 +19,20 @@ pub(super) static VERSIONS: [&SupportedProtocolVersion; 2] = [&version::TLS13, &
 /// The files of a certificate and its private key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdentityFiles {
-    /// A PEM file: the certificate, followed by those between it and the authority.
+    /// A PEM file: the certificate, followed by any intermediates.
     pub cert: PathBuf,
-    /// A PEM file: the certificate's private key. Nobody but its owner may be able to read the file.
+    /// A PEM file: the certificate's private key. It must be readable only by its owner.
     pub key: PathBuf,
 }
 
-/// The result of looking at the files of certificates and keys.
+/// The result of reloading certificates and keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reloaded {
-    /// The files hold what is in force.
+    /// The files match the current configuration.
     Unchanged,
-    /// The files changed, and their contents are in force for new connections.
+    /// The files changed, and new connections use them.
     Changed,
-    /// The files can't be used; what was in force stays.
+    /// The files can't be used; the previous configuration stays in use.
     Refused,
 }
 
@@ -58,7 +58,7 @@ impl IdentityFiles {
         Ok(Identity { cert: read_public(&self.cert)?, key: read_secret(&self.key)? })
     }
 
-    /// Parses the files into the chain of certificates, that of the holder first, and the key.
+    /// Parses the files into the certificate chain, leaf first, and the key.
     pub(super) fn parse(
         &self,
         identity: &Identity,
@@ -67,7 +67,7 @@ impl IdentityFiles {
         Ok((chain, pem::private_key(&self.key, &identity.key)?))
     }
 
-    /// Translates the error with which rustls refuses the certificate or the key.
+    /// Translates the error with which rustls rejects the certificate or the key.
     pub(super) fn map_error(&self, error: &Error) -> TlsError {
         let reason = error.to_string();
         match error {
@@ -82,7 +82,7 @@ impl IdentityFiles {
     }
 }
 
-/// Returns the cryptography. It prefers the hybrid post-quantum key exchange where both ends have it.
+/// Returns the crypto provider. It prefers the hybrid post-quantum key exchange where both ends have it.
 pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(aws_lc_rs::default_provider())
 }

@@ -1,4 +1,4 @@
-//! TLS 1.2 and 1.3 for servers and clients, by rustls: certificates from PEM files, which are loaded again when they
+//! TLS 1.2 and 1.3 for servers and clients, by rustls: certificates from PEM files, which are reloaded when they
 //! change, handshakes with a deadline, and the subject of client certificates.
 //!
 //! ```no_run
@@ -17,10 +17,10 @@
 //! ```
 //!
 //! Invariants
-//! - A handshake uses the certificates in force when it begins. Open connections stay as they are.
-//! - Where client certificates are demanded, that of each connection is verified against the authorities in force, and
-//!   sessions are never resumed. Otherwise a client could resume a session from a time when other authorities were
-//!   trusted, or when its certificate hadn't expired.
+//! - A handshake uses the certificates that are current when it begins. Open connections stay as they are.
+//! - With mutual TLS, each client certificate is verified against the current CAs, and sessions are never resumed.
+//!   Otherwise a client could resume a session from a time when other CAs were trusted, or when its certificate hadn't
+//!   expired.
 //! - A subject is the exact text of a verified certificate's common name. A certificate without exactly one is an
 //!   error.
 

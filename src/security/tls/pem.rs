@@ -32,7 +32,7 @@ pub(super) fn private_key(path: &Path, pem: &Secret) -> Result<PrivateKeyDer<'st
     })
 }
 
-/// Parses the certificates of authorities.
+/// Parses a CA bundle.
 pub(super) fn ca_certificates(path: &Path, pem: &[u8]) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(path, pem)? {

@@ -1,4 +1,4 @@
-//! The server's side of TLS: its certificate, and the authorities of its clients.
+//! The server's side of TLS: its certificate, and the CAs of its clients.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -15,12 +15,12 @@ use super::{IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
 use crate::security::reload::{FileSource, LiveValue, reload_every};
 
-/// The files of a server: its certificate, and the authorities that sign the certificates of its clients.
+/// The files of a server: its certificate, and the CAs that sign the certificates of its clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
     /// The server's own certificate and key.
     pub identity: IdentityFiles,
-    /// A PEM file: the authorities that sign client certificates. Without it, clients need no certificate.
+    /// A PEM file: the CAs that sign client certificates. Enables mutual TLS.
     pub client_ca: Option<PathBuf>,
 }
 
@@ -45,13 +45,13 @@ impl ServerTls {
         Ok(ServerTls { current: LiveValue::load(files)? })
     }
 
-    /// Loads the files again if they changed. If they can't be used, the old certificate stays. Blocks on the disk.
+    /// Reloads the files if they changed. If they can't be used, the old certificate stays. Blocks on the disk.
     pub fn reload_if_changed(&self) -> Reloaded {
         self.current.reload_if_changed().into()
     }
 
-    /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Has to be
-    /// polled within a runtime.
+    /// Calls [`reload_if_changed`](Self::reload_if_changed) each `period`, until the future is dropped. Must be polled
+    /// within a Tokio runtime.
     pub async fn reload_every(self: Arc<Self>, period: Duration) {
         reload_every(period, move || self.reload_if_changed()).await;
     }
@@ -121,9 +121,9 @@ impl FileSource for TlsFiles {
     }
 }
 
-/// Turns off sessions. A resumed session would keep the identity that was verified when it began, although the
-/// authorities may have changed since, or the certificate expired. The cost is a full handshake for each connection,
-/// which is small, since clients keep connections open.
+/// Disables session resumption. A resumed session would keep the identity that was verified when it began, although the
+/// CAs may have changed since, or the certificate expired. The cost is a full handshake for each connection, which is
+/// small, since clients keep connections open.
 fn disable_resumption(config: &mut ServerConfig) {
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;

@@ -10,15 +10,15 @@ use x509_parser::x509::AttributeTypeAndValue;
 
 use super::SubjectError;
 
-/// The subject of a certificate, as access lists name it: the exact text of the certificate, neither trimmed nor in
-/// another case. It is never empty, and has no control characters.
+/// The subject of a certificate, as ACLs name it: the exact text of the certificate, neither trimmed nor in another
+/// case. It is never empty, and has no control characters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CertificateSubject {
     name: String,
     expires_at_s: u64,
 }
 
-/// Returns the client's subject; `None` if it has no certificate, since none was demanded.
+/// Returns the client's subject; `None` if it has no certificate, since none was required.
 ///
 /// # Errors
 /// The certificate is verified, but doesn't have exactly one valid common name.

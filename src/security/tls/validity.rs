@@ -40,10 +40,10 @@ impl Validity {
     fn warning(self, now: i64) -> Option<String> {
         let (not_before, not_after) = (Time(self.not_before), Time(self.not_after));
         if now > self.not_after {
-            Some(format!("expired at {not_after}: others will refuse it; replace it"))
+            Some(format!("expired at {not_after}: peers will reject it; replace it"))
         } else if now < self.not_before {
             Some(format!(
-                "is not valid before {not_before}: others will refuse it; is the clock right?"
+                "is not valid before {not_before}: peers will reject it; is the clock right?"
             ))
         } else {
             None

@@ -12,7 +12,7 @@ use crate::security::subject::check_subject;
 pub struct Claims {
     /// The subject, `sub`.
     pub subject: String,
-    /// The time when the token expires, `exp`, in seconds since 1970, without the leeway for clocks.
+    /// The time when the token expires, `exp`, in seconds since 1970, without the leeway for clock skew.
     pub expires_at_s: u64,
 }
 
@@ -81,7 +81,7 @@ impl RawClaims {
         }
     }
 
-    /// Checks that a token with an audience names this server. A server without a name refuses all such tokens
+    /// Checks that a token with an audience names this server. A server without an audience rejects all such tokens
     /// (RFC 7519, 4.1.3).
     fn check_audience(&self, own: Option<&str>) -> Result<(), TokenError> {
         let audience = match &self.aud {

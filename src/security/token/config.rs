@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The longest token that is looked at.
+/// The longest token that is parsed.
 pub const MAX_TOKEN_BYTES: usize = 8 * 1024;
 
-/// The largest difference between the clocks of this machine and of an issuer that can be allowed for.
+/// The maximum leeway for clock skew between this machine and an issuer.
 pub const MAX_LEEWAY: Duration = Duration::from_secs(30);
 
-/// The difference between clocks that is allowed for by default.
+/// The default leeway for clock skew.
 pub const DEFAULT_LEEWAY: Duration = MAX_LEEWAY;
 
 /// Which tokens are accepted.
@@ -17,7 +17,7 @@ pub const DEFAULT_LEEWAY: Duration = MAX_LEEWAY;
 pub struct TokenConfig {
     /// Files with keys: PEM public keys, JWKS files, secrets for HS256.
     pub key_files: Vec<PathBuf>,
-    /// The audience that the `aud` of a token has to name. Without it, a token that names any is refused.
+    /// The audience that the `aud` of a token has to name. Without it, a token that names any is rejected.
     pub audience: Option<String>,
     /// The issuer that the `iss` of a token has to name. Without it, any issuer will do.
     pub issuer: Option<String>,

@@ -9,7 +9,7 @@ use super::config::{MAX_LEEWAY, MAX_TOKEN_BYTES};
 use crate::security::file::FileError;
 use crate::security::subject::BadSubject;
 
-/// Why a token is refused: for logs, not for the caller.
+/// Why a token is rejected: for logs, not for the caller.
 ///
 /// No part of the message comes from the token, so a caller can't forge log lines.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
@@ -89,7 +89,7 @@ pub enum KeyError {
     /// There is no key to verify tokens with.
     #[error("no key file is given to verify tokens with")]
     NoKeys,
-    /// The leeway is longer than any sensible difference between clocks.
+    /// The leeway is longer than any sensible clock skew.
     #[error("a leeway of {0:?} is too much: at most {MAX_LEEWAY:?}")]
     LeewayTooLong(Duration),
     /// Signing failed.

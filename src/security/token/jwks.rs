@@ -1,7 +1,7 @@
 //! JWKS files (RFC 7517): public keys with ids, as identity providers publish them.
 //!
 //! Providers publish all kinds of keys: for encryption, for algorithms that aren't supported here, outdated ones. So a
-//! key that can't be used is skipped, and a file is refused only if no key is left.
+//! key that can't be used is skipped, and a file is rejected only if no key is left.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -144,7 +144,7 @@ impl Jwk<'_> {
         match self.member(name) {
             None => Ok(None),
             Some(Value::String(text)) => Ok(Some(text)),
-            Some(_) => Err(format!("its `{name}` is no text")),
+            Some(_) => Err(format!("its `{name}` is not a string")),
         }
     }
 
@@ -182,7 +182,7 @@ mod tests {
             (ed(r#","alg":"RS256""#), "key 2: its `alg` isn't EdDSA"),
             (ed(r#","key_ops":["sign"]"#), "`key_ops`"),
             (ed(r#","d":"AA""#), "private part"),
-            (ed(r#","kid":7"#), "its `kid` is no text"),
+            (ed(r#","kid":7"#), "its `kid` is not a string"),
             (r#"{"kty":"OKP","crv":"X25519","x":"AA"}"#.into(), "`kty` or `crv`"),
             (r#"{"kty":"RSA","alg":"RSA-OAEP"}"#.into(), "its `alg` isn't RS256"),
             (r#"{"kty":"new"}"#.into(), "`kty` or `crv`"),

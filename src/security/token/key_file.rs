@@ -31,7 +31,7 @@ impl KeyFile {
         self.contents.expose()
     }
 
-    /// An error if others can get at the file, so that it must not hold a secret.
+    /// An error if others can access the file, so that it must not hold a secret.
     pub(super) fn check_access(&self) -> Result<(), FileError> {
         exposure(&self.path, self.access).map_or(Ok(()), Err)
     }

@@ -1,7 +1,7 @@
 //! Bearer tokens (JWT, RFC 7519): verified with keys from files, and issued.
 //!
 //! There are only four algorithms, one for each kind of key: EdDSA (Ed25519), ES256 (P-256), RS256 (RSA) and HS256 (a
-//! shared secret). A token is checked in this order, and refused at the first mistake: its length, its header, a key
+//! shared secret). A token is checked in this order, and rejected at the first failure: its length, its header, a key
 //! for it, the signature, the claims. The claims aren't even decoded before the signature is verified.
 
 mod algorithm;

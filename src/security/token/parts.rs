@@ -18,7 +18,7 @@ pub(super) struct TokenParts<'a> {
     pub(super) signature: &'a str,
 }
 
-/// The members of the header that decide how a token is verified. Others are ignored, as the standard demands.
+/// The members of the header that decide how a token is verified. Others are ignored, as the standard requires.
 #[derive(Debug)]
 pub(super) struct Header {
     pub(super) alg: String,

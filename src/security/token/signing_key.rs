@@ -29,7 +29,7 @@ impl SigningKey {
         let unusable = |reason: String| KeyError::Unusable { path: path.into(), reason };
         let file = KeyFile::read(path)?;
         let bytes = file.bytes();
-        // A public key is refused as such, whatever its file's permissions are.
+        // A public key is rejected as such, whatever its file's permissions are.
         if one_block(bytes).is_ok_and(|block| block.label == "PUBLIC KEY") {
             return Err(unusable("is a public key; signing takes the private one".into()));
         }
@@ -79,8 +79,8 @@ fn private_pem(pem: &[u8]) -> Result<(Algorithm, EncodingKey), String> {
         Ok(_signature) => Ok((algorithm, key)),
         Err(_) => Err(match algorithm {
             Algorithm::Es256 => "its curve is not P-256".into(),
-            Algorithm::Rs256 => "it is no valid RSA key of 2048 to 8192 bits".into(),
-            _ => "it is no valid key".to_owned(),
+            Algorithm::Rs256 => "it is not a valid RSA key of 2048 to 8192 bits".into(),
+            _ => "it is not a valid key".to_owned(),
         }),
     }
 }

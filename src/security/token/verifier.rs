@@ -1,4 +1,4 @@
-//! The verifier of tokens, kept up to date with its key files.
+//! The JWT verifier, which reloads its keys when their files change.
 
 use std::fmt;
 
@@ -38,7 +38,7 @@ impl Verifier {
     ///
     /// # Errors
     ///
-    /// The token is refused. The error says why, for logs.
+    /// The token is rejected. The error says why, for logs.
     #[doc(hidden)]
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let parts = TokenParts::of(token)?;
@@ -58,8 +58,8 @@ impl Verifier {
         self.config.leeway.as_secs()
     }
 
-    /// Loads the keys again if their files changed. If those can't be used, the old keys stay. Call this every second.
-    /// It blocks on the disk, so async code must not call it.
+    /// Reloads the keys if their files changed. If those can't be used, the old keys stay. Call this every second. It
+    /// blocks on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> Reload {
         self.keys.reload_if_changed().into()
     }

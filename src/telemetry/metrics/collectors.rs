@@ -15,7 +15,7 @@ pub(super) type Probe<T> = Box<dyn Fn() -> T + Send + Sync>;
 /// The offsets and the size of a log at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogFigures {
-    /// The first offset still kept.
+    /// The log start offset.
     pub lowest_offset: u64,
     /// The offset the next append will get.
     pub next_offset: u64,
@@ -33,7 +33,7 @@ impl Collector for LogCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let Some(stats) = (self.0)() else { return Ok(()) };
         let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
-        put("proglog_lowest_offset", "The first offset still kept", stats.lowest_offset)?;
+        put("proglog_lowest_offset", "The log start offset", stats.lowest_offset)?;
         put("proglog_next_offset", "The offset the next append will get", stats.next_offset)?;
         put("proglog_segments", "Segments of the log", stats.n_segments)?;
         put("proglog_store_bytes", "Bytes of frames in the stores", stats.store_bytes)?;
@@ -55,13 +55,13 @@ impl Collector for DenialCollector {
         counter(
             &mut encoder,
             "proglog_denied",
-            "Requests refused since their sender lacks the permission",
+            "Requests rejected as unauthorized",
             (self.denied)() as f64,
         )?;
         counter(
             &mut encoder,
             "proglog_unauthenticated",
-            "Requests refused since they had no valid credentials",
+            "Requests rejected as unauthenticated",
             (self.unauthenticated)() as f64,
         )
     }

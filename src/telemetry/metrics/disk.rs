@@ -14,9 +14,9 @@ pub struct DiskFigures {
     pub free_bytes: u64,
     /// All bytes.
     pub size_bytes: u64,
-    /// The used share, from 0 to 1.
+    /// The used fraction, from 0 to 1.
     pub used_ratio: f64,
-    /// The used share from which on appends are refused, if there is such a mark.
+    /// The high watermark: the used fraction at which appends are rejected, if one is set.
     pub high_ratio: Option<f64>,
 }
 
@@ -47,14 +47,14 @@ impl Collector for DiskCollector {
         gauge(
             &mut encoder,
             "proglog_disk_used_ratio",
-            "Used share of the file system of the log",
+            "Used fraction of the file system of the log",
             disk.used_ratio,
         )?;
         let Some(high_ratio) = disk.high_ratio else { return Ok(()) };
         gauge(
             &mut encoder,
             "proglog_disk_high_ratio",
-            "Used share from which on appends are refused",
+            "High watermark: the used fraction at which appends are rejected",
             high_ratio,
         )
     }

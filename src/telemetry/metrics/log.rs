@@ -26,7 +26,7 @@ pub struct LogMetrics {
     corrupt_records: Counter,
 }
 
-/// The figures of batches that are acknowledged together.
+/// The statistics of batches that are acknowledged together.
 #[derive(Debug, Default)]
 pub struct Appends {
     n_records: u64,
@@ -64,38 +64,38 @@ impl LogMetrics {
         LogMetrics {
             append_duration: durations(
                 "proglog_append_duration_seconds",
-                "From handing a batch to the log until it is acknowledged",
+                "Append latency, from submitting a batch until it is acknowledged",
             ),
             fsync_duration: durations(
                 "proglog_fsync_duration_seconds",
-                "Syncs of a store to its device",
+                "Fsync latency of store files",
             ),
             read_duration: durations(
                 "proglog_read_duration_seconds",
-                "Reads of a record, or of a chunk of records",
+                "Read latency of a record or a chunk",
             ),
             batch_records: registered(
                 registry,
                 "proglog_batch_records",
-                "Records that shared one write and one sync",
+                "Records per group commit",
                 Histogram::new(exponential_buckets(1.0, 4.0, 9)),
             ),
             recovery_duration: registered(
                 registry,
                 "proglog_recovery_duration_seconds",
-                "Time that opening took to examine and recover the log",
+                "Duration of recovery when the log was opened",
                 Gauge::default(),
             ),
             recovery_cut_bytes: registered(
                 registry,
                 "proglog_recovery_cut_bytes",
-                "Bytes after the last whole records that opening cut; none was acknowledged as durable",
+                "Bytes of torn tails that recovery truncated; none was acknowledged as durable",
                 Gauge::default(),
             ),
             recovery_rebuilt_indexes: registered(
                 registry,
                 "proglog_recovery_rebuilt_indexes",
-                "Indexes that opening rebuilt",
+                "Indexes that recovery rebuilt",
                 Gauge::default(),
             ),
             append_records,
@@ -115,7 +115,7 @@ impl LogMetrics {
         }
     }
 
-    /// Records the number of records that were committed together.
+    /// Records the number of records in a group commit.
     pub fn committed(&self, n_records: u64) {
         self.batch_records.observe(n_records as f64);
     }

@@ -34,11 +34,11 @@ impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let encoder = &mut encoder;
         if let Some(stat) = fs::read_to_string("/proc/self/stat").ok().as_deref().and_then(parse) {
-            counter(encoder, "process_cpu_seconds", "Time on processors", stat.cpu_seconds)?;
+            counter(encoder, "process_cpu_seconds", "User and system CPU time", stat.cpu_seconds)?;
             gauge(
                 encoder,
                 "process_resident_memory_bytes",
-                "Memory that is resident",
+                "Resident memory",
                 stat.resident_bytes,
             )?;
             if let Some(seconds) = self.started(stat.start_seconds) {
@@ -49,11 +49,11 @@ impl Collector for ProcessCollector {
         if let Ok(files) = fs::read_dir("/proc/self/fd") {
             // One of them is open only to list them.
             let n_open = files.count().saturating_sub(1) as f64;
-            gauge(encoder, "process_open_fds", "File descriptors that are open", n_open)?;
+            gauge(encoder, "process_open_fds", "Open file descriptors", n_open)?;
         }
         let max = getrlimit(Resource::Nofile).current;
         max.map_or(Ok(()), |max| {
-            gauge(encoder, "process_max_fds", "File descriptors it may have", max as f64)
+            gauge(encoder, "process_max_fds", "Limit on open file descriptors", max as f64)
         })
     }
 }

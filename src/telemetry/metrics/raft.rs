@@ -1,4 +1,4 @@
-//! The metrics of a cluster, as one of its servers sees it.
+//! Raft metrics, as one node sees them.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,39 +10,39 @@ use prometheus_client::metrics::gauge::ConstGauge;
 
 use super::collectors::{Probe, counter, gauge};
 
-/// What a server knows of its cluster at one moment.
+/// A node's Raft status at one moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RaftFigures {
-    /// Whether it leads.
+    /// Whether it is the leader.
     pub is_leader: bool,
     /// Its term: it rises with each election.
     pub term: u64,
-    /// How many times another leader, or the same one in a new term, has followed one since the server was started.
+    /// Leader changes since the node started. A re-election in a new term counts.
     pub n_leader_changes: u64,
     /// The offset after the last record that it knows to be committed.
     pub commit_offset: u64,
-    /// Bytes of values, keys and headers that wait for a majority, if it leads.
+    /// Bytes of values, keys and headers that await a quorum, on the leader.
     pub proposals_pending_bytes: u64,
-    /// Whether it is in touch with a majority of the voters.
+    /// Whether it can reach a quorum.
     pub is_quorum_reachable: bool,
-    /// The other servers. No two have the same name.
+    /// The other nodes. No two have the same name.
     pub peers: Vec<PeerFigures>,
 }
 
-/// What a server knows of another one.
+/// A node's view of a peer.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PeerFigures {
     /// Its name.
     pub name: String,
-    /// How long ago it was last heard of.
+    /// The time since the last contact.
     pub last_contact: Duration,
-    /// What it still lacks of the log. Only a leader knows that.
+    /// Its replication lag, which only the leader knows.
     pub lag: Option<LagFigures>,
-    /// Whether it is shut out, since its disk has lost what it had promised to keep.
+    /// Whether it is fenced, because its disk has lost acknowledged state.
     pub is_shut_out: bool,
 }
 
-/// What a server still lacks of its leader's log.
+/// A follower's replication lag.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LagFigures {
     /// The number of records.
@@ -65,29 +65,29 @@ impl Collector for RaftCollector {
         let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
         put(
             "proglog_raft_is_leader",
-            "Whether this server leads its cluster",
+            "Whether this node is the leader",
             u64::from(stats.is_leader),
         )?;
         put("proglog_raft_term", "Raft term, which rises with each election", stats.term)?;
         put(
             "proglog_raft_commit_offset",
-            "Offset after the last record that this server knows to be committed",
+            "Offset after the last record that this node knows to be committed",
             stats.commit_offset,
         )?;
         put(
             "proglog_raft_proposals_pending_bytes",
-            "Bytes of values, keys and headers that wait for a majority, at the leader",
+            "Bytes of values, keys and headers that await a quorum, on the leader",
             stats.proposals_pending_bytes,
         )?;
         put(
             "proglog_raft_quorum_reachable",
-            "Whether this server is in touch with a majority of the voters",
+            "Whether this node can reach a quorum",
             u64::from(stats.is_quorum_reachable),
         )?;
         counter(
             &mut encoder,
             "proglog_raft_leader_changes",
-            "Changes of the leader that this server has seen",
+            "Leader changes that this node has seen",
             stats.n_leader_changes as f64,
         )?;
         encode_peers(&mut encoder, &stats.peers)
@@ -98,29 +98,27 @@ fn encode_peers(encoder: &mut DescriptorEncoder<'_>, peers: &[PeerFigures]) -> f
     let mut put = |name, help, value: &dyn Fn(&PeerFigures) -> Option<f64>| {
         peer_gauge(encoder, name, help, peers, value)
     };
-    put(
-        "proglog_raft_last_contact_seconds",
-        "Time since another server was last heard of",
-        &|peer| Some(peer.last_contact.as_secs_f64()),
-    )?;
+    put("proglog_raft_last_contact_seconds", "Time since the last contact with a peer", &|peer| {
+        Some(peer.last_contact.as_secs_f64())
+    })?;
     put(
         "proglog_raft_peer_shut_out",
-        "Whether another server is shut out, since its disk has lost what it had promised to keep",
+        "Whether a peer is fenced, because its disk has lost acknowledged state",
         &|peer| Some(f64::from(u8::from(peer.is_shut_out))),
     )?;
     put(
         "proglog_raft_peer_lag_records",
-        "Records of this leader that another server hasn't confirmed yet",
+        "Replication lag of a peer in records, on the leader",
         &|peer| Some(peer.lag?.n_records as f64),
     )?;
     put(
         "proglog_raft_peer_lag_bytes",
-        "Bytes of frames of this leader that another server hasn't confirmed yet",
+        "Replication lag of a peer in bytes of frames, on the leader",
         &|peer| Some(peer.lag?.store_bytes as f64),
     )
 }
 
-/// Writes one gauge for each server that has a value.
+/// Writes one gauge for each peer that has a value.
 fn peer_gauge(
     encoder: &mut DescriptorEncoder<'_>,
     name: &str,

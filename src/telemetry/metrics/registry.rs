@@ -60,26 +60,25 @@ impl Metrics {
         }
     }
 
-    /// Shows the figures of a log, as long as there are any. Call each `watch_` method once for a server.
+    /// Exports a log's statistics while there are any. Call each `watch_` method once for a server.
     #[doc(hidden)]
     pub fn watch_log(&self, stats: impl Fn() -> Option<LogFigures> + Send + Sync + 'static) {
         self.collect(LogCollector(Box::new(stats)));
     }
 
-    /// Shows the figures of a file system, as long as there are any.
+    /// Exports a file system's statistics while there are any.
     #[doc(hidden)]
     pub fn watch_disk(&self, stats: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
         self.collect(DiskCollector(Box::new(stats)));
     }
 
-    /// Shows how a server sees its cluster, as long as it belongs to one.
+    /// Exports a node's Raft status while it belongs to a cluster.
     #[doc(hidden)]
     pub fn watch_raft(&self, stats: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
         self.collect(RaftCollector(Box::new(stats)));
     }
 
-    /// Shows the numbers of requests that were refused: since their sender lacked the permission, and since they had no
-    /// valid credentials.
+    /// Exports the numbers of unauthorized and unauthenticated requests.
     #[doc(hidden)]
     pub fn watch_denials(
         &self,
@@ -90,7 +89,7 @@ impl Metrics {
         self.collect(DenialCollector { denied, unauthenticated });
     }
 
-    /// Shows when the server's current certificate expires.
+    /// Exports the expiry of the server's current certificate.
     #[doc(hidden)]
     pub fn watch_certificate(
         &self,
@@ -103,7 +102,7 @@ impl Metrics {
         });
     }
 
-    /// Shows when the server's current certificate for the other servers of its cluster expires.
+    /// Exports the expiry of the node's current peer certificate.
     #[doc(hidden)]
     pub fn watch_peer_certificate(
         &self,
@@ -111,7 +110,7 @@ impl Metrics {
     ) {
         self.collect(CertificateCollector {
             name: "proglog_peer_tls_cert_expiry_seconds",
-            help: "When the server's certificate for the other servers expires, in seconds since 1970",
+            help: "When the node's peer certificate expires, in seconds since 1970",
             expires: Box::new(expires),
         });
     }

@@ -105,13 +105,13 @@ impl RequestMetrics {
         );
         registry.register(
             "proglog_connections_refused",
-            "Connections closed unserved, since too many waited from their address",
+            "Connections rejected, since too many from their address were waiting",
             metrics.connections_rejected.clone(),
         );
-        registry.register("proglog_requests", "Requests answered", metrics.requests.clone());
+        registry.register("proglog_requests", "Requests completed", metrics.requests.clone());
         registry.register(
             "proglog_request_duration_seconds",
-            "From a request's header until its answer begins",
+            "From a request's header until its response begins",
             metrics.durations.clone(),
         );
         metrics
@@ -147,7 +147,7 @@ impl RequestMetrics {
     }
 
     /// Creates the counters of one method, which are faster than looking up its labels for each request. `usual` is the
-    /// code of most answers.
+    /// code of most responses.
     #[must_use]
     pub fn of(
         &self,
@@ -168,7 +168,7 @@ impl RequestMetrics {
         }
     }
 
-    /// Records the time until an answer began.
+    /// Records the time until a response began.
     pub fn took(
         &self,
         protocol: Protocol,
@@ -190,7 +190,7 @@ pub struct MethodMetrics {
     durations: Family<MethodLabels, Histogram>,
     /// The method's histogram. Created at the first request, so that methods that nobody has called aren't shown.
     own_durations: OnceLock<Histogram>,
-    /// The counter of answers with the usual code, created at the first of them.
+    /// The counter of responses with the usual code, created at the first of them.
     usual_responses: OnceLock<Counter>,
 }
 
@@ -210,7 +210,7 @@ impl MethodMetrics {
         }
     }
 
-    /// Records the time until an answer began.
+    /// Records the time until a response began.
     pub fn took(&self, duration: Duration) {
         let labels = || MethodLabels { protocol: self.protocol, method: self.method.into() };
         self.own_durations

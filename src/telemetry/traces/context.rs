@@ -1,5 +1,5 @@
-//! W3C trace context: the headers `traceparent` and `tracestate` of received requests and of own calls, and the same two texts
-//! in messages that have no headers.
+//! W3C trace context: the headers `traceparent` and `tracestate` of incoming and outgoing requests, and the same two
+//! values in messages that have no headers.
 
 use axum::http::header::{HeaderMap, HeaderName, HeaderValue};
 use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator};
@@ -20,7 +20,7 @@ pub fn continue_from(span: &Span, headers: &HeaderMap) {
     }
 }
 
-/// Adds the trace of the current span to the headers of a call, if there is one.
+/// Injects the current trace context into the headers of a call, if there is one.
 pub fn pass_on(headers: &mut HeaderMap) {
     let span = Span::current();
     if !span.is_disabled() {
@@ -29,17 +29,17 @@ pub fn pass_on(headers: &mut HeaderMap) {
     }
 }
 
-/// Where a span belongs, for messages between servers. Both texts are empty without a trace.
+/// A trace context for messages between nodes. Both fields are empty without a trace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TraceContext {
     /// The trace and the span.
     pub traceparent: String,
-    /// What tracing systems have added.
+    /// Vendor-specific trace data.
     pub tracestate: String,
 }
 
 impl TraceContext {
-    /// Names a span as a parent for spans of another server.
+    /// Names a span as a parent for spans on another node.
     #[must_use]
     pub fn of(span: &Span) -> TraceContext {
         let mut headers = HeaderMap::new();

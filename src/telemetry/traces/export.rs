@@ -102,8 +102,8 @@ impl Traces {
     }
 }
 
-/// Whether a span may begin here. A log writes for requests, which have a span; and in a cluster, for other servers, which would
-/// begin a trace with each write.
+/// Whether a span may begin here. Writes for a request have a parent span. Replicated writes have none, and each would
+/// start a trace of its own.
 fn may_begin<S>(span: &Metadata<'_>, context: &Context<'_, S>) -> bool
 where
     S: Subscriber + for<'span> LookupSpan<'span>,

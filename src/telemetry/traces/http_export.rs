@@ -17,7 +17,7 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 use tower::{Service, ServiceExt};
 
-/// The longest answer of a collector that is read.
+/// The longest response of a collector that is read.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Sends the exporter's requests over connections that `C` makes.
@@ -30,7 +30,7 @@ pub(crate) struct HttpExport<C> {
 }
 
 impl<C> HttpExport<C> {
-    /// Creates a client. `timeout` is for a whole request, connecting included. Has to be called within a runtime.
+    /// Creates a client. `timeout` is for a whole request, connecting included. Must be called within a Tokio runtime.
     pub(crate) fn new(connector: C, timeout: Duration) -> HttpExport<C> {
         HttpExport { connector, timeout, runtime: Handle::current() }
     }
@@ -64,12 +64,12 @@ where
         let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await?;
         Ok(Response::from_parts(parts, body.to_bytes()))
     };
-    // The connection ends when the sender is dropped, after the answer.
+    // The connection ends when the sender is dropped, after the response.
     let (exchange, _) = tokio::join!(exchange, connection);
     exchange
 }
 
-/// Converts a request to the form that servers expect: the host in a header, and only the path in the first line.
+/// Converts a request to origin form: the host in a header, and only the path in the first line.
 fn to_origin(
     request: Request<Bytes>,
 ) -> Result<Request<Full<Bytes>>, Box<dyn Error + Send + Sync>> {

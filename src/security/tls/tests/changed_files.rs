@@ -165,9 +165,9 @@ fn bad_files_are_logged_once_and_so_is_their_recovery() {
     });
     let expected = [
         ("WARN", "there is no certificate in"),
-        ("INFO", "the files are good again"),
+        ("INFO", "the files are valid again"),
         ("WARN", "there is no certificate in"),
-        ("INFO", "the changed files are in force"),
+        ("INFO", "reloaded the changed files"),
     ];
     assert_eq!(lines.len(), expected.len(), "{lines:#?}");
     for (line, (level, text)) in lines.iter().zip(expected) {

@@ -111,7 +111,7 @@ fn errors_of_a_client_say_which_file_is_wrong() {
     for name in ["", "a b", "log.test:8400", "https://log.test"] {
         let server_name = Some(name.to_owned());
         let said = message(ClientTlsOptions { server_name, ..options.clone() });
-        assert!(said.contains("no name of a server"), "{said}");
+        assert!(said.contains("not a valid server name"), "{said}");
     }
     let server_name = Some(HOST.to_owned());
     ClientTls::load(ClientTlsOptions { server_name, ..options }).expect("valid files");

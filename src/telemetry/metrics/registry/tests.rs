@@ -103,7 +103,7 @@ fn a_log_that_is_gone_shows_nothing() {
 }
 
 #[test]
-fn the_other_servers_of_a_cluster_are_shown_by_name() {
+fn peers_are_shown_by_name() {
     let metrics = Metrics::new();
     assert!(!rendered(&metrics).contains("proglog_raft_"));
     let b = PeerFigures { name: "b".to_owned(), is_shut_out: true, ..PeerFigures::default() };
