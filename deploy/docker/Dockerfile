@@ -11,7 +11,7 @@ COPY rust-toolchain.toml Cargo.toml Cargo.lock build.rs ./
 COPY proto proto
 COPY benches benches
 COPY src src
-# The program has the C library in it, which looks up names as other programs do. Packed relocations save a megabyte.
+# The C library is linked statically, and resolves names as usual. Packed relocations save a megabyte.
 # Whoever runs the program can write to /data.
 RUN cargo rustc --release --locked --bin proglog -- \
         -C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs \
@@ -22,7 +22,7 @@ FROM scratch
 COPY LICENSE-APACHE LICENSE-MIT /
 COPY --from=build /image/ /
 USER 65532:65532
-# A server in a container has to listen on all addresses, so it demands TLS and a login, or --insecure.
+# A server in a container has to listen on all addresses, so it requires TLS and authentication, or --insecure.
 ENV PROGLOG_DIR=/data \
     PROGLOG_LOG_FORMAT=json \
     PROGLOG_HTTP_ADDR=0.0.0.0:8080 \
