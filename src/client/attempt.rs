@@ -205,7 +205,7 @@ mod tests {
         let AttemptFailure::Rejected(rejection) =
             AttemptFailure::of(&rejected("OFFSET_OUT_OF_RANGE", None))
         else {
-            panic!("the server answered");
+            panic!("the server responded");
         };
         assert_eq!((&*rejection.code, &*rejection.hint), ("offset_out_of_range", "look"));
         assert_eq!(rejection.message, "no such offset");

@@ -2,15 +2,15 @@
 //!
 //! - `append`: an append is done once, or its outcome is reported as unknown
 //! - `appender`: single records leave in batches, in order and within bounds
-//! - `read`: reading and following, over as many connections as it takes
+//! - `read`: reading and tailing, over as many connections as it takes
 //! - `replaced_log`: a server that comes back with another log
-//! - `servers`: a cluster, of which any server will do
+//! - `servers`: a cluster, with discovery and failover
 //! - `connecting`: servers that hang, are gone, or belong to another cluster
 //! - `proxies`: error pages, and responses that are cut off
 //! - `slow_reader`: many short messages that aren't read
 //! - `kill`: the server killed under load, over and over
 //!
-//! `server` starts a real one, `nodes` a cluster, `fake_service` does to each call what a test chooses, and
+//! `server` starts a real one, `test_cluster` a cluster, `fake_service` does to each call what a test chooses, and
 //! `cut_connection` loses responses.
 
 mod append;
@@ -22,7 +22,6 @@ mod connecting;
 mod cut_connection;
 mod fake_service;
 mod kill;
-mod nodes;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../cluster/nodes.rs"]
 mod nodes;
@@ -34,3 +33,4 @@ mod servers;
 #[path = "../serving/mod.rs"]
 mod serving;
 mod slow_reader;
+mod test_cluster;

@@ -15,9 +15,9 @@ use tonic::Code;
 
 use crate::callers::Callers;
 use crate::fake_service::{Fake, Fate, rejection};
-use crate::nodes::bootstrap;
 use crate::nodes::until;
 use crate::server::{Server, batch, patient};
+use crate::test_cluster::bootstrap;
 
 /// Makes one attempt at each call.
 fn hasty() -> ClientConfig {

@@ -1,5 +1,5 @@
 //! Certificates and policies that change while requests are in flight: no request fails, and the new files are in
-//! force at once.
+//! effect at once.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

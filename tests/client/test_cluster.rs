@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 
 use crate::nodes::{config, listen, until};
 
-/// A server of a cluster, and its port for clients.
+/// A node, and its port for clients.
 pub(crate) struct TestNode {
     pub(crate) address: SocketAddr,
     node: Node,
@@ -21,10 +21,10 @@ pub(crate) struct TestNode {
     serving: Option<(ShutdownTrigger, JoinHandle<()>)>,
 }
 
-/// Founds a cluster. Clients are told the addresses that `told` makes of the real ones.
+/// Bootstraps a cluster. `advertised` maps each real client address to the advertised one.
 pub(crate) async fn bootstrap<const N: usize>(
     protection: &Protection,
-    told: impl Fn(SocketAddr) -> String,
+    advertised: impl Fn(SocketAddr) -> String,
 ) -> (TempDir, [TestNode; N]) {
     let dir = tempfile::tempdir().expect("a directory");
     let (mut ports, mut peers) = (Vec::new(), Vec::new());
@@ -37,7 +37,7 @@ pub(crate) async fn bootstrap<const N: usize>(
         let address = for_clients.local_addr().expect("an address");
         let seeds = Seeds::Found(peers.clone());
         let config = config(&peer.name, dir.path().join(&peer.name), &peer.address, seeds);
-        let config = NodeConfig { grpc_address: Some(told(address)), ..config };
+        let config = NodeConfig { grpc_address: Some(advertised(address)), ..config };
         let protection = protection.clone();
         async move {
             let node = Node::start(for_peers, config, None).await.expect("a server that starts");
@@ -53,7 +53,7 @@ pub(crate) async fn bootstrap<const N: usize>(
     });
     let nodes: Vec<TestNode> = join_all(starting).await;
     for test_node in &nodes {
-        until("every server knows where clients reach the others", async || {
+        until("every node knows where clients reach the others", async || {
             let cluster = test_node.node.log().cluster()?;
             let mut known = cluster.servers.iter().map(|server| server.grpc_address.is_some());
             (cluster.servers.len() == N && known.all(|is_known| is_known)).then_some(())
