@@ -128,8 +128,8 @@ impl<'a> BatchSend<'a> {
             return Err(self.final_error(failed));
         }
         if status.next < end {
-            // Appends are atomic, so this one isn't in the log. It can't be appended later either, since its offset is
-            // taken.
+            // Appends are atomic, so this batch isn't in the log. It can't be appended later either, since its offset
+            // is taken.
             return Err(self.client.error(failed));
         }
         if !self.is_stored_at(first, end).await.map_err(unknown)? {
