@@ -84,8 +84,8 @@ fn complete(
         args.note_environment(matches);
         args.meant_record = Guess::of_record(command(), words, &args.files);
     }
-    if let Command::Server(command) = &mut cli.command {
-        command.note_settings(matches, file);
+    if let Command::Server(subcommand) = &mut cli.command {
+        subcommand.note_settings(command, matches, file);
     }
     Ok(cli)
 }

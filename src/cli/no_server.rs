@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use clap::{ArgMatches, Subcommand};
+use clap::{ArgMatches, Command, Subcommand};
 
 use super::parsing::log_target::LogTarget;
 use super::parsing::settings::ConfigFile;
@@ -19,7 +19,12 @@ impl ServerCommand {
         match *self {}
     }
 
-    pub(crate) fn note_settings(&mut self, _: &ArgMatches, _: Option<&ConfigFile>) {
+    pub(crate) fn note_settings(
+        &mut self,
+        _: fn() -> Command,
+        _: &ArgMatches,
+        _: Option<&ConfigFile>,
+    ) {
         match *self {}
     }
 

@@ -2,9 +2,8 @@
 
 use std::io::Write;
 
-use clap::{ArgMatches, Subcommand};
+use clap::{ArgMatches, Command, Subcommand};
 
-use super::args::command;
 use super::commands::acl::{self, AclArgs};
 use super::commands::certs::{self, CertsArgs};
 use super::commands::cluster::{self, ClusterArgs};
@@ -47,7 +46,12 @@ impl WatchCommand {
 
 impl ServerCommand {
     /// Records where the values of flags come from, if the command prints that.
-    pub(crate) fn note_settings(&mut self, matches: &ArgMatches, file: Option<&ConfigFile>) {
+    pub(crate) fn note_settings(
+        &mut self,
+        command: fn() -> Command,
+        matches: &ArgMatches,
+        file: Option<&ConfigFile>,
+    ) {
         if let ServerCommand::Serve(args) = self
             && args.check_config
         {

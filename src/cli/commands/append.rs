@@ -1,126 +1,32 @@
 //! `proglog append`: inputs become records at the end of the log.
 
 mod append_loop;
+mod args;
 mod batch;
 mod environment;
 mod inputs;
+mod pipeline;
 mod record_fault;
 #[cfg(feature = "program")]
 mod server;
 mod tally;
 
-use std::ffi::OsString;
-use std::io::{ErrorKind, IsTerminal, Write, stdin};
-use std::os::unix::ffi::OsStringExt;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::io::{ErrorKind, Write};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-use clap::Args;
-
-use self::append_loop::{AppendLoop, DecodeOptions};
-use self::batch::{BatchLimits, Batcher, Sink};
-use self::inputs::{Event, Input, InputReader};
+pub(crate) use self::args::AppendArgs;
+use self::inputs::Input;
+use self::pipeline::{AppendOutcome, Target, append_all};
 use self::tally::Tally;
-use crate::cli::parsing::log_args::LogArgs;
-use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure::RAISE_RECORD_LIMIT;
 use crate::cli::reporting::output::print_json;
-use crate::cli::reporting::{progress, recovery_notes};
-use crate::cli::system::signals::on_stop;
-use crate::log::{Header, Log, LogConfig, LogError, MAX_RECORD_BYTES_LIMIT, Offset};
-use crate::text::NewRecord;
+use crate::cli::reporting::recovery_notes;
+use crate::log::{Log, LogConfig, LogError, MAX_RECORD_BYTES_LIMIT, Offset};
 use crate::text::decode::InputFormat;
-use crate::text::time::parse_duration;
-use crate::text::values::{parse_bytes, parse_delimiter, parse_header, parse_positive};
-
-const EXAMPLES: &str = "\
-Examples:
-  echo hello | proglog append
-  proglog append access.log                       each line is a record
-  proglog append --format raw photo.jpg           the file is one record
-  proglog append -k user-7 -H source:web < lines
-  proglog read --format json | proglog --dir copy append --format json
-  tail -f app.log | proglog append --fsync interval:1s
-  tail -f app.log | proglog append --server localhost:8400
-
-A line ends with its delimiter alone: a carriage return before it belongs to the record. The last line
-needs no delimiter. With --format json, blank lines are skipped. If a record is invalid, the ones before
-it are appended, and the message names its line.";
-
-/// Append records: each line of the files, or of standard input
-#[derive(Args, Clone, Debug)]
-#[command(after_long_help = EXAMPLES)]
-pub(crate) struct AppendArgs {
-    /// Files to read; `-` or none is standard input
-    #[arg(value_name = "FILE")]
-    pub(crate) files: Vec<PathBuf>,
-
-    /// The command that appends the words in `files`, if they are no files.
-    #[arg(skip)]
-    pub(crate) meant_record: Option<String>,
-
-    /// The format of the input
-    #[arg(long, env = "PROGLOG_FORMAT", value_enum, default_value = "line")]
-    format: InputFormat,
-
-    /// The byte that ends a record of --format line: a character, \n, \t, \0 or 0x1F [default: \n]
-    #[arg(long, env = "PROGLOG_DELIMITER", value_name = "BYTE", value_parser = parse_delimiter)]
-    delimiter: Option<u8>,
-
-    /// Key of each record (with --format json: of those without one)
-    #[arg(short, long, env = "PROGLOG_KEY")]
-    key: Option<OsString>,
-
-    /// Header of each record (with --format json: of those without any); repeatable
-    #[arg(short = 'H', long, env = "PROGLOG_HEADER", value_name = "NAME:VALUE")]
-    #[arg(value_parser = parse_header)]
-    header: Vec<Header>,
-
-    /// Append only if the first record gets this offset, else exit with 5
-    #[arg(long, env = "PROGLOG_EXPECT_OFFSET", value_name = "N")]
-    expect_offset: Option<u64>,
-
-    /// Start a new log at this offset, as for a copy of a log whose oldest records are gone
-    ///
-    /// If the log has records already, the next one has to get this offset, else the exit code is 5.
-    #[arg(long, env = "PROGLOG_FIRST_OFFSET", value_name = "N")]
-    first_offset: Option<u64>,
-
-    #[command(flatten)]
-    pub(crate) server: ServerArgs,
-
-    #[command(flatten)]
-    log: LogArgs,
-
-    /// Maximum number of records in one write
-    #[arg(long, env = "PROGLOG_BATCH_RECORDS", value_name = "N", default_value = "10000")]
-    #[arg(value_parser = parse_positive)]
-    batch_records: u64,
-
-    /// Maximum size of one write; a single larger record is still written
-    #[arg(long, env = "PROGLOG_BATCH_BYTES", value_name = "SIZE", default_value = "1MiB")]
-    #[arg(value_parser = parse_bytes)]
-    batch_bytes: u64,
-
-    /// How long a batch that isn't full waits for more input
-    #[arg(long, env = "PROGLOG_LINGER", value_name = "DURATION", default_value = "0s")]
-    #[arg(value_parser = parse_duration)]
-    linger: Duration,
-
-    /// Print the offset of each record, one per line, once it is acknowledged
-    #[arg(long)]
-    print_offsets: bool,
-
-    /// Flags about the records that the environment sets, to be named in a note.
-    #[arg(skip)]
-    from_environment: Vec<&'static str>,
-}
 
 /// Appends all inputs and prints a summary.
 pub(crate) fn run(
@@ -171,9 +77,6 @@ const WRITER_WAIT: Duration = Duration::from_secs(2);
 
 /// The hint for a record that is larger than any log accepts.
 const SPLIT_RECORD: &str = "no log accepts larger records: split it";
-
-/// What was appended, and the signal that stopped the command, if any.
-type AppendOutcome = (Tally, Option<i32>);
 
 fn append_to_directory(
     args: AppendArgs,
@@ -235,19 +138,6 @@ fn open_soon(dir: &Path, config: &LogConfig) -> Result<Log, LogError> {
     }
 }
 
-/// The log that records go to, and its limits.
-struct Target<'a, S> {
-    sink: &'a S,
-    /// The time of the newest record, if it is known.
-    last_timestamp_us: Option<u64>,
-    /// The offset of the next record, if it is known.
-    next_offset: Option<Offset>,
-    max_record_bytes: u64,
-    max_batch_bytes: u64,
-    /// The hint for a record that is over the limit.
-    raise_limit: &'static str,
-}
-
 /// Fails before any input is read if the log would refuse every record.
 fn check_ready(log: &Log, expected: Option<u64>) -> Result<(), LogError> {
     if let Some(refusal) = log.refusal() {
@@ -258,58 +148,6 @@ fn check_ready(log: &Log, expected: Option<u64>) -> Result<(), LogError> {
         Some(expected) if expected != next => Err(LogError::OffsetMismatch { expected, next }),
         _ => Ok(()),
     }
-}
-
-fn append_all<S: Sink>(
-    args: AppendArgs,
-    inputs: Vec<Input>,
-    target: &Target<'_, S>,
-    context: &Context,
-    out: &mut impl Write,
-) -> anyhow::Result<AppendOutcome> {
-    if inputs.contains(&Input::Stdin) && stdin().is_terminal() {
-        context.note("reading records from the terminal, one per line; Ctrl-D ends the input");
-    }
-    let total = inputs::total_bytes(&inputs);
-    let delimiter = args.format.delimiter(args.delimiter);
-    let limit = args.format.max_piece_bytes(target.max_record_bytes);
-    let (sender, events) = inputs::channel();
-    let stopping = Arc::new(AtomicBool::new(false));
-    let reader = InputReader {
-        inputs,
-        delimiter,
-        limit,
-        events: sender.clone(),
-        stopping: Arc::clone(&stopping),
-    };
-    // Watch for signals before reading starts, so that everything that is read is appended.
-    on_stop(move |signal| {
-        let _ = sender.send(Event::Signal(signal));
-        stopping.store(true, Ordering::SeqCst);
-    })?;
-    reader.start();
-    let bytes = args.batch_bytes.min(target.max_batch_bytes);
-    let limits = BatchLimits { records: args.batch_records, bytes };
-    let batcher = Batcher::new(target.sink, limits)
-        .newest_time(target.last_timestamp_us)
-        .expect_offset(args.expect_offset.map(Offset))
-        .print_offsets(args.print_offsets.then_some(out as &mut dyn Write));
-    let key = args.key.map(|key| Bytes::from(key.into_vec()));
-    let defaults = NewRecord { key, headers: args.header, ..NewRecord::default() };
-    let mut append_loop = AppendLoop::new(
-        &events,
-        batcher,
-        DecodeOptions { format: args.format, delimiter, defaults },
-    );
-    append_loop.linger = args.linger;
-    append_loop.raise_limit = target.raise_limit;
-    append_loop.next_offset = target.next_offset;
-    if total.is_some() {
-        append_loop.progress = progress::of_bytes(context, "appending", total);
-    }
-    let ended = append_loop.run();
-    append_loop.progress.finish_and_clear();
-    Ok((append_loop.batcher.tally(), ended?))
 }
 
 fn not_closed(error: &LogError, tally: &Tally) -> Failure {

@@ -9,6 +9,7 @@ mod report;
 mod scratch_dir;
 #[cfg(feature = "program")]
 mod server;
+mod size_args;
 mod workload;
 
 use std::io::Write;
@@ -19,16 +20,13 @@ use self::append::AppendBenchArgs;
 use self::read::ReadBenchArgs;
 use self::report::BenchReport;
 use self::scratch_dir::ScratchDir;
-use self::workload::{StopFlag, Workload};
+#[cfg(feature = "program")]
+use self::server::target::{ServerBench, Service};
+use self::workload::StopFlag;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::counted;
 use crate::cli::system::signals::stop_flag;
 use crate::log::SyncPolicy;
-use crate::text::values::{parse_bytes, parse_positive};
-
-const TITLE_OF_APPEND: &str = "append";
 
 const DETAILS: &str = "\
 Works in a directory of its own, next to the log directory (in it, if it isn't a log), and removes it
@@ -60,49 +58,6 @@ enum BenchCommand {
     Read(ReadBenchArgs),
 }
 
-/// The amount of work.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct SizeArgs {
-    /// Records to append or read [default: 10000 to append, 100000 to read]
-    #[arg(long, env = "PROGLOG_RECORDS", value_name = "N", conflicts_with = "bytes")]
-    #[arg(value_parser = parse_positive)]
-    records: Option<u64>,
-
-    /// The total size of the records, instead of their number
-    #[arg(long, env = "PROGLOG_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
-    bytes: Option<u64>,
-
-    /// Size of a record's value
-    #[arg(long, env = "PROGLOG_SIZE", value_name = "SIZE", default_value = "1KiB")]
-    #[arg(value_parser = parse_bytes)]
-    size: u64,
-
-    /// Threads that work at once
-    #[arg(long, env = "PROGLOG_THREADS", value_name = "N", default_value = "1")]
-    #[arg(value_parser = parse_positive)]
-    threads: u64,
-}
-
-impl SizeArgs {
-    fn n_records(&self, default_records: u64) -> u64 {
-        let by_bytes = self.bytes.map(|bytes| bytes.div_ceil(self.size.max(1)));
-        by_bytes.or(self.records).unwrap_or(default_records)
-    }
-
-    fn workload(&self, default_records: u64, batch: u64) -> Result<Workload, Failure> {
-        let n_records = self.n_records(default_records);
-        if self.threads > n_records {
-            return Err(Failure::usage(format!(
-                "{} can't share {}: use more --records",
-                counted(self.threads, "thread"),
-                counted(n_records, "record")
-            )));
-        }
-        let (record_bytes, threads) = (self.size, self.threads);
-        Ok(Workload { n_records, record_bytes, batch, threads })
-    }
-}
-
 impl BenchArgs {
     /// Removes the servers that environment or configuration file name, so that this machine's disk is measured.
     pub(crate) fn forget_server(&mut self) {
@@ -110,6 +65,27 @@ impl BenchArgs {
             BenchCommand::Append(args) => (args.calls.server, args.http.http) = (None, None),
             BenchCommand::Read(args) => args.calls.server = None,
         }
+    }
+}
+
+#[cfg(feature = "program")]
+impl BenchArgs {
+    /// The benchmark of a server, if one is named.
+    fn of_server(&self) -> Option<ServerBench<'_>> {
+        let (size, calls, service, default_records) = match &self.command {
+            BenchCommand::Append(args) => {
+                let grpc = args.calls.server.as_deref().map(Service::Produce);
+                let service = args.http.http.as_deref().map(Service::Post).or(grpc);
+                (&args.size, &args.calls, service, append::DEFAULT_RECORDS)
+            }
+            BenchCommand::Read(args) => {
+                let service = args.calls.server.as_deref().map(Service::Consume);
+                (&args.size, &args.calls, service, read::DEFAULT_RECORDS)
+            }
+        };
+        let (service, n_clients) = (service?, calls.clients);
+        let n_records = size.n_records(default_records).max(n_clients);
+        Some(ServerBench { service, n_clients, n_records, record_bytes: size.size })
     }
 }
 
@@ -136,7 +112,7 @@ pub(crate) fn run(
     let (bench, fsync, comparisons) = match &args.command {
         BenchCommand::Append(args) => {
             let fsync = policy_word(args.log.fsync);
-            (TITLE_OF_APPEND, Some(fsync), append::run(args, &workload, dir, stop)?)
+            (append::TITLE, Some(fsync), append::run(args, &workload, dir, stop)?)
         }
         BenchCommand::Read(_) => ("read", None, read::run(&workload, dir, stop)?),
     };

@@ -3,6 +3,7 @@
 mod authority;
 mod certificate_files;
 mod client;
+mod common;
 mod init;
 mod names;
 mod period;
@@ -12,10 +13,8 @@ mod server;
 mod tests;
 
 use std::io::Write;
-use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use rcgen::{CertificateParams, DistinguishedName, DnType};
 
 use self::client::ClientCertArgs;
 use self::init::InitArgs;
@@ -48,14 +47,6 @@ enum CertsCommand {
     Client(ClientCertArgs),
 }
 
-/// The directory of certificates and keys.
-#[derive(Args, Clone, Debug)]
-struct CertsDirArgs {
-    /// The directory of the authority, where new files are written, too
-    #[arg(long, env = "PROGLOG_OUT", value_name = "DIR", default_value = "certs")]
-    out: PathBuf,
-}
-
 /// Makes the requested files, and prints the command to run next.
 pub(crate) fn run(
     args: CertsArgs,
@@ -69,12 +60,4 @@ pub(crate) fn run(
     };
     made.print(context, out)?;
     Ok(Exit::Done)
-}
-
-/// Parameters of a certificate whose only name is `common_name`.
-fn params(common_name: &str) -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.distinguished_name = DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, common_name);
-    params
 }

@@ -1,11 +1,11 @@
 //! `proglog cluster`: shows and changes which servers hold a log.
 
 mod forget;
+pub(super) mod hints;
 mod init;
 mod recover;
 
 use std::io::{self, Write};
-use std::path::Path;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -19,7 +19,6 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{grouped, print_json};
 use crate::cluster::parse_name;
-use crate::log::{LogError, LogReader};
 use crate::service::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 
 /// Where a server listens by default.
@@ -226,32 +225,6 @@ fn print(cluster: &ClusterInfo, out: &mut impl Write) -> io::Result<()> {
         writeln!(out, "{problem}")?;
     }
     out.flush()
-}
-
-/// How to start a server that has become a cluster of its own.
-fn start_line(dir: &Path, name: &str) -> String {
-    format!("`proglog -d {} serve --node-name {name}` starts it", dir.display())
-}
-
-/// The failure of a command for the directory of a server that is stopped.
-fn not_done(error: &LogError) -> Failure {
-    match error {
-        LogError::NotAMember { .. } | LogError::NoSuchLog { .. } => {
-            Failure::from(error).hint("name the directory of a server of a cluster with --dir")
-        }
-        error => Failure::from(error),
-    }
-}
-
-/// How a log of its own moves into a cluster.
-pub(crate) fn bring_over(dir: &Path, name: &str) -> String {
-    let lowest = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
-    format!(
-        "begin the cluster in another directory, with `proglog -d NEW cluster init --node-name {name} --first-offset \
-         {lowest}`, start it, and copy: `proglog -d {} read --format json | proglog append --format json --expect-offset \
-         {lowest} --server HOST:PORT`",
-        dir.display()
-    )
 }
 
 fn or_dash(text: Option<String>) -> String {

@@ -150,7 +150,7 @@ pub(crate) fn run(
     let peers = node.as_ref().zip(peer_address.as_ref());
     let peers = peers.map(|(node, address)| node.look_up(address, args.insecure)).transpose()?;
     if args.check_config {
-        return check_config::run(&args, context, out);
+        return check_config::run(&args.log, &args.settings, context, out);
     }
     let notifier = Notifier::from_env();
     let runtime = Runtime::new().map_err(|error| failed("start the runtime", &error))?;

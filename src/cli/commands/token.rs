@@ -2,6 +2,7 @@
 
 mod inspect;
 mod issue;
+mod key_error;
 
 use std::io::Write;
 
@@ -11,8 +12,6 @@ use self::inspect::InspectArgs;
 use self::issue::IssueArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::security::KeyError;
 
 const DETAILS: &str = "\
 Examples:
@@ -46,9 +45,4 @@ pub(crate) fn run(
         TokenCommand::Issue(args) => issue::run(args, context, out),
         TokenCommand::Inspect(args) => inspect::run(&args, context, out),
     }
-}
-
-/// A key that can't be used is a usage error, which has another exit code than an invalid token.
-fn bad_key(error: &KeyError) -> Failure {
-    Failure::new(Exit::Usage, "key", error.to_string())
 }

@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use clap::Args;
 
+use self::sample::STARTING;
 use self::source::{SampleSource, WatchTarget};
 use self::view::View;
 use crate::cli::parsing::log_target::LogTarget;
@@ -77,9 +78,6 @@ pub(crate) struct TopArgs {
     #[command(flatten)]
     login: LoginArgs,
 }
-
-/// The error code of a server whose log isn't open yet.
-const STARTING: &str = "starting";
 
 /// The shortest interval. A shorter one would put load on what is watched.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);

@@ -10,6 +10,7 @@
 mod environment;
 mod file_text;
 pub(crate) mod home;
+mod keys;
 mod near_misses;
 mod sources;
 
@@ -24,19 +25,13 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 pub(crate) use self::environment::{matches, name_variables};
+pub(crate) use self::keys::ConfigFile;
+use self::keys::{dotted, key_of};
 pub(crate) use self::near_misses::warn_of_near_misses;
 pub(crate) use self::sources::{Setting, SettingSource, Settings};
 use super::missing;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-
-/// A configuration file whose values are in use, and the lines of its keys.
-#[derive(Debug)]
-pub(crate) struct ConfigFile {
-    path: PathBuf,
-    /// Line numbers by key, with the key's table, as in `serve.http-addr`.
-    lines: BTreeMap<String, usize>,
-}
 
 /// Makes the values of the file the defaults of `command`.
 pub(crate) fn with_config_file(
@@ -210,22 +205,8 @@ impl ConfigReader<'_> {
     }
 }
 
-fn dotted(subcommands: &[String], name: &str) -> String {
-    subcommands.iter().map(String::as_str).chain([name]).collect::<Vec<_>>().join(".")
-}
-
 fn find_arg<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     command.get_arguments().find(|arg| key_of(arg) == Some(name))
-}
-
-/// The flag's key in the file. `None` for flags that only make sense on the command line.
-fn key_of(arg: &Arg) -> Option<&str> {
-    arg.get_long().filter(|long| {
-        !matches!(
-            *long,
-            "config" | "check-config" | "help" | "version" | "yes" | "accept-loss" | "force"
-        )
-    })
 }
 
 fn has_keys(command: &Command) -> bool {

@@ -4,7 +4,7 @@
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
-use super::AppendArgs;
+use super::args::AppendArgs;
 
 /// Flags that change the records, by their ids in clap, and their names in the note.
 const SHAPING: [(&str, &str); 4] = [

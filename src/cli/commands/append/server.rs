@@ -2,9 +2,10 @@
 
 use std::io::Write;
 
+use super::args::AppendArgs;
 use super::batch::Sink;
 use super::inputs::Input;
-use super::{AppendArgs, AppendOutcome, Target, append_all};
+use super::pipeline::{AppendOutcome, Target, append_all};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure;

@@ -6,8 +6,8 @@ use clap::Args;
 
 use super::floor;
 use super::report::Comparison;
+use super::size_args::SizeArgs;
 use super::workload::{Measurement, StopFlag, Workload, measure, on_threads};
-use super::{SizeArgs, TITLE_OF_APPEND};
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::server_args::{CallArgs, HttpArgs};
 use crate::log::{Append, Log, NewRecord, SyncPolicy};
@@ -34,6 +34,8 @@ pub(crate) struct AppendBenchArgs {
     pub(crate) log: LogArgs,
 }
 
+pub(super) const TITLE: &str = "append";
+
 /// The default number of records, which takes a few seconds on a slow disk.
 pub(crate) const DEFAULT_RECORDS: u64 = 10_000;
 
@@ -56,7 +58,7 @@ pub(crate) fn run(
         "one thread that writes to a plain file through a buffer of 64 KiB and never syncs it"
     };
     let floor = floor::append(&dir.join("floor"), workload, syncs, stop)?;
-    Ok(vec![Comparison { name: TITLE_OF_APPEND, floor_is, log: measured, floor }])
+    Ok(vec![Comparison { name: TITLE, floor_is, log: measured, floor }])
 }
 
 fn append(

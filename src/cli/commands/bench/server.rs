@@ -5,6 +5,7 @@ mod caller;
 mod http;
 mod reach;
 mod report;
+pub(super) mod target;
 
 use std::io::Write;
 
@@ -14,66 +15,16 @@ use tokio::time::Instant;
 
 use self::caller::{Caller, Callers};
 use self::report::ServerReport;
+use self::target::{ServerBench, Service};
+use super::floor;
 use super::scratch_dir::ScratchDir;
 use super::workload::{Measurement, StopFlag, Workload};
-use super::{BenchArgs, BenchCommand, append, floor, read};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 
 /// The number of records that are synced one by one on this machine, for comparison.
 const FLOOR_RECORDS: u64 = 500;
-
-/// The call that is measured, and the server's address, or those of several servers.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Service<'a> {
-    /// gRPC's `Produce`.
-    Produce(&'a str),
-    /// gRPC's `Consume`, at random offsets.
-    Consume(&'a str),
-    /// HTTP's `POST /v1/records`.
-    Post(&'a str),
-}
-
-impl Service<'_> {
-    const fn addresses(&self) -> &str {
-        match self {
-            Service::Produce(addresses)
-            | Service::Consume(addresses)
-            | Service::Post(addresses) => addresses,
-        }
-    }
-}
-
-/// A benchmark of a server.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ServerBench<'a> {
-    pub(crate) service: Service<'a>,
-    pub(crate) n_clients: u64,
-    /// The number of records of all clients together.
-    pub(crate) n_records: u64,
-    pub(crate) record_bytes: u64,
-}
-
-impl BenchArgs {
-    /// The benchmark of a server, if one is named.
-    pub(super) fn of_server(&self) -> Option<ServerBench<'_>> {
-        let (size, calls, service, default_records) = match &self.command {
-            BenchCommand::Append(args) => {
-                let grpc = args.calls.server.as_deref().map(Service::Produce);
-                let service = args.http.http.as_deref().map(Service::Post).or(grpc);
-                (&args.size, &args.calls, service, append::DEFAULT_RECORDS)
-            }
-            BenchCommand::Read(args) => {
-                let service = args.calls.server.as_deref().map(Service::Consume);
-                (&args.size, &args.calls, service, read::DEFAULT_RECORDS)
-            }
-        };
-        let (service, n_clients) = (service?, calls.clients);
-        let n_records = size.n_records(default_records).max(n_clients);
-        Some(ServerBench { service, n_clients, n_records, record_bytes: size.size })
-    }
-}
 
 impl ServerBench<'_> {
     /// Measures the server, and prints the figures.

@@ -12,11 +12,13 @@ use rustls::pki_types::pem::PemObject;
 use x509_parser::parse_x509_certificate;
 
 use super::certificate_files::CertificateFiles;
-use super::init::AUTHORITY;
 use super::period::{Period, display_seconds, now_seconds};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::security::{clean_pem, read_secret};
+
+/// The name of the authority's files.
+pub(super) const AUTHORITY: &str = "ca";
 
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,

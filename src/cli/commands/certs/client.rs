@@ -5,10 +5,10 @@ use rcgen::ExtendedKeyUsagePurpose;
 
 use super::authority::Authority;
 use super::certificate_files::CertificateFiles;
+use super::common::{CertsDirArgs, params};
 use super::names::parse_client_name;
 use super::period::days;
 use super::report::{CertificateFacts, CertificateReport, word};
-use super::{CertsDirArgs, params};
 
 /// Make a client's certificate; access lists know the client by its common name
 #[derive(Args, Clone, Debug)]

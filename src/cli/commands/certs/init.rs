@@ -3,13 +3,11 @@
 use clap::Args;
 use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose};
 
+use super::authority::AUTHORITY;
 use super::certificate_files::CertificateFiles;
+use super::common::{CertsDirArgs, params};
 use super::period::{Period, days};
 use super::report::{CertificateFacts, CertificateReport, word};
-use super::{CertsDirArgs, params};
-
-/// The name of the authority's files.
-pub(super) const AUTHORITY: &str = "ca";
 
 const SUBJECT: &str = "proglog CA";
 

@@ -5,10 +5,10 @@ use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
 
 use super::authority::Authority;
 use super::certificate_files::CertificateFiles;
+use super::common::{CertsDirArgs, params};
 use super::names::{parse_common_name, parse_host};
 use super::period::days;
 use super::report::{CertificateFacts, CertificateReport, word};
-use super::{CertsDirArgs, params};
 use crate::cli::reporting::failure::Failure;
 
 /// Make a server's certificate

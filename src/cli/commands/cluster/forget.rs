@@ -4,7 +4,7 @@ use std::io::Write;
 
 use serde_json::json;
 
-use super::not_done;
+use super::hints::not_done;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;

@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::{Args, value_parser};
 use serde_json::json;
 
-use super::{bring_over, start_line};
+use super::hints::{bring_over, start_line};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;

@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::{not_done, start_line};
+use super::hints::{not_done, start_line};
 use crate::cli::commands::verify::with_progress;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::context::Context;

@@ -1,6 +1,6 @@
 //! `info --server`: the state of a server's log, and what only a server has.
 
-use super::{Info, Serving};
+use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::client::LogStatus;

@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::time::sleep;
 
+use super::args::ReadArgs;
 use super::follow::CHECK_INTERVAL;
 use super::printer::{Printer, Progress};
-use super::{ReadArgs, advise, printer, start_time};
+use super::setup::{advise, printer, start_time};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;

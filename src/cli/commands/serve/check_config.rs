@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use super::ServeArgs;
+use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::settings::{Setting, SettingSource, Settings};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -13,15 +13,16 @@ use crate::log::LogError;
 
 /// Prints the settings. `serve` has checked them already, except for those that it leaves to the log.
 pub(super) fn run(
-    args: &ServeArgs,
+    log: &LogArgs,
+    settings: &Settings,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    args.log.to_config().validate().map_err(LogError::from)?;
+    log.to_config().validate().map_err(LogError::from)?;
     if context.is_json() {
-        print_json(out, &SettingsDocument::of(&args.settings))?;
+        print_json(out, &SettingsDocument::of(settings))?;
     } else {
-        print(&args.settings, out)?;
+        print(settings, out)?;
     }
     Ok(Exit::Done)
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::cli::commands::cluster::bring_over;
+use crate::cli::commands::cluster::hints::bring_over;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir::is_log;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::{Map, Value, json};
 
-use super::bad_key;
+use super::key_error::bad_key;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use super::sample::{Counters, Health, Sample};
-use crate::cli::commands::info::state;
+use crate::cli::commands::info::report::state;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
 use crate::cli::system::log_dir;

@@ -19,8 +19,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tonic::codegen::http::uri::Authority;
 
-use super::STARTING;
-use super::sample::Sample;
+use super::sample::{STARTING, Sample};
 use super::scrape::MetricValues;
 use crate::cli::reporting::client_failure::{LOG_IN, UNAUTHENTICATED};
 use crate::cli::reporting::exit::Exit;

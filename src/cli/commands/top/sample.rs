@@ -5,6 +5,9 @@ use std::time::Instant;
 use super::latency::Buckets;
 use crate::service::DiskUse;
 
+/// The error code of a server whose log isn't open yet.
+pub(super) const STARTING: &str = "starting";
+
 /// The state of a log. `None` stands for what the source doesn't report.
 #[derive(Clone, Debug)]
 pub(super) struct Sample {

@@ -8,7 +8,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use toml::Value;
 
-use super::{ConfigFile, dotted, key_of};
+use super::keys::{ConfigFile, dotted, key_of};
 
 /// The flags of a subcommand and the global ones, with their final values.
 #[derive(Clone, Debug, Default)]

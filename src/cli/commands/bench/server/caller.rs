@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use tonic::Status;
 
-use super::Service;
 use super::http::Poster;
+use super::target::Service;
 use crate::cli::commands::bench::workload::Workload;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;

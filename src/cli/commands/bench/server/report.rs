@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use super::{ServerBench, Service};
+use super::target::{ServerBench, Service};
 use crate::cli::commands::bench::report::{Figures, print_row};
 use crate::cli::commands::bench::workload::Measurement;
 use crate::cli::reporting::context::Context;

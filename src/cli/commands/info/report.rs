@@ -1,0 +1,141 @@
+//! What `info` prints.
+
+use std::io::{self, Write};
+use std::path::Path;
+
+use serde::Serialize;
+
+use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes};
+use crate::cli::system::log_dir;
+use crate::log::{Checksums, LogReader, Recovery};
+use crate::text::printable::printable;
+use crate::text::time::display_time;
+
+/// The fields that are printed, in this order.
+#[derive(Debug, Serialize)]
+pub(super) struct Info {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) dir: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) server: Option<String>,
+    pub(super) lowest_offset: u64,
+    pub(super) next_offset: u64,
+    pub(super) records: u64,
+    pub(super) first_time: Option<String>,
+    pub(super) last_time: Option<String>,
+    pub(super) segments: u64,
+    pub(super) bytes: u64,
+    /// `null` for an empty log.
+    pub(super) checksummed: Option<&'static str>,
+    pub(super) state: &'static str,
+    pub(super) damaged: u64,
+    pub(super) writer: bool,
+    #[serde(flatten)]
+    pub(super) serving: Option<Serving>,
+}
+
+/// Fields that only a server has.
+#[derive(Debug, Serialize)]
+pub(super) struct Serving {
+    pub(super) durability: &'static str,
+    pub(super) max_record_bytes: u64,
+    /// The code of the failure for which appends are refused.
+    pub(super) refusal: Option<String>,
+    /// Whether the offsets may be stale.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) unconfirmed: bool,
+}
+
+impl Info {
+    pub(super) fn of(dir: &Path) -> anyhow::Result<Info> {
+        let log = LogReader::open(dir)?;
+        log_dir::check(&log, dir)?;
+        let (lowest, next) = (log.lowest_offset(), log.next_offset());
+        let ends = log.ends()?;
+        let recovery = log.recovery();
+        Ok(Info {
+            dir: Some(dir.display().to_string()),
+            server: None,
+            lowest_offset: lowest.0,
+            next_offset: next.0,
+            records: next.since(lowest),
+            first_time: ends.first_timestamp_us.map(display_time),
+            last_time: ends.last_timestamp_us.map(display_time),
+            segments: log.segments().len() as u64,
+            bytes: log.size_bytes(),
+            checksummed: ends.checksums.map(Checksums::as_str),
+            state: state(&recovery, log.has_writer()),
+            damaged: recovery.damage.len() as u64 + recovery.damage_untold,
+            writer: log.has_writer(),
+            serving: None,
+        })
+    }
+
+    pub(super) fn print(&self, out: &mut impl Write) -> io::Result<()> {
+        let none = || "-".to_owned();
+        let place = match (&self.dir, &self.server) {
+            (Some(dir), _) => ("directory", dir.clone()),
+            (None, server) => ("server", server.clone().unwrap_or_default()),
+        };
+        let rows = [
+            place,
+            ("lowest offset", self.lowest_offset.to_string()),
+            ("next offset", self.next_offset.to_string()),
+            ("records", self.records.to_string()),
+            ("first time", self.first_time.clone().unwrap_or_else(none)),
+            ("last time", self.last_time.clone().unwrap_or_else(none)),
+            ("segments", self.segments.to_string()),
+            ("size", binary_bytes(self.bytes)),
+            ("checksums", self.checksummed.map_or_else(none, str::to_owned)),
+            ("state", self.state_sentence()),
+            ("writer", if self.writer { "at work" } else { "none" }.to_owned()),
+        ];
+        let serving = self.serving.iter().flat_map(Serving::rows);
+        for (name, value) in rows.into_iter().chain(serving) {
+            writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
+        }
+        out.flush()
+    }
+
+    fn state_sentence(&self) -> String {
+        match self.state {
+            "damaged" => format!(
+                "damaged in {}; `proglog verify` lists them",
+                counted(self.damaged, "place")
+            ),
+            "needs_recovery" => "needs recovery; the next writer does it".into(),
+            state => state.into(),
+        }
+    }
+}
+
+impl Serving {
+    fn rows(&self) -> Vec<(&'static str, String)> {
+        let mut rows = vec![
+            ("durability", self.durability.to_owned()),
+            ("max record", exact_bytes(self.max_record_bytes)),
+            (
+                "appends",
+                self.refusal.as_ref().map_or("taken".into(), |code| format!("refused: {code}")),
+            ),
+        ];
+        if self.unconfirmed {
+            rows.push(("offsets", "unconfirmed; other nodes may have more".to_owned()));
+        }
+        rows
+    }
+}
+
+/// The state of a log in one word. While a writer has the log open, it may just be writing the ends of the files, so
+/// they aren't judged.
+pub(crate) fn state(recovery: &Recovery, has_writer: bool) -> &'static str {
+    let needs_recovery = !recovery.torn_tails.is_empty()
+        || !recovery.rebuilt_indexes.is_empty()
+        || !recovery.removed_segments.is_empty();
+    match () {
+        () if !recovery.damage.is_empty() => "damaged",
+        () if has_writer => "open",
+        () if needs_recovery => "needs_recovery",
+        () => "clean",
+    }
+}

@@ -1,0 +1,81 @@
+//! The flags and help of `read`.
+
+use clap::Args;
+
+use crate::cli::parsing::local_time;
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::text::format::RecordFormat;
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::values::parse_delimiter;
+
+const DETAILS: &str = "\
+Offsets:
+  start          the first record still kept (the default)
+  end            after the newest record; for --follow
+  N              from offset N on; nothing yet, if N is the next offset
+  -N             the newest N records
+  A:B            from A up to, not including, B; also A: and :B
+  @TIME          from that time on: 2026-12-19, '2026-12-19 10:00' (local time), RFC 3339,
+                 today, yesterday, a Unix time, or how long ago: 90s, 1h30m, 2d
+  @TIME:TIME     from one time up to, not including, another
+
+A format with a percent sign is a template:
+  %v %b          the value; the same in base64
+  %k %h          the key; the headers as name:value,...
+  %o %s          the offset; the size
+  %t %T          the time; the same in microseconds
+  %p             the position in the segment's store
+  \\n \\t \\r \\0    a line end and other characters; \\\\ and %% stand for themselves
+The delimiter follows each record, unless the template ends in \\n, \\0 or \\c.
+
+Examples:
+  proglog read --offset 10:20 --format json
+  proglog read --offset -10 --follow
+  proglog read --offset @-1h --format '%o %t %v'
+  proglog read > lines          gives back the lines that were appended
+  proglog read --chomp > lines  the same, if the last line had no end
+  proglog read -n 1 --format raw > photo.jpg
+  proglog read --follow --server localhost:8400
+
+`value` prints a line end after each record, even if the last line had none when it was appended;
+--chomp leaves out the last one. `raw` prints only the bytes. With --skip-corrupt the exit code is still
+3 if something was skipped.";
+
+/// Print records from an offset on
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct ReadArgs {
+    /// What to read: start, end, N, -N, A:B, A:, :B, @TIME, @TIME:TIME
+    #[arg(short, long, env = "PROGLOG_OFFSET", value_name = "OFFSET", default_value = "start")]
+    #[arg(allow_hyphen_values = true, value_parser = local_time::offset_spec)]
+    pub(super) offset: OffsetSpec,
+
+    /// Stop after this many records
+    #[arg(short = 'n', long, env = "PROGLOG_COUNT", value_name = "N")]
+    pub(super) count: Option<u64>,
+
+    /// Wait for more records at the end
+    #[arg(short, long)]
+    pub(super) follow: bool,
+
+    /// value, json, base64, hex, raw, or a template such as '%o %v' [default: value]
+    ///
+    /// With --output json the default is json.
+    #[arg(long, env = "PROGLOG_FORMAT", value_name = "FORMAT", value_parser = RecordFormat::parse)]
+    pub(super) format: Option<RecordFormat>,
+
+    /// The byte that ends a record: a character, \n, \t, \0 or 0x1F [default: \n]
+    #[arg(long, env = "PROGLOG_DELIMITER", value_name = "BYTE", value_parser = parse_delimiter)]
+    pub(super) delimiter: Option<u8>,
+
+    /// Print no delimiter after the last record, as in a file whose last line has no end
+    #[arg(long, conflicts_with = "follow")]
+    pub(super) chomp: bool,
+
+    /// Skip damaged records, and report which are missing
+    #[arg(long)]
+    pub(super) skip_corrupt: bool,
+
+    #[command(flatten)]
+    pub(crate) server: ServerArgs,
+}

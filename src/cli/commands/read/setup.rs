@@ -1,0 +1,76 @@
+//! Setup that reads from a directory and from a server share.
+
+use std::io::{IsTerminal, Write, stdout};
+
+use indicatif::ProgressBar;
+
+use super::args::ReadArgs;
+use super::printer::Printer;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::progress;
+use crate::log::{LogError, Offset};
+use crate::text::format::RecordFormat;
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::ReadRange;
+
+/// The time before which no record is printed. Its offset isn't enough: if no record has reached the time yet, older
+/// ones may still be appended.
+pub(super) fn start_time(offset: OffsetSpec, now_us: u64) -> Option<u64> {
+    let OffsetSpec::Times { from, .. } = offset else { return None };
+    from.map(|time| time.to_micros(now_us))
+}
+
+/// A printer for a range of a log that ends before offset `next`.
+pub(super) fn printer<'a, W: Write>(
+    args: &ReadArgs,
+    format: RecordFormat,
+    context: &'a Context,
+    out: &'a mut W,
+    (range, next): (ReadRange, Offset),
+) -> Printer<'a, W> {
+    Printer {
+        context,
+        out,
+        format,
+        delimiter: args.delimiter.unwrap_or(b'\n'),
+        range,
+        start_time_us: None,
+        remaining: args.count,
+        skips_corrupt: args.skip_corrupt,
+        progress: progress_bar(context, args.follow, range, args.count, next),
+        n_printed: 0,
+        skipped: false,
+    }
+}
+
+/// Adds a hint with values of `--offset` that work.
+pub(super) fn advise(error: &LogError) -> Failure {
+    let failure = Failure::from(error);
+    match error {
+        LogError::OutOfRange { lowest, next, .. } if lowest == next => {
+            failure.hint("the log is empty; `--offset start --follow` waits for its next record")
+        }
+        LogError::OutOfRange { .. } => {
+            failure.hint("`--offset start` and `--offset -10` (the newest 10) work with any log")
+        }
+        _ => failure,
+    }
+}
+
+/// The progress bar of a read. It is hidden with `--follow`, which has no end, and if records go to the terminal, where
+/// they would garble it.
+fn progress_bar(
+    context: &Context,
+    follow: bool,
+    range: ReadRange,
+    count: Option<u64>,
+    next: Offset,
+) -> ProgressBar {
+    if follow || stdout().is_terminal() {
+        return ProgressBar::hidden();
+    }
+    let end = range.to.map_or(next, |to| to.min(next));
+    let n_records = end.since(range.from).min(count.unwrap_or(u64::MAX));
+    progress::of_records(context, "reading", n_records)
+}
