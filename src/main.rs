@@ -1,7 +1,7 @@
 //! `proglog`, the program. All of its code is in the library's `cli`.
 //!
-//! It uses the system's allocator. mimalloc and jemalloc need 3 to 6 % less processor time for gRPC but no less for HTTP,
-//! and mimalloc keeps a third more memory while a thousand clients read slowly.
+//! It uses the system allocator: mimalloc and jemalloc save little CPU time, and only for gRPC, and mimalloc retains
+//! more memory with many slow readers.
 
 use std::process::ExitCode;
 

@@ -34,7 +34,7 @@ pub(crate) fn append_each(path: &Path, value: &[u8], n_records: u64) -> f64 {
     rate(n_records, start)
 }
 
-/// Writes `batch` frames, syncs them, and goes on with the next. Returns records a second.
+/// Writes `batch` frames, syncs them, and continues with the next. Returns records a second.
 pub(crate) fn append_synced(path: &Path, value: &[u8], n_records: u64, batch: u64) -> f64 {
     let file = File::create(path).expect("a file");
     let mut writer = BufWriter::with_capacity(BUFFER_BYTES, file);

@@ -10,7 +10,7 @@ use proglog::log::{Append, Log, LogConfig, NewRecord, Offset, SyncPolicy};
 /// Opens a log whose segments have `segment_bytes` each, and returns how often that can be done in a second.
 ///
 /// Opening reads only the ends of a segment, so everything but the last record is a hole in the file. The disk needs no
-/// room for 100 GiB.
+/// space for 100 GiB.
 pub(crate) fn clean(scratch: &Path, n_segments: u64, segment_bytes: u64) -> f64 {
     let dir = scratch.join("hollow");
     let _ = fs::remove_dir_all(&dir);

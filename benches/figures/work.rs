@@ -289,7 +289,7 @@ fn read_all(dir: &Path, n_records: u64) -> f64 {
     let start = Instant::now();
     let mut scan = log.scan(Offset(0)).expect("a scan");
     while let Some(record) = scan.next_record() {
-        std::hint::black_box(record.expect("a sound record").value);
+        std::hint::black_box(record.expect("an intact record").value);
     }
     assert_eq!(scan.position(), Offset(n_records));
     rate(n_records, start)

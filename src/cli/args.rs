@@ -29,9 +29,9 @@ Examples:
   proglog verify
 
 Exit codes: 0 done, 1 failed, 2 usage, 3 damaged data, 4 offset not in the log, 5 precondition,
-6 directory in use, 7 sound but needs recovery. `proglog man` has the whole manual.";
+6 directory in use, 7 intact but needs recovery. `proglog man` has the whole manual.";
 
-/// A commit log: append records, read them back, trust what is on the disk
+/// A durable, verifiable commit log: local, as a server, or replicated with Raft
 #[derive(Parser, Debug)]
 #[command(name = "proglog", version, after_long_help = EXAMPLES)]
 pub(crate) struct Cli {

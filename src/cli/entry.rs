@@ -45,7 +45,7 @@ fn parse(words: &[OsString]) -> anyhow::Result<Cli> {
     complete(Cli::from_arg_matches(&matches)?, words, &matches, Some(&file))
 }
 
-/// Tries to understand a command line that clap refuses. A guess that only reads and has one meaning is run; any other
+/// Tries to understand a command line that clap rejects. A guess that only reads and has one meaning is run; any other
 /// is suggested in the error.
 fn guess(words: &[OsString], error: anyhow::Error) -> anyhow::Result<Cli> {
     let Some(refusal) = error.downcast_ref::<clap::Error>() else { return Err(error) };

@@ -1,4 +1,4 @@
-//! Commands for the directory of a cluster's server that is stopped.
+//! Commands for the directory of a stopped node.
 
 use std::fs;
 use std::path::Path;

@@ -93,7 +93,7 @@ fn repair_gives_records_up_only_with_consent() {
     let said = place.run("read");
     assert_eq!(said.exit, Some(0));
     assert_eq!(said.stdout.lines().count(), 9);
-    assert_eq!(said.stderr, "note: offset 4 was lost to damage and given up by a repair\n");
+    assert_eq!(said.stderr, "note: offset 4 was lost to damage and discarded by a repair\n");
     assert_eq!(place.run("verify").exit, Some(0));
 }
 
@@ -126,7 +126,7 @@ fn repair_does_what_loses_nothing_with_yes_alone() {
     assert_eq!(place.run("read").stdout, "one\n");
 }
 
-/// `repair` refuses such a log, and nobody appends to it from the command line.
+/// `repair` rejects such a log, and nobody appends to it from the command line.
 #[test]
 fn verify_says_what_a_server_of_a_cluster_needs() {
     let place = Place::new();
@@ -137,7 +137,7 @@ fn verify_says_what_a_server_of_a_cluster_needs() {
     std::fs::write(&path, &store).expect("written");
     let said = place.run("verify");
     assert_eq!(said.exit, Some(7), "{}", said.stdout);
-    assert_eq!(said.stderr, "note: the server puts this right when it starts\n");
+    assert_eq!(said.stderr, "note: the node recovers it when it starts\n");
     store[20] ^= 1;
     std::fs::write(&path, &store).expect("written");
     let said = place.run("verify");

@@ -25,7 +25,7 @@ fn with_proposals() -> String {
 }
 
 /// Runs `read` with a configuration and no log, and returns its exit code and messages. The exit code is 2 if the
-/// configuration is refused.
+/// configuration is rejected.
 fn read_with(configuration: &str) -> (Option<i32>, String) {
     let place = Place::new();
     let path = place.log().with_extension("toml");

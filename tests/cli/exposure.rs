@@ -1,4 +1,5 @@
-//! What `serve` demands before it listens for other machines: TLS, a login, and a key that only its owner can read.
+//! What `serve` demands before it listens for other machines: TLS, authentication, and a key that only its owner can
+//! read.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -10,7 +11,7 @@ use crate::support::Place;
 const ENCRYPTED: &str = "--tls-cert certs/server.pem --tls-key certs/server-key.pem";
 const WITH_LOGIN: &str = "--tls-client-ca certs/ca.pem --acl-policy-file policy.csv";
 
-/// Returns the message with which `serve` refuses to listen on all addresses.
+/// Returns the message with which `serve` rejects to listen on all addresses.
 fn refusal(place: &Place, flags: &str) -> String {
     let refused = place.run(format!("serve --http-addr 0.0.0.0:0 {flags}").trim_end());
     assert_eq!(refused.exit, Some(2), "{flags}: {}", refused.stderr);
@@ -25,8 +26,11 @@ fn only_a_protected_server_can_be_reached_by_others() {
     }
     place.write("policy.csv", "p, root, *, produce\n", 0o600);
     let refused = refusal(&place, "");
-    assert!(refused.contains("a login is missing") && refused.contains("--insecure"), "{refused}");
-    assert!(refusal(&place, ENCRYPTED).contains("a login is missing"));
+    assert!(
+        refused.contains("authentication is missing") && refused.contains("--insecure"),
+        "{refused}"
+    );
+    assert!(refusal(&place, ENCRYPTED).contains("authentication is missing"));
 
     let protected = format!("{ENCRYPTED} {WITH_LOGIN}");
     let key = place.log().with_file_name("certs/server-key.pem");
@@ -54,6 +58,6 @@ fn health_and_metrics_may_be_seen_by_others_with_a_warning() {
     let serving = place.serve_with("--health-addr 0.0.0.0:0");
     let (code, said) = serving.stop(Signal::TERM);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("health and metrics without a login, but no records"), "{said}");
+    assert!(said.contains("health and metrics without authentication, but no records"), "{said}");
     assert!(!said.contains("INSECURE"), "{said}");
 }

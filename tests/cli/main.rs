@@ -10,10 +10,10 @@
 //! - `own_files`: a log's files as input or output, and the modes of new ones
 //! - `messages`: foreign text, typos, and advice
 //! - `server`: `--server`, the same words for a log elsewhere
-//! - `cluster`: the directory of a cluster's server that is stopped
+//! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
 //! - `token`: tokens, and keys that nobody else may read
-//! - `top` and `terminal`: figures as lines, and what is drawn on a terminal
+//! - `top` and `terminal`: metrics as lines, and what is drawn on a terminal
 //! - `deploy`: the files of `deploy/` fit the program
 //!
 //! `support` gives each test a directory.

@@ -9,10 +9,10 @@ use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 
 use crate::support::{PATIENCE, Place, RunOutput};
 
-/// The unit in which a pipe gets room again.
+/// The unit in which a pipe gets space again.
 const PAGE: usize = 4096;
 
-/// Creates a pipe with room for one more page, and returns the number of bytes in it.
+/// Creates a pipe with space for one more page, and returns the number of bytes in it.
 fn nearly_full() -> (PipeReader, PipeWriter, usize) {
     let (mut reader, mut writer) = pipe().expect("a pipe");
     fcntl_setfl(&writer, OFlags::NONBLOCK).expect("a flag");
@@ -24,7 +24,7 @@ fn nearly_full() -> (PipeReader, PipeWriter, usize) {
     (reader, writer, n_bytes - PAGE)
 }
 
-/// Runs a command that prints to this pipe, and reads the pipe only once the command has to wait for room.
+/// Runs a command that prints to this pipe, and reads the pipe only once the command has to wait for space.
 fn run_slowly(
     command: impl FnOnce(PipeWriter) -> Child,
     (mut reader, writer, n_before): (PipeReader, PipeWriter, usize),

@@ -102,7 +102,7 @@ fn info_tells_what_the_server_tells() {
     let serving = served.serve();
     assert_eq!(run_with(&serving, "append", b"a\nb\n").exit, Some(0));
     let info = run(&serving, "info").stdout;
-    for row in ["server:        127.0.0.1:", "next offset:   2\n", "appends:       taken\n"] {
+    for row in ["server:        127.0.0.1:", "next offset:   2\n", "appends:       accepted\n"] {
         assert!(info.contains(row), "{info}");
     }
     let json = run(&serving, "--output json -- info").stdout;
@@ -145,8 +145,8 @@ fn who_does_not_speak_grpc_is_told_at_once() {
     for words in ["info --server", "read --server", "append --server"] {
         let begun = Instant::now();
         let refused = Place::new().run_bare(&format!("{words} {address}"));
-        // With retries it would take nearly `total` to give up.
-        assert!(begun.elapsed() < RetryConfig::default().total / 2, "it was tried again");
+        // With retries it would take nearly `total` to time out.
+        assert!(begun.elapsed() < RetryConfig::default().total / 2, "it was retried");
         assert_eq!(refused.exit, Some(1), "{words}");
         assert!(refused.stderr.starts_with("error: can't reach"), "{words}: {}", refused.stderr);
     }

@@ -63,11 +63,11 @@ fn an_append_waits_for_another_one_that_soon_ends() {
     input.write_all(b"one\n").expect("written");
     assert_eq!(line(&mut offsets), "0\n");
     let (mut second, mut second_input, _) = appending(&place);
-    second_input.write_all(b"two\n").expect("a pipe has room for a line");
+    second_input.write_all(b"two\n").expect("a pipe has capacity for a line");
     drop(second_input);
     // Opening a log waits for a tenth of a second by itself.
     thread::sleep(Duration::from_millis(400));
-    assert!(second.try_wait().expect("a child").is_none(), "it has given up");
+    assert!(second.try_wait().expect("a child").is_none(), "it has timed out");
     drop(input);
     assert_eq!((wait(&mut first).code(), wait(&mut second).code()), (Some(0), Some(0)));
     assert_eq!(place.run("read").stdout, "one\ntwo\n");
@@ -254,7 +254,7 @@ fn the_file_size_limit_is_an_error_and_no_death() {
     assert_eq!(said.exit, Some(1), "{}", said.stderr);
     assert!(said.stderr.contains("File too large"), "{}", said.stderr);
     // Who follows the hint has each line once.
-    let (_, rest) = said.stderr.split_once("only the input from line ").expect("a way to go on");
+    let (_, rest) = said.stderr.split_once("only the input from line ").expect("a hint to resume");
     let digits = rest.chars().take_while(|c| *c != ' ').filter(char::is_ascii_digit);
     let first: usize = digits.collect::<String>().parse().expect("the number of a line");
     let missing = &lines.as_bytes()[(first - 1) * "a line\n".len()..];

@@ -1,8 +1,8 @@
-//! Compares the log and its server with others that do the same work: the embedded logs and stores okaywal, commitlog and
-//! redb, and the servers of Redis, NATS and etcd.
+//! Compares the log and its server with others that do the same work: the embedded logs and stores okaywal, commitlog
+//! and redb, and the servers of Redis, NATS and etcd.
 //!
-//! All do each piece of work in turn, several times, so that a machine whose speed changes slows all of them. The figures
-//! are medians of the runs.
+//! All do each piece of work in turn, several times, so that a machine whose speed changes slows all of them. The
+//! results are medians of the runs.
 
 mod embedded;
 #[expect(dead_code, reason = "other benches call more of it")]

@@ -41,7 +41,7 @@ impl Outcome {
         Outcome { profile, ..self }
     }
 
-    /// The time within which this share of the calls was answered.
+    /// The latency at this quantile.
     pub(crate) fn quantile(&self, share: f64) -> Option<Duration> {
         let at = (self.latencies.len() as f64 * share) as usize;
         self.latencies.get(at.min(self.latencies.len().saturating_sub(1))).copied()

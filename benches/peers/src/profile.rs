@@ -1,6 +1,7 @@
 //! Profiles by `perf`: where the processor time for one record goes, by system call and by crate or library.
 //!
-//! Inlined code counts for the crate of its caller. Threads of the kernel, which do a part of each sync, aren't counted.
+//! Inlined code counts for the crate of its caller. Threads of the kernel, which do a part of each sync, aren't
+//! counted.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
@@ -66,7 +67,8 @@ pub(crate) struct Profile {
 }
 
 impl Profile {
-    /// Reads what `perf script` prints: a paragraph for each sample, with the process and then its stack, innermost first.
+    /// Reads what `perf script` prints: a paragraph for each sample, with the process and then its stack, innermost
+    /// first.
     fn of(script: &str, profiled: &[u32], micros_per_sample: f64) -> Profile {
         let mut profile = Profile::default();
         for sample in script.split("\n\n") {

@@ -29,7 +29,7 @@ pub(crate) const VALUE_BYTES: usize = 1024;
 /// How long each run takes.
 const RUN: Duration = Duration::from_secs(3);
 
-/// Calls that one connection has under way in the pipelined work.
+/// Calls that one connection has in flight in the pipelined work.
 const N_IN_FLIGHT: usize = 1000;
 
 /// One client, who appends one record after the other or sends many before the first is acknowledged.

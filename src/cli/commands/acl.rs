@@ -1,4 +1,4 @@
-//! `proglog acl`: asks an access list, without a server.
+//! `proglog acl`: evaluates an ACL without a server.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -18,8 +18,8 @@ Examples:
   proglog acl check root mylog admin --acl-policy-file policy.csv --acl-model-file model.conf";
 
 const DETAILS: &str = "\
-Decides as a server does: a request is allowed if a rule allows it for this log or for `*`. So a policy
-can be tried before a server uses it.
+Evaluates the ACL as a server does: a request is allowed if a rule allows it for this log or for `*`. Use it
+to test a policy before a server uses it.
 
 Without --acl-model-file a rule is `p, SUBJECT, LOG, ACTION`, and it allows a request if all three are
 equal.
@@ -30,7 +30,7 @@ Examples:
   proglog acl check root '*' produce --acl-policy-file policy.csv
   proglog acl check root mylog admin --acl-policy-file policy.csv && echo yes";
 
-/// Check permissions in an access list
+/// Check permissions in an access control list (ACL)
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct AclArgs {
@@ -43,7 +43,7 @@ enum AclCommand {
     Check(CheckArgs),
 }
 
-/// The files of the access list.
+/// The ACL's files.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct AclFileArgs {
     /// The policy: one rule per line
@@ -75,7 +75,7 @@ struct CheckArgs {
     files: AclFileArgs,
 }
 
-/// Prints the decision of the access list.
+/// Prints the ACL's decision.
 pub(crate) fn run(args: AclArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let AclCommand::Check(args) = args.command;
     let config = AccessListConfig {

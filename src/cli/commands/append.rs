@@ -114,7 +114,8 @@ fn append_to_directory(
     Ok((tally, signal))
 }
 
-/// The hint for a `--first-offset` that isn't where the log ends. That offset alone would append the same records again.
+/// The hint for a `--first-offset` that isn't where the log ends. That offset alone would append the same records
+/// again.
 fn continue_copy(first: Offset, next: Offset) -> String {
     if first > next {
         return "the log exists and ends before that offset, and a log has no gaps: copy into a new directory".into();
@@ -138,7 +139,7 @@ fn open_soon(dir: &Path, config: &LogConfig) -> Result<Log, LogError> {
     }
 }
 
-/// Fails before any input is read if the log would refuse every record.
+/// Fails before any input is read if the log would reject every record.
 fn check_ready(log: &Log, expected: Option<u64>) -> Result<(), LogError> {
     if let Some(refusal) = log.refusal() {
         return Err(refusal);

@@ -89,7 +89,7 @@ impl BenchArgs {
     }
 }
 
-/// Runs the benchmark and prints its figures.
+/// Runs the benchmark and prints its results.
 pub(crate) fn run(
     args: BenchArgs,
     context: &Context,

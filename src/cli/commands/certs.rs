@@ -1,4 +1,4 @@
-//! `proglog certs`: makes a certificate authority, and certificates for servers and clients that it signs.
+//! `proglog certs`: creates a CA, and issues server and client certificates.
 
 mod authority;
 mod certificate_files;
@@ -23,8 +23,8 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 
 const DETAILS: &str = "\
-Keys are ECDSA P-256, in files that only their owner can read. The authority's key is needed only to
-make certificates: keep it away from the servers.
+Keys are ECDSA P-256, in files that only their owner can read. The CA's key is needed only to
+issue certificates: keep it away from the servers.
 
 Examples:
   proglog certs init
@@ -32,7 +32,7 @@ Examples:
   proglog certs client --cn root
   proglog certs server --name log.example.com --force";
 
-/// Make a certificate authority for TLS, and certificates for servers and clients
+/// Create a certificate authority (CA) for TLS, and issue server and client certificates
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct CertsArgs {

@@ -1,4 +1,4 @@
-//! `proglog cluster`: shows and changes which servers hold a log.
+//! `proglog cluster`: shows the status of a Raft cluster, and changes its membership.
 
 mod forget;
 pub(super) mod hints;
@@ -26,19 +26,19 @@ const DEFAULT_SERVER: &str = "localhost:8400";
 
 const EXAMPLES: &str = "\
 Examples:
-  proglog cluster status                          who is there, and what is wrong
-  proglog cluster status --server log-b:8400      as another server sees it
-  proglog cluster add d                           give a vote to a server that was started with --join
+  proglog cluster status                          the nodes and their problems
+  proglog cluster status --server log-b:8400      as another node sees it
+  proglog cluster add d                           promote a learner that was started with --join
   proglog cluster replace c                       after c came back with an empty disk
   proglog cluster remove d                        before d is switched off for good
-  proglog cluster lead b                          let b lead
-  proglog -d a cluster init --node-name a         begin a cluster of one, which others can join
-  proglog -d c cluster recover                    after a majority is lost for good
+  proglog cluster lead b                          transfer leadership to b
+  proglog -d a cluster init --node-name a         bootstrap a one-node cluster that others can join
+  proglog -d c cluster recover                    after quorum is permanently lost
 
-Any server of the cluster can be asked, by default the one at localhost:8400. `init`, `recover` and `forget` work on the
-directory of a server that is stopped.";
+Any node can be asked, by default the one at localhost:8400. `init`, `recover` and `forget` work on the
+directory of a stopped node.";
 
-/// Show and change the servers that hold a log together
+/// Show the status of a Raft cluster, and change its membership
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct ClusterArgs {
@@ -48,7 +48,7 @@ pub(crate) struct ClusterArgs {
 
 #[derive(Subcommand, Clone, Debug)]
 enum ClusterCommand {
-    /// Show all servers, and what is wrong in plain words; works without a leader
+    /// Show all nodes and their problems; works without a leader
     Status {
         /// Exit with code 1 if there is a problem
         #[arg(long)]
@@ -57,15 +57,15 @@ enum ClusterCommand {
         #[command(flatten)]
         server: ServerArgs,
     },
-    /// Give a vote to a server that was started with --join
+    /// Promote a learner (a node started with --join) to a voter
     Add(ChangeArgs),
-    /// Remove a server; the majority of those that are left has to run
+    /// Remove a node; a quorum of the remaining voters has to be running
     Remove(ChangeArgs),
-    /// Give the vote of a server that lost its disk to the one that came back under its name
+    /// Replace a voter that lost its disk with the node that rejoined under its name
     Replace(ChangeArgs),
-    /// Let another server lead
+    /// Transfer leadership to another node
     Lead {
-        /// Its name [default: the one that has most of the log]
+        /// Its name [default: the most up-to-date voter]
         #[arg(value_parser = parse_name)]
         name: Option<String>,
 
@@ -74,13 +74,13 @@ enum ClusterCommand {
     },
     Init(InitArgs),
     Recover(RecoverArgs),
-    /// Free a server that has promised to belong to a cluster which never began
+    /// Release a node from a cluster that never finished bootstrapping
     Forget,
 }
 
 #[derive(Args, Clone, Debug)]
 struct ChangeArgs {
-    /// The name of the server
+    /// The node's name
     #[arg(value_parser = parse_name)]
     name: String,
 
@@ -135,7 +135,7 @@ pub(crate) fn run(
     Ok(Exit::Done)
 }
 
-/// How many servers have to run once the one called `name` is removed.
+/// The quorum that remains once the node called `name` is removed.
 fn majority_without(name: &str, cluster: &ClusterInfo) -> String {
     let voters = cluster.servers.iter().filter(|server| server.role != ServerRole::Learner);
     let left: Vec<&str> =
@@ -189,7 +189,7 @@ fn to_json(cluster: &ClusterInfo) -> Value {
     })
 }
 
-/// Prints a table of the servers, and then what is wrong.
+/// Prints a table of the nodes, then the problems.
 fn print(cluster: &ClusterInfo, out: &mut impl Write) -> io::Result<()> {
     writeln!(out, "cluster {:016x}, as {} sees it", cluster.id, cluster.seen_by)?;
     let width = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or_default();

@@ -15,7 +15,7 @@ use crate::text::offset_spec::OffsetSpec;
 const DETAILS: &str = "\
 Works on a damaged log and while a writer runs, and changes nothing. `-` stands for what can't be read.
 With --check the last column shows for each record
-  ok       the entry leads to it, and it is sound
+  ok       the entry leads to it, and it is intact
   missing  it is in the store, but the index has no entry for it
   BAD      the entry leads elsewhere, or to a damaged record; the reason follows
 and the exit code is 3 if anything is BAD, else 7 if anything is missing.

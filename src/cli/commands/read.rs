@@ -37,7 +37,7 @@ pub(crate) fn run(args: ReadArgs, context: &Context, out: &mut impl Write) -> an
     print(args, format, context, out)
 }
 
-/// Refuses `--delimiter` and `--chomp` for formats that print no delimiter. With `--format raw`, `--chomp` would remove
+/// Rejects `--delimiter` and `--chomp` for formats that print no delimiter. With `--format raw`, `--chomp` would remove
 /// the last byte of a value.
 fn check_delimiter(args: &ReadArgs, format: &RecordFormat) -> Result<(), Failure> {
     let flag = match args {

@@ -18,7 +18,7 @@ const DETAILS: &str = "\
 Without --yes it prints a plan and changes nothing.
 
   --yes                 cut torn tails, rebuild indexes, remove empty leftovers: loses nothing
-  --yes --accept-loss   also give up the damaged records that the plan names; first their bytes are
+  --yes --accept-loss   also discard the damaged records that the plan names; first their bytes are
                         saved in a quarantine folder; all offsets stay the same
 
 The quarantine folder is DIR.quarantine, next to the log. It is DIR/quarantine if the log's directory is
@@ -41,7 +41,7 @@ pub(crate) struct RepairArgs {
     #[arg(short, long)]
     yes: bool,
 
-    /// With --yes: also give up damaged records; their bytes are saved in a quarantine folder
+    /// With --yes: also discard damaged records; their bytes are saved in a quarantine folder
     #[arg(long)]
     accept_loss: bool,
 
@@ -103,7 +103,7 @@ fn advise(error: &LogError, chosen: Option<&Path>) -> Failure {
     if !is_of_quarantine {
         return failure;
     }
-    failure.hint("--quarantine DIR saves the damaged files elsewhere; it needs room for their whole segments")
+    failure.hint("--quarantine DIR saves the damaged files elsewhere; it needs free space for their whole segments")
 }
 
 struct Outcome {
@@ -136,7 +136,7 @@ impl Outcome {
             writeln!(out, "{word}: {}{loss}", step.describe())?;
         }
         if let Some(quarantine) = &self.quarantine {
-            writeln!(out, "the bytes that were given up are in {quarantine}")?;
+            writeln!(out, "the discarded bytes are in {quarantine}")?;
         }
         writeln!(out, "{}", self.sentence())?;
         out.flush()

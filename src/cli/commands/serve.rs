@@ -62,10 +62,10 @@ Examples:
   proglog -v serve --fsync interval:1s            with one line per request on standard error
   proglog serve --retain-age 30d --retain-bytes 100GiB
   proglog --config proglog.toml serve --check-config
-  proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS and login
+  proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS or authentication
   proglog serve --advertise-grpc log.example:8400 the address that clients are told to use
   proglog serve --node-name a --initial-nodes a=log-a:8401,b=log-b:8401,c=log-c:8401
-                                                  one of three servers that hold the same log
+                                                  one node of a three-node Raft cluster
   curl -d '{\"record\": {\"value\": \"aGVsbG8=\"}}' localhost:8080
   curl -X GET -d '{\"offset\": 0}' localhost:8080
   curl localhost:8080/readyz
@@ -88,7 +88,7 @@ pub(crate) struct ServeArgs {
     #[arg(value_parser = parse_duration)]
     grace: Duration,
 
-    /// Listen on addresses that other machines can reach, even if encryption or a login is missing
+    /// Listen on addresses that other machines can reach, even without encryption or authentication
     #[arg(long)]
     insecure: bool,
 
@@ -122,7 +122,7 @@ pub(crate) struct ServeArgs {
     cluster: ClusterArgs,
 }
 
-/// Serves until a signal comes, then stops in order.
+/// Serves until a signal comes, then shuts down gracefully.
 pub(crate) fn run(
     args: ServeArgs,
     context: &Context,
@@ -161,7 +161,7 @@ pub(crate) fn run(
         let disk = DiskWatch::of_dir(context.dir.clone(), watermarks);
         serve(Startup { ports, config, disk, node }, &args, context, &notifier, out).await
     });
-    // Don't wait for reads that hang on their device.
+    // Don't wait for reads that hang on a stalled disk.
     runtime.shutdown_background();
     served
 }
@@ -171,11 +171,11 @@ struct Startup<'a> {
     ports: Ports,
     config: ServerConfig,
     disk: DiskWatch,
-    /// If others hold the log, too.
+    /// `None` for a standalone server.
     node: Option<ClusterNode<'a>>,
 }
 
-/// Serves from the start. Until the log is open, only probes are answered, and other clients are asked to try again.
+/// Serves from the start. Until the log is open, only probes are served, and other clients are told to retry.
 async fn serve(
     Startup { mut ports, config, disk, node }: Startup<'_>,
     args: &ServeArgs,
@@ -297,7 +297,7 @@ fn keep_out_of_core_dumps(protection: &Protection) {
     }
 }
 
-/// Adds to the metrics what the guard refuses, and when the certificate expires.
+/// Registers metrics for denied requests and for the certificate's expiry.
 fn watch(metrics: &Metrics, protection: &Protection) {
     if let Some(guard) = &protection.guard {
         let (denying, authenticating) = (Arc::clone(guard), Arc::clone(guard));

@@ -21,7 +21,7 @@ Examples:
   proglog token inspect root.token
   proglog token inspect root.token --key token.pub";
 
-/// Issue and inspect bearer tokens
+/// Issue and inspect bearer tokens (JWT)
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct TokenArgs {

@@ -40,8 +40,8 @@ Rates and latencies are those since the last update; p50 and p99 are estimates f
 server's histograms. A dash stands for an unknown value: a directory shows no reads and latencies, and a
 server shows them only over HTTP.
 
-If a server goes away, that is shown, and it is tried again until it is back. Of several, as in
---http a:8080,b:8080, one is watched that can be reached, and named. With access lists, --http
+If a server goes away, that is shown, and it is retried until it is back. Of several, as in
+--http a:8080,b:8080, one is watched that can be reached, and named. With an ACL, --http
 needs permission for `metrics`, and for `consume` to show the committed offset and why appends are
 refused.
 

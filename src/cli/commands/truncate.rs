@@ -135,7 +135,7 @@ fn truncate_log(log: &Log, before: TruncatePoint) -> Result<Removal, LogError> {
     Ok(Removal::between(&segments, log.lowest_offset()))
 }
 
-/// Refuses an offset past the end of the log. It is probably a typing error, and would remove more than was meant.
+/// Rejects an offset past the end of the log. It is probably a typing error, and would remove more than was meant.
 fn check(before: Offset, lowest: Offset, next: Offset) -> Result<(), LogError> {
     if before > next {
         return Err(LogError::OutOfRange { offset: before, lowest, next });

@@ -17,9 +17,9 @@ use crate::log::{self, Finding, FindingKind, Report, Verdict};
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store. Safe
-while a writer runs; records that it has not committed yet aren't checked.
+while a writer runs; records that it has not made visible yet aren't checked.
 
-Exit codes: 0 sound, 7 sound but needs recovery (the next writer does it), 3 damaged.
+Exit codes: 0 intact (`sound`), 7 intact but needs recovery (the next writer does it), 3 damaged.
 
 Examples:
   proglog verify
@@ -120,7 +120,7 @@ fn sentence(report: &Report) -> String {
         sentence += &format!("; {} without a checksum", report.unchecksummed);
     }
     if report.lost > 0 {
-        sentence += &format!("; {} given up by a repair", counted(report.lost, "record"));
+        sentence += &format!("; {} discarded by a repair", counted(report.lost, "record"));
     }
     if report.live_writer {
         sentence += "; a writer is at work";
@@ -128,16 +128,16 @@ fn sentence(report: &Report) -> String {
     sentence
 }
 
-/// Says what can be done. `repair` refuses the log of a cluster's server.
+/// Says what can be done. `repair` rejects a node's log.
 fn advise(report: &Report, context: &Context) {
     let is_of_cluster = MemberLog::exists_in(&context.dir).unwrap_or(false)
         || report.findings.iter().any(|finding| finding.kind == FindingKind::MemberFile);
     context.note(match report.verdict() {
         Verdict::Sound if report.findings.is_empty() => return,
         Verdict::Sound => "move files that aren't the log's out of its directory",
-        Verdict::NeedsRecovery if is_of_cluster => "the server puts this right when it starts",
+        Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
         Verdict::NeedsRecovery => {
-            "the next append puts this right, and so does `proglog repair --yes`"
+            "the next append recovers it, and so does `proglog repair --yes`"
         }
         Verdict::Damaged if is_of_cluster => return context.note(&replace_node(&context.dir)),
         Verdict::Damaged => "intact records stay readable; `proglog repair` shows what can be done",

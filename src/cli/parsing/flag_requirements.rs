@@ -6,7 +6,7 @@ use crate::cli::reporting::failure::Failure;
 /// A flag, whether it is set, the flag that it needs, and whether that one is set.
 pub(crate) type Requirement = (&'static str, bool, &'static str, bool);
 
-/// Refuses a flag that is set without the one that it needs.
+/// Rejects a flag that is set without the one that it needs.
 ///
 /// # Errors
 /// The first such flag.

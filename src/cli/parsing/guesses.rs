@@ -1,6 +1,6 @@
 //! Guesses what words mean that proglog doesn't know: `tail`, `read -10`, `verify DIR`, `append -m hello`.
 //!
-//! Only words that clap has refused come here, so a guess never changes the meaning of a valid command. A guess that
+//! Only words that clap has rejected come here, so a guess never changes the meaning of a valid command. A guess that
 //! only reads and has one meaning is run. Any other is suggested in the error.
 
 mod line;

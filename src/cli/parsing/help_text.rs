@@ -12,7 +12,7 @@ use clap_mangen::roff::{Roff, roman};
 /// Lines longer than this are hard to read, however wide the terminal is.
 const MAX_WIDTH: usize = 100;
 
-/// Minimum width of the explanations next to their terms. If there is less room, they go below the terms.
+/// Minimum width of the explanations next to their terms. If there is less space, they go below the terms.
 const MIN_COLUMNS: usize = 40;
 
 /// Width of commands in a manual page: 80 columns without the margins of `man`.
@@ -170,7 +170,7 @@ fn command_lines(command: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// The position of the last space outside of quotes that leaves room for a backslash.
+/// The position of the last space outside of quotes that leaves a column for a backslash.
 fn last_break(line: &str, width: usize) -> Option<usize> {
     let start = line.len() - line.trim_start().len();
     let mut is_quoted = false;

@@ -8,7 +8,7 @@ use crate::text::values::{parse_bytes, parse_sync_policy};
 /// Durability and sizes.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LogArgs {
-    /// When records are forced to the device: always, interval:DURATION, never
+    /// When records are synced to disk (fsync): always, interval:DURATION, never
     ///
     /// always: before they are acknowledged, so they survive a power cut. interval:1s: in the background, at least once
     /// a second. never: at the latest when a segment is full, and at the end. With all three, acknowledged records
@@ -22,7 +22,7 @@ pub(crate) struct LogArgs {
     #[arg(value_parser = parse_bytes)]
     pub(crate) segment_bytes: u64,
 
-    /// Refuse records larger than this (value, key and headers together)
+    /// Reject records larger than this (value, key and headers together)
     #[arg(long, env = "PROGLOG_MAX_RECORD_BYTES", value_name = "SIZE", default_value = "4095KiB")]
     #[arg(value_parser = parse_bytes)]
     pub(crate) max_record_bytes: u64,

@@ -1,4 +1,4 @@
-//! The choice between a directory and a server, and the refusal of flags that don't apply to the chosen one.
+//! The choice between a directory and a server, and the rejection of flags that don't apply to the chosen one.
 
 use clap::ArgMatches;
 use clap::parser::ValueSource;

@@ -26,7 +26,7 @@ pub(crate) fn is_missing(word: &str) -> bool {
     !cfg!(feature = "program") && OF_PROGRAM.contains(&word)
 }
 
-/// The failure for a word that clap refuses, if only this build doesn't know it.
+/// The failure for a word that clap rejects, if only this build doesn't know it.
 pub(crate) fn failure(refusal: &clap::Error) -> Option<Failure> {
     let kinds = [ContextKind::InvalidSubcommand, ContextKind::InvalidArg];
     let Some(ContextValue::String(word)) = kinds.iter().find_map(|kind| refusal.get(*kind)) else {

@@ -16,7 +16,7 @@ use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
 use crate::text::time::parse_duration;
 use crate::text::values::parse_positive;
 
-/// How long a single call is tried again by default: long enough for a server that is just starting.
+/// How long a single call is retried by default: long enough for a server that is just starting.
 const SHORT_PATIENCE: Duration = Duration::from_secs(3);
 
 /// Flags for a log that is reached through a server.
@@ -26,7 +26,7 @@ pub(crate) struct ServerArgs {
     #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT")]
     pub(crate) server: Option<String>,
 
-    /// How long to try again when the server can't be reached [default: 30s once it has answered, with --follow
+    /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
     /// forever; 3s for `cluster`]
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
     retry_for: Option<Duration>,
@@ -56,10 +56,10 @@ pub(crate) struct HttpArgs {
     pub(crate) http: Option<String>,
 }
 
-/// Flags by which the client identifies itself and recognizes the server.
+/// The client's TLS settings and credentials.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct LoginArgs {
-    /// Connect with TLS, and accept only servers with a certificate from these authorities (PEM)
+    /// Connect with TLS, and accept only servers with a certificate from these CAs (PEM)
     #[arg(long, env = "PROGLOG_TLS_CA", value_name = "FILE")]
     tls_ca: Option<PathBuf>,
 

@@ -128,7 +128,7 @@ impl ConfigReader<'_> {
         Ok(values)
     }
 
-    /// Why the flag refuses a value, if it does. This is checked here because clap panics if a default is invalid.
+    /// Why the flag rejects a value, if it does. This is checked here because clap panics if a default is invalid.
     fn refusal(&self, arg: &Arg, name: &str, text: &str, subcommands: &[String]) -> Option<String> {
         if !arg.get_action().takes_values() {
             return None;

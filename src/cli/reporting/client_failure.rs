@@ -1,12 +1,12 @@
-//! How a failure of the client ends the program. A server's refusal leads to the same exit code as the failure of a log
-//! in a directory, and to the same hint where there is one.
+//! How a failure of the client ends the program. A server's rejection leads to the same exit code as the failure of a
+//! log in a directory, and to the same hint where there is one.
 
 use super::exit::Exit;
 use super::failure::Failure;
 use super::log_failure::{exit_by_code, hint_by_code};
 use crate::client::{ClientError, Refusal};
 
-/// The code of an answer to a client that hasn't logged in.
+/// The error code for an unauthenticated client.
 pub(crate) const UNAUTHENTICATED: &str = "unauthenticated";
 
 /// What such a client can do.
@@ -51,7 +51,7 @@ mod tests {
         Failure::from(&ClientError::Refused(Box::new(refusal)))
     }
 
-    /// The answer of a server whose log fails like this.
+    /// The response of a server whose log fails like this.
     fn answer(error: &LogError) -> Refusal {
         let error = ServiceError::from(error.clone());
         let numbers = error.numbers().into_iter().map(|(name, n)| (name.to_owned(), n)).collect();

@@ -52,11 +52,11 @@ impl Exit {
                  `token inspect --key` rejects, or `cluster status --check` finds a problem"
             }
             Exit::Usage => "usage: the command line, the environment or the configuration file",
-            Exit::Damaged => "damaged data was found, and not printed as if it were sound",
+            Exit::Damaged => "damaged data was found, and not printed as if it were intact",
             Exit::NotInLog => "the offset is not in the log",
             Exit::Precondition => "a precondition does not hold, such as --expect-offset",
             Exit::InUse => "another writer has the directory",
-            Exit::NeedsRecovery => "the data is sound but needs recovery (torn tail, stale index)",
+            Exit::NeedsRecovery => "the data is intact but needs recovery (torn tail, stale index)",
             Exit::HungUp => {
                 "append was stopped by SIGHUP, as when the terminal is closed; the lines that it had \
                  read are in the log"

@@ -70,7 +70,7 @@ fn hint(error: &LogError) -> Option<String> {
             "`proglog verify` lists all damage and says what can be done, `proglog read --skip-corrupt` skips it"
         }
         LogError::Damaged { .. } => {
-            "`proglog repair` shows what can be done; the sound records can still be read"
+            "`proglog repair` shows what can be done; the intact records can still be read"
         }
         LogError::RecordTooLarge { .. } => RAISE_RECORD_LIMIT,
         LogError::NoSuchLog { .. } => "`proglog append` creates it",
@@ -78,10 +78,10 @@ fn hint(error: &LogError) -> Option<String> {
             "without --segment, the entries of all segments are shown"
         }
         LogError::NotADirectory { path } => return Some(instead_of_file(path)),
-        LogError::DiskFull { .. } => "free some space and try again",
-        LogError::Failed { .. } => "try again once the cause is gone",
+        LogError::DiskFull { .. } => "free some space and retry",
+        LogError::Failed { .. } => "retry once the cause is gone",
         LogError::ClusterMember { .. } => {
-            "append through that server, with --server; the cluster removes old records by itself, and `proglog verify` \
+            "append through that node, with --server; the cluster removes old records by itself, and `proglog verify` \
              says what to do about damage"
         }
         LogError::NodeDamaged { dir, .. } => return Some(replace_node(dir)),

@@ -31,8 +31,8 @@ const RECOVERY: &str = "proglog::log::opening";
 /// The targets of libraries whose messages are about their own parts. What users have to know, proglog says.
 const LIBRARIES: [&str; 2] = ["openraft", "h2"];
 
-/// The target of messages about a cluster. Each of them is about a change that matters to who is on call, also when things
-/// are well again.
+/// The target of messages about a cluster. Each reports a change that matters to
+/// an operator, including a recovery.
 pub(crate) const CLUSTER: &str = "proglog::cluster";
 
 /// Whether a full-screen view is on the terminal of standard error. Diagnostics would garble it, so they are dropped.
@@ -112,8 +112,8 @@ fn subscriber(
         .with(wanted)
 }
 
-/// Prints the message and the fields of an event as one line without control characters: they may hold what a client has
-/// sent.
+/// Prints the message and the fields of an event as one line without control characters: they may hold what a client
+/// has sent.
 struct EscapedFields;
 
 impl<'w> FormatFields<'w> for EscapedFields {

@@ -1,4 +1,4 @@
-//! Notes about what was mended when a log was opened after a crash.
+//! Notes about what was recovered when a log was opened after a crash.
 
 use super::context::Context;
 use super::output::counted;

@@ -16,8 +16,8 @@ pub(crate) struct BlockingClient {
 }
 
 impl BlockingClient {
-    /// Connects, and requests the state of the log and its offsets at `times`. The inner result is the server's answer,
-    /// which may be a refusal.
+    /// Connects, and requests the state of the log and its offsets at `times`. The inner result is the server's
+    /// response, which may be a rejection.
     ///
     /// While the server can't be reached, this first request is retried for `patience`. Zero reports a mistyped address
     /// at once.
@@ -33,8 +33,8 @@ impl BlockingClient {
         let client = runtime.block_on(async { Client::lazy(address, config) });
         let client = client.map_err(|error| Failure::from(&error))?;
         let mut answer = runtime.block_on(client.with_retry(retry).info(times));
-        // The server can be reached and asks to try again later, perhaps because it is opening its log. So the usual time for
-        // retries applies.
+        // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
+        // retry timeout applies.
         if is_hasty
             && let Err(ClientError::Refused(refusal)) = &answer
             && refusal.retry_after.is_some()

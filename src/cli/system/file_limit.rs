@@ -1,5 +1,5 @@
 //! The limit of open files. Connections must leave enough of them for the log: if a segment can't be created, appends
-//! are refused until the next start, and if one can't be opened, reads of it fail.
+//! are rejected until the next start, and if one can't be opened, reads of it fail.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

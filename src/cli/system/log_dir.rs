@@ -1,5 +1,5 @@
-//! Whether there is a log in a directory, and the failure if there is none: `--dir` may name the wrong directory, or its
-//! volume may not be mounted.
+//! Whether there is a log in a directory, and the failure if there is none: `--dir` may name the wrong directory, or
+//! its volume may not be mounted.
 
 use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
@@ -26,8 +26,8 @@ pub(crate) fn check(log: &LogReader, dir: &Path) -> Result<(), Failure> {
     if has_log(log) { Ok(()) } else { Err(failure(dir)) }
 }
 
-/// Checks a directory for a command that waits for records. An empty one is accepted, because a log may still be started
-/// in it. Returns whether it is empty.
+/// Checks a directory for a command that waits for records. An empty one is accepted, because a log may still be
+/// started in it. Returns whether it is empty.
 pub(crate) fn check_waiting(log: &LogReader, dir: &Path) -> Result<bool, Failure> {
     match has_log(log) {
         true => Ok(false),

@@ -40,8 +40,8 @@ pub(crate) fn on_stop(stop: impl FnOnce(i32) + Send + 'static) -> Result<(), Fai
     watch(&signals, stop).map_err(|error| failed(&error))
 }
 
-/// Calls `stop` with the first of these signals. Once [`TOGETHER`] has passed, they have their default effect again, except
-/// for SIGHUP, which a terminal sends several times when it is closed.
+/// Calls `stop` with the first of these signals. Once [`TOGETHER`] has passed, they have their default effect again,
+/// except for SIGHUP, which a terminal sends several times when it is closed.
 fn watch(signals: &[i32], stop: impl FnOnce(i32) + Send + 'static) -> io::Result<()> {
     let mut arriving = Signals::new(signals)?;
     let is_deadly = Arc::new(AtomicBool::new(false));

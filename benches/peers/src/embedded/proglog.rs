@@ -20,7 +20,7 @@ impl Store for Log {
     fn read_all(&self) -> Option<u64> {
         let mut scan = self.scan(Offset(0)).expect("a scan");
         while let Some(record) = scan.next_record() {
-            std::hint::black_box(record.expect("a sound record").value);
+            std::hint::black_box(record.expect("an intact record").value);
         }
         Some(scan.position().0)
     }

@@ -1,5 +1,5 @@
-//! The floor of the servers: axum and tonic, which answer proglog's clients and store nothing. It is this program, started
-//! again, so that it has a process of its own as the others do.
+//! The floor of the servers: axum and tonic, which respond to proglog's clients and store nothing. It is this program,
+//! started again, so that it has a process of its own as the others do.
 
 use std::path::Path;
 use std::process::Command;
@@ -24,7 +24,7 @@ pub(super) async fn start(dir: &Path, n_servers: usize) -> Servers {
     servers
 }
 
-/// Answers until the process is killed.
+/// Serves until the process is killed.
 pub(crate) fn serve(http: &str, grpc: &str) {
     Runtime::new().expect("a runtime").block_on(async {
         // The port of gRPC comes last, since `start` waits for that one.

@@ -1,4 +1,4 @@
-//! etcd, which keeps keys and values on a majority of its servers.
+//! etcd, which keeps keys and values on a quorum of its nodes.
 
 use std::path::Path;
 use std::process::Command;
@@ -95,7 +95,7 @@ impl Connection {
         self.call("/etcdserverpb.KV/Put", Put { key, value: vec![7; VALUE_BYTES] }).await
     }
 
-    /// Whether this server leads the others.
+    /// Whether this node is the leader.
     async fn leads(&mut self) -> bool {
         let status: Status =
             self.call("/etcdserverpb.Maintenance/Status", ()).await.expect("a status");
@@ -119,7 +119,7 @@ impl Client for Connection {
         self.put().await.expect("written");
     }
 
-    /// It has no stream of writes, so as many calls are under way.
+    /// It has no stream of writes, so as many calls are in flight.
     async fn stream(self, n_in_flight: usize, until: Instant) -> u64 {
         let mut running = JoinSet::new();
         for client in 0..n_in_flight {

@@ -13,8 +13,8 @@ use tower::service_fn;
 
 use self::shared_write::SharedWrite;
 
-/// Connects as proglog's own client does: all that is ready to be sent takes one system call. Clients in Go do so as well,
-/// but bare `tonic` needs three for a request.
+/// Connects as proglog's own client does: all that is ready to be sent takes one system call. Clients in Go do so as
+/// well, but bare `tonic` needs three for a request.
 pub(crate) async fn connected(address: SocketAddr) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("an address");
     let connector = service_fn(move |_: Uri| async move {

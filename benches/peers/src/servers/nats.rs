@@ -29,7 +29,7 @@ pub(super) async fn start(dir: &Path) -> Option<Servers> {
 
 pub(super) struct Connection {
     stream: BufReader<TcpStream>,
-    /// Where answers for this client go.
+    /// Where responses for this client go.
     inbox: String,
 }
 
@@ -50,12 +50,12 @@ impl Connection {
         self.stream.get_mut().write_all(&request).await.expect("sent");
     }
 
-    /// Reads one answer, and answers what the server itself asks.
+    /// Reads one response, and replies to the server's pings.
     async fn answer(&mut self) {
         let mut line = String::new();
         loop {
             line.clear();
-            self.stream.read_line(&mut line).await.expect("an answer");
+            self.stream.read_line(&mut line).await.expect("a response");
             if line.starts_with("PING") {
                 self.stream.get_mut().write_all(b"PONG\r\n").await.expect("sent");
             } else if line.starts_with("MSG") {
@@ -64,10 +64,10 @@ impl Connection {
                 let mut message = vec![0; length.unwrap_or(0) + 2];
                 self.stream.read_exact(&mut message).await.expect("a message");
                 let message = String::from_utf8_lossy(&message);
-                assert!(!message.contains("\"error\""), "refused: {message}");
+                assert!(!message.contains("\"error\""), "rejected: {message}");
                 return;
             } else {
-                assert!(line.starts_with("INFO"), "refused: {line}");
+                assert!(line.starts_with("INFO"), "rejected: {line}");
             }
         }
     }

@@ -65,7 +65,7 @@ impl Servers {
         }
     }
 
-    /// Puts the server that leads first, since a lone client is connected to that one.
+    /// Puts the leader first, since a lone client is connected to that one.
     pub(crate) fn lead_by(&mut self, leads: impl Fn(&Ports) -> bool) {
         self.ports.sort_by_key(|ports| !leads(ports));
     }

@@ -43,7 +43,7 @@ pub(super) async fn start(dir: &Path, n_servers: usize, is_durable: bool) -> Opt
         assert!(servers.run(&mut command, dir), "PROGLOG_BIN can't be started");
     }
     servers.wait().await;
-    // A server of a cluster answers once it knows the leader.
+    // A node responds once it knows the leader.
     let mut client = Grpc::connect(&servers.ports, 0).await;
     for number in 0..n_servers {
         client = Grpc::connect(&servers.ports, number).await;
@@ -123,13 +123,13 @@ impl Client for Http {
         let (mut head, mut length) = (String::new(), 0);
         while !head.ends_with("\r\n\r\n") {
             let start = head.len();
-            self.stream.read_line(&mut head).await.expect("an answer");
+            self.stream.read_line(&mut head).await.expect("a response");
             if let Some(value) = head[start..].to_ascii_lowercase().strip_prefix("content-length:")
             {
                 length = value.trim().parse().expect("a length");
             }
         }
-        assert!(head.starts_with("HTTP/1.1 20"), "refused: {head}");
+        assert!(head.starts_with("HTTP/1.1 20"), "rejected: {head}");
         self.stream.read_exact(&mut vec![0; length]).await.expect("a body");
     }
 

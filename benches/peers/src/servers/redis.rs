@@ -52,8 +52,8 @@ impl Connection {
     async fn answer(&mut self, line: &mut String) {
         for _ in 0..2 {
             line.clear();
-            self.stream.read_line(line).await.expect("an answer");
-            assert!(!line.is_empty() && !line.starts_with('-'), "refused: {line}");
+            self.stream.read_line(line).await.expect("a response");
+            assert!(!line.is_empty() && !line.starts_with('-'), "rejected: {line}");
         }
     }
 }
@@ -65,7 +65,7 @@ impl Client for Connection {
     }
 
     async fn stream(mut self, n_in_flight: usize, until: Instant) -> u64 {
-        // Half of the requests are sent while the other half is answered.
+        // Half of the requests are sent while the other half is acknowledged.
         let half = n_in_flight / 2;
         let (mut line, mut n_answers) = (String::new(), 0);
         self.send(half).await;

@@ -21,7 +21,7 @@ pub(crate) async fn http(listener: TcpListener) {
     axum::serve(listener, router).await.expect("it serves");
 }
 
-/// Answers as the server of a log would, without a log.
+/// Responds as the server of a log would, without a log.
 pub(crate) async fn grpc(listener: TcpListener) {
     let service = v1::log_server::LogServer::new(Echo)
         .max_decoding_message_size(usize::MAX)

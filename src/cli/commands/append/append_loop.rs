@@ -218,7 +218,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
         }
     }
 
-    /// The failure of the batch that begins at `place`, with what was appended before it and how to go on.
+    /// The failure of the batch that begins at `place`, with what was appended before it and how to resume.
     fn with_way_on(
         &self,
         place: InputLine,

@@ -10,7 +10,7 @@ use crate::log::{Append, Appended, Log, Offset};
 use crate::text::NewRecord;
 use crate::text::time::now_us;
 
-/// The error code if an append was sent, but no answer came.
+/// The error code if an append was sent, but no response arrived.
 const OUTCOME_UNKNOWN: &str = "outcome_unknown";
 
 /// A log that takes batches, in a directory or behind a server.
@@ -54,11 +54,11 @@ pub(crate) struct BatchLimits {
 /// Why a batch wasn't appended.
 #[derive(Debug)]
 pub(crate) enum BatchError {
-    /// This record was refused. The ones before it were appended.
+    /// This record was rejected. The ones before it were appended.
     Record(InputLine, RecordFault),
-    /// The log refuses all records from this line on, or can't be reached.
+    /// The log rejects all records from this line on, or can't be reached.
     Refused(InputLine, Failure),
-    /// Nobody knows whether the records from this line on were appended.
+    /// The outcome is unknown: the records from this line on may have been appended.
     Unknown(InputLine, Failure),
     /// The offsets can't be written to standard output.
     Output(io::Error),
@@ -143,8 +143,8 @@ impl<'a, S: Sink> Batcher<'a, S> {
         Ok(())
     }
 
-    /// Appends a batch, all of it or nothing. If a single record may be why it was refused, each half is tried alone,
-    /// so that the record is found in a few steps and everything before it is appended.
+    /// Appends a batch atomically. If a single record may
+    /// have caused a rejection, bisects the batch to find that record, and appends everything before it.
     fn append(&mut self, batch: &[NewRecord], lines: &[InputLine]) -> Result<(), BatchError> {
         let Some(first) = lines.first() else { return Ok(()) };
         let now_us = now_us();

@@ -155,7 +155,7 @@ impl InputReader {
         self.events.send(event).is_ok()
     }
 
-    /// Reads one input. Returns whether to go on with the next.
+    /// Reads one input. Returns whether to continue with the next.
     fn read(&self, input: &Input) -> bool {
         if !self.send(Event::Starts(input.clone())) {
             return false;

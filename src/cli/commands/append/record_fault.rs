@@ -1,5 +1,5 @@
-//! Faults of single records, read from the refusal of a batch. A log in a directory and a server report them by the same
-//! codes and numbers.
+//! Faults of single records, read from the rejection of a batch. A log in a directory and a server report them by the
+//! same codes and numbers.
 
 use serde_json::Value;
 
@@ -31,7 +31,7 @@ impl RecordFault {
     }
 }
 
-/// Whether a single record may be the reason, so that other parts of the batch would be taken.
+/// Whether a single record may be the reason, so that the rest of the batch would be accepted.
 pub(crate) fn may_be_of_one_record(refusal: &Failure) -> bool {
     matches!(
         &*refusal.code,

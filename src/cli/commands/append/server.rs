@@ -15,10 +15,10 @@ use crate::log::{Appended, DEFAULT_MAX_RECORD_BYTES, LogError, Offset};
 use crate::service::{Batch, NO_LEADER, NewRecord, TAKES_NO_PART};
 
 /// The size limit of a batch. A server takes messages of 4 MiB or more, whatever its records may have; half of that
-/// leaves room for the encoding.
+/// leaves space for the encoding.
 const MAX_BATCH_BYTES: u64 = 2 << 20;
 
-/// The error code for a client that has logged in, but lacks the permission.
+/// The error code for an authenticated client that lacks the permission.
 const PERMISSION_DENIED: &str = "permission_denied";
 
 const RAISE_LIMIT: &str =
@@ -59,9 +59,9 @@ pub(super) fn append(
     append_all(args, inputs, &target, context, out)
 }
 
-/// Fails before any input is read if the server would refuse every record.
+/// Fails before any input is read if the server would reject every record.
 fn check_ready(status: &LogStatus, expected: Option<u64>, has_others: bool) -> Result<(), Failure> {
-    // A refusal that passes within seconds, or that another server doesn't share, is left to the retries.
+    // Retries handle a transient rejection, and one that failing over to another node avoids.
     let passes = |code: &str| code == NO_LEADER || (has_others && code == TAKES_NO_PART);
     let lasting = status.refusal.as_ref().filter(|(code, _)| !passes(code));
     if let Some((code, message)) = lasting {

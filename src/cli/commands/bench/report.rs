@@ -1,4 +1,4 @@
-//! Prints the figures of a benchmark: the log's and the floor's, from the same run.
+//! Prints the results of a benchmark: the log's and the floor's, from the same run.
 
 use std::io::{self, Write};
 use std::time::Duration;

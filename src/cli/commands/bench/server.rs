@@ -1,5 +1,5 @@
 //! `bench --server` and `--http`: measures a server with one client, then with many at once. Each call has one record,
-//! and the server answers an append once the record has its durability.
+//! and the server acknowledges an append as its fsync policy allows.
 
 mod caller;
 mod http;
@@ -27,7 +27,7 @@ use crate::cli::reporting::failure::Failure;
 const FLOOR_RECORDS: u64 = 500;
 
 impl ServerBench<'_> {
-    /// Measures the server, and prints the figures.
+    /// Measures the server, and prints the results.
     pub(crate) fn run(
         &self,
         context: &Context,

@@ -1,4 +1,4 @@
-//! The authority in a directory, and the certificates that it signs.
+//! Loads the CA from a directory, and issues certificates.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::security::{clean_pem, read_secret};
 
-/// The name of the authority's files.
+/// The name of the CA's files.
 pub(super) const AUTHORITY: &str = "ca";
 
 pub(super) struct Authority {
@@ -34,12 +34,12 @@ pub(super) struct IssuedCertificate {
 }
 
 impl Authority {
-    /// Loads the authority of a directory. Fails if the key isn't that of the certificate, or if the certificate has
+    /// Loads the CA from a directory. Fails if the key isn't that of the certificate, or if the certificate has
     /// expired.
     pub(super) fn load(dir: &Path) -> Result<Authority, Failure> {
         let files = CertificateFiles::new(dir, AUTHORITY);
         if !files.certificate.exists() {
-            let message = format!("there is no authority in {}", dir.display());
+            let message = format!("there is no CA in {}", dir.display());
             let failure = Failure::new(Exit::Failed, "no_authority", message);
             return Err(failure.hint("`proglog certs init` makes one, in the directory of --out"));
         }
@@ -82,7 +82,7 @@ fn load_key(path: &Path) -> Result<KeyPair, Failure> {
     KeyPair::from_pem(pem).map_err(|_| bad(path, "is not valid PEM of a private key"))
 }
 
-/// Checks the authority's certificate, and returns when it expires, in Unix seconds.
+/// Checks the CA certificate, and returns when it expires, in Unix seconds.
 fn check(
     certificate: &CertificateDer<'_>,
     key: &KeyPair,
@@ -92,7 +92,7 @@ fn check(
     let (_, parsed) = parse_x509_certificate(certificate)
         .map_err(|error| bad(path, &format!("can't be used: {error}")))?;
     if !parsed.is_ca() {
-        return Err(bad(path, "is a certificate, but not that of an authority"));
+        return Err(bad(path, "is not a CA certificate"));
     }
     if parsed.public_key().subject_public_key.data.as_ref() != key.der_bytes() {
         let reason = format!("is not the certificate of the key in {}", files.key.display());
@@ -109,5 +109,5 @@ fn bad(path: &Path, reason: &str) -> Failure {
     let text = path.display().to_string();
     Failure::new(Exit::Failed, "bad_authority", format!("{text} {reason}"))
         .field("path", text)
-        .hint("`proglog certs init --out DIR` makes a new authority in another directory")
+        .hint("`proglog certs init --out DIR` creates a new CA in another directory")
 }

@@ -10,14 +10,14 @@ use super::names::parse_client_name;
 use super::period::days;
 use super::report::{CertificateFacts, CertificateReport, word};
 
-/// Make a client's certificate; access lists know the client by its common name
+/// Issue a client certificate for mutual TLS; ACLs identify the client by its common name
 #[derive(Args, Clone, Debug)]
 pub(super) struct ClientCertArgs {
     /// The common name; the files are named after it
     #[arg(long, env = "PROGLOG_CN", value_name = "NAME", value_parser = parse_client_name)]
     cn: String,
 
-    /// For how many days it is valid, at most as long as the authority
+    /// For how many days it is valid, at most as long as the CA
     #[arg(long, env = "PROGLOG_DAYS", value_name = "N", default_value = "90")]
     #[arg(value_parser = days())]
     days: u32,

@@ -8,7 +8,7 @@ use rcgen::{CertificateParams, DistinguishedName, DnType};
 /// The directory of certificates and keys.
 #[derive(Args, Clone, Debug)]
 pub(super) struct CertsDirArgs {
-    /// The directory of the authority, where new files are written, too
+    /// The CA's directory, where new files are written, too
     #[arg(long, env = "PROGLOG_OUT", value_name = "DIR", default_value = "certs")]
     pub(super) out: PathBuf,
 }

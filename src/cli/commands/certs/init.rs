@@ -1,4 +1,4 @@
-//! `proglog certs init`: makes a new authority.
+//! `proglog certs init`: creates a new CA.
 
 use clap::Args;
 use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose};
@@ -11,7 +11,7 @@ use super::report::{CertificateFacts, CertificateReport, word};
 
 const SUBJECT: &str = "proglog CA";
 
-/// Make an authority that clients and servers trust
+/// Create a CA that clients and servers trust
 #[derive(Args, Clone, Debug)]
 pub(super) struct InitArgs {
     #[command(flatten)]
@@ -23,17 +23,17 @@ pub(super) struct InitArgs {
     days: u32,
 }
 
-/// Makes an authority. It never replaces another one, because that would make all its certificates worthless.
+/// Creates a CA. It never replaces an existing one, which would invalidate every certificate that it has issued.
 pub(super) fn run(args: &InitArgs) -> anyhow::Result<CertificateReport> {
     let dir = &args.dir.out;
     let pair = CertificateFiles::new(dir, AUTHORITY);
     pair.check_free().map_err(|failure| {
-        failure.hint("an authority is never replaced: make another one with --out DIR")
+        failure.hint("a CA is never replaced: create another one with --out DIR")
     })?;
     let period = Period::from_now(args.days);
     let mut params = params(SUBJECT);
     period.set(&mut params);
-    // It may sign certificates, but not those of other authorities.
+    // Path length 0: no intermediate CAs.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let key = KeyPair::generate()?;

@@ -35,7 +35,7 @@ impl Period {
         }
     }
 
-    /// Ends the period with that of the authority, because nobody trusts the certificate after that.
+    /// Caps the period at the CA's expiry, after which the certificate can't be verified.
     pub(super) fn until(self, not_after: u64) -> Period {
         Period { not_after: self.not_after.min(not_after), ..self }
     }

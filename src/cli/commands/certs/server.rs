@@ -11,7 +11,7 @@ use super::period::days;
 use super::report::{CertificateFacts, CertificateReport, word};
 use crate::cli::reporting::failure::Failure;
 
-/// Make a server's certificate
+/// Issue a server certificate
 #[derive(Args, Clone, Debug)]
 pub(super) struct ServerCertArgs {
     /// A DNS name or an IP address by which clients reach the server; repeatable
@@ -23,12 +23,12 @@ pub(super) struct ServerCertArgs {
     #[arg(long, env = "PROGLOG_CN", value_name = "NAME", value_parser = parse_common_name)]
     cn: Option<String>,
 
-    /// For how many days it is valid, at most as long as the authority
+    /// For how many days it is valid, at most as long as the CA
     #[arg(long, env = "PROGLOG_DAYS", value_name = "N", default_value = "90")]
     #[arg(value_parser = days())]
     days: u32,
 
-    /// For connections between the servers of a cluster: the files are named after the common name
+    /// For mutual TLS between the nodes of a cluster: the files are named after the common name
     #[arg(long)]
     peer: bool,
 
@@ -55,7 +55,7 @@ pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
     let hosts = CertificateParams::new(args.names.clone())?;
     let mut subject = params(&cn);
     subject.subject_alt_names = hosts.subject_alt_names;
-    // Servers of a cluster connect to each other, so each is also a client.
+    // Nodes connect to each other, so each is also a client.
     let purposes = [ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let purposes = if args.peer { &purposes[..] } else { &purposes[..1] };
     let issued = authority.issue(subject, purposes, args.days)?;

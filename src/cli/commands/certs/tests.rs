@@ -1,4 +1,4 @@
-//! Certificates that both ends accept, and authorities that can't sign.
+//! Certificates that both ends accept, and CAs that can't sign.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -178,7 +178,7 @@ fn an_authority_that_cannot_sign_says_why() {
     refused("is not the certificate of the key in");
     copy(&place.path("server.pem"), &ca);
     copy(&place.path("server-key.pem"), &key);
-    refused("not that of an authority");
+    refused("not a CA certificate");
     fs::write(&ca, "words").expect("a file");
     refused("is not valid PEM");
     fs::write(&key, "words").expect("a file");

@@ -1,4 +1,4 @@
-//! `proglog cluster forget`: lets a server find another cluster than the one that it has promised to belong to.
+//! `proglog cluster forget`: releases a node from a cluster that never finished bootstrapping.
 
 use std::io::Write;
 
@@ -30,7 +30,7 @@ pub(super) fn run(context: &Context, out: &mut impl Write) -> anyhow::Result<Exi
 fn has_begun(found: &StoppedServer, cluster: &str) -> Failure {
     let n_records = found.offsets.end.0 - found.offsets.start.0;
     let message = format!(
-        "cluster {cluster} has begun, and this server has {} of it: nothing was changed",
+        "cluster {cluster} has begun, and this node has {} of it: nothing was changed",
         counted(n_records, "record")
     );
     Failure::new(Exit::Precondition, "has_begun", message).hint(

@@ -5,26 +5,26 @@ use std::path::Path;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{LogError, LogReader};
 
-/// How to start a server that has become a cluster of its own.
+/// How to start the node of a new one-node cluster.
 pub(super) fn start_line(dir: &Path, name: &str) -> String {
     format!("`proglog -d {} serve --node-name {name}` starts it", dir.display())
 }
 
-/// The failure of a command for the directory of a server that is stopped.
+/// The failure of a command for the directory of a stopped node.
 pub(super) fn not_done(error: &LogError) -> Failure {
     match error {
         LogError::NotAMember { .. } | LogError::NoSuchLog { .. } => {
-            Failure::from(error).hint("name the directory of a server of a cluster with --dir")
+            Failure::from(error).hint("name a cluster node's directory with --dir")
         }
         error => Failure::from(error),
     }
 }
 
-/// How a log of its own moves into a cluster.
+/// How to migrate a standalone log into a cluster.
 pub(crate) fn bring_over(dir: &Path, name: &str) -> String {
     let lowest = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
     format!(
-        "begin the cluster in another directory, with `proglog -d NEW cluster init --node-name {name} --first-offset \
+        "bootstrap the cluster in another directory, with `proglog -d NEW cluster init --node-name {name} --first-offset \
          {lowest}`, start it, and copy: `proglog -d {} read --format json | proglog append --format json --expect-offset \
          {lowest} --server HOST:PORT`",
         dir.display()

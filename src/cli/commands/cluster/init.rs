@@ -1,4 +1,4 @@
-//! `proglog cluster init`: begins a cluster of one.
+//! `proglog cluster init`: bootstraps a one-node cluster.
 
 use std::io::Write;
 
@@ -15,21 +15,21 @@ use crate::cluster::{StoppedServer, parse_name};
 use crate::log::{LogError, Offset};
 
 const DETAILS: &str = "\
-To be done once, by a person. Others join the server with --join, and `proglog cluster add` gives them a vote.
+Run it once, by hand. Other nodes join as learners with --join, and `proglog cluster add` promotes them to voters.
 
 Examples:
   proglog -d a cluster init --node-name a
   proglog -d a serve --node-name a
   proglog -d a cluster init --node-name a --first-offset 60     for a log whose older records are gone";
 
-/// The highest offset at which a cluster may begin. With the last offset in use, its servers would fail.
+/// The highest offset at which a cluster may begin. With the last offset in use, its nodes would fail.
 const MAX_FIRST_OFFSET: u64 = 1 << 63;
 
-/// Begin a cluster of one in an empty directory; others can join it
+/// Bootstrap a one-node cluster in an empty directory; other nodes can join it
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(super) struct InitArgs {
-    /// The name of the server
+    /// The node's name
     #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
     node_name: String,
 
@@ -63,7 +63,7 @@ fn explain(error: &LogError, name: &str) -> Failure {
     let hint = match error {
         LogError::HasRecords { dir } => bring_over(dir, name),
         LogError::ClusterMember { dir } => {
-            format!("`proglog -d {} serve` starts that server", shell_word(dir))
+            format!("`proglog -d {} serve` starts that node", shell_word(dir))
         }
         _ => return Failure::from(error),
     };

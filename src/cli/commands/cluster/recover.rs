@@ -1,4 +1,4 @@
-//! `proglog cluster recover`: shows what a server has that is left of a cluster, and makes a new cluster out of it.
+//! `proglog cluster recover`: inspects a surviving node after quorum loss, and forces a new cluster from its log.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -18,10 +18,10 @@ use crate::cluster::{Peer, StoppedServer, parse_name};
 use crate::log::{LogError, LogReader};
 
 const DETAILS: &str = "\
-Without --accept-loss --yes it only shows what the server has. Look at all servers that are left, and take the one whose
-last entry has the highest term; if several have that, the one with the highest index of them. What it lacks is lost.
+Without --accept-loss --yes it only shows what the node has. Inspect all surviving nodes, and choose the one whose
+last Raft entry has the highest term; break ties by the highest index. Records that it lacks are lost.
 
-The new cluster has a number of its own, so servers of the old one can't take part with what they have. Move their
+The new cluster has a new cluster ID, so nodes of the old one can't rejoin with their data. Move their
 directories aside, and let them join with empty ones.
 
 Every record is verified first. A damaged directory is rejected, with the steps that save its intact records.
@@ -31,19 +31,19 @@ Examples:
   proglog -d /var/lib/proglog cluster recover --accept-loss --yes
   proglog -d /backup/log-c cluster recover --accept-loss --yes --node-name log-x";
 
-/// When a majority is lost for good: make a new cluster out of the log of a server that is left
+/// After quorum is permanently lost: force a new cluster from a surviving node's log
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(super) struct RecoverArgs {
-    /// Do it, instead of only showing what the server has
+    /// Do it, instead of only showing what the node has
     #[arg(short, long)]
     yes: bool,
 
-    /// With --yes: give up what only the lost servers had
+    /// With --yes: accept the loss of records that only the lost nodes had
     #[arg(long)]
     accept_loss: bool,
 
-    /// The name of the server in the new cluster [default: the name that it has]
+    /// The node's name in the new cluster [default: its current name]
     #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
     node_name: Option<String>,
 }
@@ -59,7 +59,7 @@ pub(super) fn run(
     let found = found.map_err(|error| explain(&error, dir))?;
     let name = found.membership.server.as_ref().map(|server| &server.name);
     if args.yes && name.or(args.node_name.as_ref()).is_none() {
-        let message = "the server isn't among the members that it knows, so it has no name";
+        let message = "the node isn't in the membership that it has stored, so it has no name";
         return Err(Failure::usage(message).hint("name it with --node-name").into());
     }
     if !context.is_json() {
@@ -81,11 +81,11 @@ pub(super) fn run(
             out.flush()?;
             let start = start_line(&context.dir, &name);
             context.note(&format!(
-                "{start}; others join with empty directories, and `proglog cluster add` gives them votes"
+                "{start}; others join with empty directories, and `proglog cluster add` promotes them to voters"
             ));
         }
         None => context.note(&format!(
-            "nothing was changed; compare all servers that are left, and take the one with the highest term, then the \
+            "nothing was changed; compare all surviving nodes, and choose the one with the highest term, then the \
              highest index: `proglog -d {} cluster recover --accept-loss --yes` makes a new cluster of this one",
             shell_word(dir)
         )),
@@ -134,7 +134,7 @@ fn to_json(found: &StoppedServer, recovered: Option<&StoppedServer>) -> Value {
 fn explain(error: &LogError, dir: &Path) -> Failure {
     match error {
         LogError::InUse { .. } => Failure::from(error).hint(
-            "its server runs: look at `proglog cluster status` first, since a majority may come back; otherwise stop it",
+            "the node is running: check `proglog cluster status` first, since quorum may return; otherwise stop it",
         ),
         LogError::MemberDamaged { .. }
         | LogError::NodeDamaged { .. }

@@ -39,7 +39,7 @@ pub(super) struct Info {
 pub(super) struct Serving {
     pub(super) durability: &'static str,
     pub(super) max_record_bytes: u64,
-    /// The code of the failure for which appends are refused.
+    /// The code of the failure for which appends are rejected.
     pub(super) refusal: Option<String>,
     /// Whether the offsets may be stale.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -116,7 +116,7 @@ impl Serving {
             ("max record", exact_bytes(self.max_record_bytes)),
             (
                 "appends",
-                self.refusal.as_ref().map_or("taken".into(), |code| format!("refused: {code}")),
+                self.refusal.as_ref().map_or("accepted".into(), |code| format!("rejected: {code}")),
             ),
         ];
         if self.unconfirmed {

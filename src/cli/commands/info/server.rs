@@ -17,7 +17,7 @@ pub(super) fn info(address: &str, args: &ServerArgs) -> Result<Info, Failure> {
         NO_LEADER | TAKES_NO_PART | "catching_up" => Failure::from(&error).hint(UNCONFIRMED_HINT),
         _ => Failure::from(&error),
     })?;
-    // Of several, the one that has answered.
+    // With several addresses, the one that responded.
     let answering = server.block_on(server.client.server());
     Ok(Info::of_server(answering.unwrap_or_else(|| address.to_owned()), &status, false))
 }

@@ -10,8 +10,8 @@ use crate::log::{Corruption, LogError, Offset, RecordRef, Scan};
 use crate::text::format::RecordFormat;
 use crate::text::read_range::ReadRange;
 
-/// The progress bar moves on after so many records. It reads the clock each time, which takes as long as reading a short
-/// one.
+/// The progress bar moves on after so many records. It reads the clock each time, which takes as long as reading a
+/// short one.
 const RECORDS_PER_STEP: u64 = 64;
 
 /// It moves on after each record of at least so many bytes: many of them take long.
@@ -51,7 +51,7 @@ impl<W: Write> Printer<'_, W> {
         let lost = scan.take_lost();
         self.out.flush()?;
         for offsets in lost {
-            self.note_missing(offsets, "lost to damage and given up by a repair");
+            self.note_missing(offsets, "lost to damage and discarded by a repair");
         }
         progress
     }

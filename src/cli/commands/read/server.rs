@@ -1,4 +1,4 @@
-//! `read --server`: prints the records of a server. If the connection breaks, reading goes on with a new one.
+//! `read --server`: prints the records of a server. If the connection breaks, the client reconnects and resumes.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
@@ -58,7 +58,7 @@ pub(super) fn print(
     Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
 }
 
-/// Lets each reader begin with another server of a cluster, so that all of them carry reads.
+/// Shuffles the addresses to balance readers across the nodes.
 fn in_any_order(addresses: &str) -> String {
     let mut addresses: Vec<&str> = addresses.split(',').collect();
     addresses.sort_by_cached_key(|_| RandomState::new().hash_one(0));

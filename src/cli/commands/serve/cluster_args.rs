@@ -1,4 +1,4 @@
-//! Flags for a server that holds its log together with others.
+//! Flags for a node of a Raft cluster.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,51 +24,53 @@ use crate::server::reachable;
 use crate::service::ProgressNote;
 use crate::text::time::parse_duration;
 
-/// Heartbeats per election timeout. openraft waits one interval for a response, so more would limit the round trip further.
+/// Heartbeats per election timeout. openraft waits one interval for a response, so more would limit the round trip
+/// further.
 const HEARTBEATS: u32 = 4;
 
 /// The flags of a cluster.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Cluster")]
 pub(super) struct ClusterArgs {
-    /// The name of this server in its cluster
+    /// The name of this node in its Raft cluster
     #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
     node_name: Option<String>,
 
-    /// Found a cluster with these servers, all started with the same list: a=log-a:8401,b=log-b:8401,c=log-c:8401
+    /// Bootstrap a cluster with these initial voters, all started with the same list:
+    /// a=log-a:8401,b=log-b:8401,c=log-c:8401
     ///
-    /// The addresses are those of --peer-addr. Once the cluster has begun, the list only helps to find the others again.
+    /// The addresses are those of --peer-addr. After bootstrap, the list is only used to discover peers.
     #[arg(long, env = "PROGLOG_INITIAL_NODES", value_name = "NAME=HOST:PORT,...")]
     #[arg(value_delimiter = ',', value_parser = Peer::parse)]
     initial_nodes: Vec<Peer>,
 
-    /// Join the cluster of these servers, and get its log: log-a:8401,log-b:8401
+    /// Join the cluster of these nodes as a learner, and replicate its log: log-a:8401,log-b:8401
     ///
-    /// The new server has no vote until `proglog cluster add` or `replace` gives it one, or --vote does. Beside
-    /// --initial-nodes, this is for servers that aren't in that list. So all can be started with the same line.
+    /// The new node doesn't vote until `proglog cluster add`, `replace` or --vote promotes it. With
+    /// --initial-nodes, this applies only to nodes that aren't in that list, so all nodes can share one command line.
     #[arg(long, env = "PROGLOG_JOIN", value_name = "HOST:PORT,...")]
     #[arg(value_delimiter = ',', value_parser = parse_address)]
     join: Vec<String>,
 
-    /// Take a vote once this server has joined and has the log, without `proglog cluster add`
+    /// Become a voter once this node has joined and caught up, without `proglog cluster add`
     ///
-    /// A node that has lost its disk takes its old vote back, without `proglog cluster replace`. It isn't ready before it
-    /// votes.
+    /// A node that has lost its disk takes its old vote back, without `proglog cluster replace`. It isn't ready before
+    /// it votes.
     #[arg(long)]
     vote: bool,
 
-    /// Where the other servers reach this one [default: its address in --initial-nodes, or 127.0.0.1:8401]
+    /// Where peers reach this node [default: its address in --initial-nodes, or 127.0.0.1:8401]
     ///
-    /// For servers on other machines, use an address of this one, or 0.0.0.0:8401 for all that it has.
+    /// For peers on other machines, use an address of this one, or 0.0.0.0:8401 for all that it has.
     #[arg(long, env = "PROGLOG_PEER_ADDR", value_name = "HOST:PORT")]
     #[arg(value_parser = ListenAddress::parse)]
     peer_addr: Option<ListenAddress>,
 
-    /// Where the other servers reach this one, if not at --peer-addr
+    /// Where peers reach this node, if not at --peer-addr
     #[arg(long, env = "PROGLOG_ADVERTISE_PEER", value_name = "HOST:PORT", value_parser = parse_address)]
     advertise_peer: Option<String>,
 
-    /// This server's certificate for the others (PEM); turns mutual TLS on between servers
+    /// This node's peer certificate (PEM); turns on mutual TLS between nodes
     #[arg(long, env = "PROGLOG_PEER_TLS_CERT", value_name = "FILE")]
     peer_tls_cert: Option<PathBuf>,
 
@@ -76,11 +78,11 @@ pub(super) struct ClusterArgs {
     #[arg(long, env = "PROGLOG_PEER_TLS_KEY", value_name = "FILE")]
     peer_tls_key: Option<PathBuf>,
 
-    /// The authorities that sign the certificates of the cluster's servers, and of nobody else (PEM)
+    /// The CAs that sign the certificates of the cluster's nodes, and no others (PEM)
     #[arg(long, env = "PROGLOG_PEER_TLS_CA", value_name = "FILE")]
     peer_tls_ca: Option<PathBuf>,
 
-    /// How long the others wait for a silent leader before they elect another one, at least
+    /// Raft election timeout: the minimum time without a heartbeat before followers elect a new leader
     ///
     /// Failover takes up to twice this time. It has to be at least five times the round trip between nodes.
     #[arg(
@@ -93,12 +95,12 @@ pub(super) struct ClusterArgs {
     election_timeout: Duration,
 }
 
-/// A server of a cluster before it listens.
+/// A node before it listens.
 pub(super) struct ClusterNode<'a> {
     args: &'a ClusterArgs,
     name: String,
     seeds: Seeds,
-    /// Its own address in the list of founders, or as its cluster knows it.
+    /// Its own address among the initial voters, or in the stored membership.
     listed: Option<String>,
     tls: Option<PeerTls>,
 }
@@ -130,7 +132,7 @@ impl ClusterArgs {
         }
         if !is_member && !self.initial_nodes.is_empty() && !self.founds() {
             let name = self.node_name.as_deref().unwrap_or_default();
-            tracing::info!(target: CLUSTER, "{name} isn't in --initial-nodes, so it joins a cluster that is there");
+            tracing::info!(target: CLUSTER, "{name} isn't in --initial-nodes, so it joins an existing cluster");
         }
         let (name, seeds, listed) = match known.filter(|_| !has_others) {
             Some(known) => {
@@ -162,14 +164,14 @@ impl ClusterArgs {
         Ok(())
     }
 
-    /// Whether this server is one of those that begin the cluster.
+    /// Whether this node is an initial voter.
     fn founds(&self) -> bool {
         let is_listed =
             || self.initial_nodes.iter().any(|peer| Some(&peer.name) == self.node_name.as_ref());
         self.join.is_empty() || is_listed()
     }
 
-    /// The name, where to look for the others, and the server's own address in the list of founders.
+    /// The node's name, its seeds, and its own address among the initial voters.
     fn among_others(&self) -> Result<(String, Seeds, Option<String>), Failure> {
         let name = self.node_name.clone().unwrap_or_default();
         if !self.founds() {
@@ -196,15 +198,15 @@ impl ClusterArgs {
     }
 }
 
-/// Checks that the list of founders has this server once, and no name or address twice.
+/// Checks that the initial voters include this node once, and no name or address twice.
 fn check_list(peers: &[Peer], name: &str) -> Result<(), Failure> {
     for (number, peer) in peers.iter().enumerate() {
         let others = &peers[..number];
         if others.iter().any(|other| other.name == peer.name || other.address == peer.address) {
             let message =
-                format!("--initial-nodes has {peer} and another server with its name or address");
+                format!("--initial-nodes has {peer} and another node with its name or address");
             return Err(
-                Failure::usage(message).hint("give each server a name and an address of its own")
+                Failure::usage(message).hint("give each node a name and an address of its own")
             );
         }
     }
@@ -212,17 +214,17 @@ fn check_list(peers: &[Peer], name: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let names = peers.iter().map(|peer| &peer.name[..]).collect::<Vec<_>>().join(", ");
-    let message = format!("--initial-nodes doesn't list this server, {name}, but {names}");
+    let message = format!("--initial-nodes doesn't list this node, {name}, but {names}");
     Err(Failure::usage(message)
-        .hint("use one of these names for --node-name, or add this server to all lists"))
+        .hint("use one of these names for --node-name, or add this node to all lists"))
 }
 
-/// The failure for a list of founders that has one server. If that one lost its disk, the same line would found a second
-/// cluster beside the servers that have joined the first.
+/// The failure for a single initial voter. If it lost its disk, the same command line would bootstrap a second
+/// cluster beside the nodes that joined the first: split brain.
 fn alone(dir: &Path, only: &Peer) -> Failure {
-    let message = format!("--initial-nodes lists one server only, {only}");
+    let message = format!("--initial-nodes lists one node only, {only}");
     Failure::usage(message).hint(format!(
-        "list all servers that begin the cluster, or use --join if there is one; for a cluster of one, run `proglog -d {} \
+        "list all initial voters, or use --join if there is one; for a cluster of one, run `proglog -d {} \
          cluster init --node-name {}` once, and start it without --initial-nodes",
         dir.display(),
         only.name
@@ -237,7 +239,7 @@ impl ClusterNode<'_> {
         parsed.map_err(Failure::usage)
     }
 
-    /// The port for peers may be reached from other machines if it is encrypted, or the user says that this is all right.
+    /// The port for peers may be reached from other machines if it is encrypted, or with `--insecure`.
     pub(super) fn look_up<'a>(
         &self,
         address: &'a ListenAddress,
@@ -279,7 +281,7 @@ impl ClusterNode<'_> {
     }
 }
 
-/// Parses a time that leaves room for several heartbeats and for a slow disk.
+/// Parses a time long enough for several heartbeats and for a slow disk.
 fn parse_election_timeout(text: &str) -> Result<Duration, String> {
     const SHORTEST: Duration = Duration::from_millis(300);
     let parsed = parse_duration(text)?;
@@ -317,10 +319,10 @@ mod tests {
             ("--peer-addr 127.0.0.1:8401", "--initial-nodes or --join"),
             ("--initial-nodes a=h:1,b=i:1", "--node-name"),
             ("--join h:1", "--node-name"),
-            ("--node-name c --initial-nodes a=h:1,b=i:1", "doesn't list this server, c, but a, b"),
+            ("--node-name c --initial-nodes a=h:1,b=i:1", "doesn't list this node, c, but a, b"),
             ("--node-name a --initial-nodes a=h:1,a=i:1", "its name or address"),
             ("--node-name a --initial-nodes a=h:1,b=h:1", "its name or address"),
-            ("--node-name a --initial-nodes a=h:1", "one server only"),
+            ("--node-name a --initial-nodes a=h:1", "one node only"),
             ("--node-name a --join h:1 --peer-tls-cert c", "--peer-tls-key"),
         ] {
             let failure = parse(words).to_node(Path::new("nowhere"), 0).err().expect(words);

@@ -1,4 +1,4 @@
-//! How full the disk may get before a server refuses appends.
+//! How full the disk may get before a server rejects appends.
 
 use clap::Args;
 
@@ -8,13 +8,13 @@ use crate::service::Watermarks;
 /// The value of `--disk-high` that turns the limits off.
 const OFF: u8 = 100;
 
-/// When appends stop and when they go on.
+/// The disk watermarks at which appends stop and resume.
 #[derive(Args, Clone, Debug)]
 pub(super) struct DiskArgs {
-    /// Refuse appends once the disk is this full; 100 turns that off
+    /// Reject appends once the disk is this full; 100 turns that off
     ///
     /// In percent of the file system that holds the log, as df shows it. Reads, truncation and retention
-    /// go on.
+    /// continue.
     #[arg(long, env = "PROGLOG_DISK_HIGH", value_name = "PERCENT", default_value = "95")]
     #[arg(value_parser = parse_percent)]
     disk_high: u8,
@@ -33,7 +33,7 @@ impl DiskArgs {
         Watermarks::new(self.disk_high, self.disk_low).map(Some).map_err(|_| {
             let (high, low) = (self.disk_high, self.disk_low);
             Failure::usage(format!("--disk-low {low} is not below --disk-high {high}"))
-                .hint("appends stop at --disk-high and go on below --disk-low; --disk-high 100 turns both off")
+                .hint("appends stop at --disk-high and resume below --disk-low; --disk-high 100 turns both off")
         })
     }
 }

@@ -9,8 +9,8 @@ use super::address::{ListenAddress, is_private};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 
-/// The number of connections that the system keeps until the server accepts them. The usual 128 are too few for a
-/// client that opens 1,000 at once: the rest is dropped, and tried again after a second or more.
+/// The listen backlog. The usual 128 are too few for a
+/// client that opens 1,000 at once: the rest is dropped, and retried after a second or more.
 const MAX_PENDING: u32 = 4096;
 
 /// Which addresses a server may listen on.
@@ -18,9 +18,9 @@ const MAX_PENDING: u32 = 4096;
 pub(super) enum Exposure {
     /// Only addresses that no other machine can reach.
     Private,
-    /// Only addresses that no other machine can reach, since servers of a cluster talk there without encryption.
+    /// Only addresses that no other machine can reach, since peer traffic there is unencrypted.
     PrivatePeers,
-    /// Any address: connections are encrypted, and clients have to log in.
+    /// Any address: connections are encrypted, and clients have to authenticate.
     Protected,
     /// Any address, because of `--insecure`.
     Insecure,
@@ -84,22 +84,22 @@ fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(MAX_PENDING)
 }
 
-/// Refuses a name that other machines can reach, unless the server is protected or `--insecure` is given.
+/// Rejects a name that other machines can reach, unless the server is protected or `--insecure` is given.
 fn allow_public(name: &ListenAddress, exposure: Exposure) -> Result<(), Failure> {
     match exposure {
         Exposure::Protected => {}
         Exposure::Insecure => tracing::warn!(
-            "INSECURE: {name} can be reached from other machines; without encryption and a login \
+            "INSECURE: {name} can be reached from other machines; without encryption and authentication \
              anyone there can read and append"
         ),
         Exposure::OnlyHealth => tracing::warn!(
             "{name} can be reached from other machines; anyone there can see this server's health and metrics \
-             without a login, but no records"
+             without authentication, but no records"
         ),
         Exposure::PrivatePeers => {
             let message = format!(
-                "{name} can be reached from other machines, and anyone there could read, append and remove servers: \
-                 encryption between the servers is missing"
+                "{name} can be reached from other machines, and anyone there could read, append and remove nodes: \
+                 encryption between the nodes is missing"
             );
             return Err(Failure::usage(message).hint(
                 "add --peer-tls-cert, --peer-tls-key and --peer-tls-ca; or use --insecure if the network is trusted",
@@ -108,7 +108,7 @@ fn allow_public(name: &ListenAddress, exposure: Exposure) -> Result<(), Failure>
         Exposure::Private => {
             let message = format!(
                 "{name} can be reached from other machines, and anyone there could read and \
-                 append: encryption or a login is missing"
+                 append: encryption or authentication is missing"
             );
             return Err(Failure::usage(message).hint(
                 "add --tls-cert and --tls-key, and --tls-client-ca or --token-key; or listen on 127.0.0.1 behind a \
@@ -130,7 +130,7 @@ mod tests {
     async fn many_connections_at_once_are_kept_until_they_are_taken() {
         let listener = listen(&[([127, 0, 0, 1], 0).into()]).expect("a port");
         let address = listener.local_addr().expect("an address");
-        // They are never accepted, so one that was dropped would be tried again until the timeout.
+        // They are never accepted, so one that was dropped would be retried until the timeout.
         let connect = |_| TcpStream::connect_timeout(&address, Duration::from_secs(5));
         let connected: Result<Vec<_>, _> = (0..300).map(connect).collect();
         assert_eq!(connected.expect("all are kept").len(), 300);

@@ -1,4 +1,4 @@
-//! What the directory says about its server, so that `serve` needs no flags for what is known.
+//! The node identity stored in the directory, so that `serve` needs no flags for it.
 
 use std::path::Path;
 
@@ -9,14 +9,14 @@ use crate::cli::system::log_dir::is_log;
 use crate::cluster::{Membership, Peer};
 use crate::log::LogError;
 
-/// The server of a cluster that the directory belongs to, if it belongs to one.
+/// The node that the directory belongs to, if any.
 pub(super) struct KnownServer {
-    /// Its name, and its address for the others. `None` if it isn't among the members that it knows.
+    /// Its name and peer address. `None` if it isn't in the stored membership.
     pub(super) peer: Option<Peer>,
 }
 
 impl KnownServer {
-    /// Looks at the directory. Refuses another name than the one that the server has in its cluster.
+    /// Reads the directory. Rejects a name that differs from the stored one.
     pub(super) fn of(dir: &Path, name: Option<&String>) -> Result<Option<KnownServer>, Failure> {
         let peer = match Membership::of(dir) {
             Ok(Some(membership)) => membership.server,
@@ -27,25 +27,25 @@ impl KnownServer {
             ) => {
                 return Err(Failure::from(&error));
             }
-            // Whoever opens the log meets the same error.
+            // Opening the log reports the same error.
             Ok(None) | Err(_) => return Ok(None),
         };
         if let (Some(Peer { name, .. }), Some(other)) = (&peer, name)
             && name != other
         {
-            let message = format!("{} belongs to the server {name}, not to {other}", dir.display());
+            let message = format!("{} belongs to the node {name}, not to {other}", dir.display());
             return Err(Failure::new(Exit::Usage, "usage", message)
                 .hint(format!("use --node-name {name}, or name another directory with --dir")));
         }
         Ok(Some(KnownServer { peer }))
     }
 
-    /// The name and the address of a server that is started without the others.
+    /// The name and the address of a node that is started without seeds.
     pub(super) fn alone(self, dir: &Path) -> Result<Peer, Failure> {
         self.peer.ok_or_else(|| {
             let dir = dir.display();
             let message =
-                format!("the server of {dir} isn't yet among the members of a cluster that it knows");
+                format!("the node in {dir} isn't yet a member of a cluster");
             Failure::usage(message).hint(format!(
                 "start it as before, with --node-name, and with --initial-nodes or --join; if that cluster never began, \
                  `proglog -d {dir} cluster forget` lets it find another one"
@@ -54,7 +54,7 @@ impl KnownServer {
     }
 }
 
-/// The failure for a server that is named, but has neither a cluster nor others to find one with.
+/// The failure for a named node that has neither a cluster nor seeds.
 pub(super) fn no_cluster(dir: &Path, name: Option<&String>) -> Failure {
     let (place, name) = (dir.display(), name.map_or("NAME", |name| name));
     if is_log(dir) {
@@ -62,7 +62,7 @@ pub(super) fn no_cluster(dir: &Path, name: Option<&String>) -> Failure {
         return Failure::usage(message).hint(bring_over(dir, name));
     }
     let message =
-        "a server of a cluster needs --initial-nodes or --join, since its directory is empty";
+        "a cluster node needs --initial-nodes or --join, since its directory is empty";
     Failure::usage(message).hint(format!(
         "if the cluster exists, name one of its nodes with --join. For a new one, list all nodes, this one included, as in \
          a=log-a:8401,b=log-b:8401; for a new cluster of one, run `proglog -d {place} cluster init --node-name {name}` first"

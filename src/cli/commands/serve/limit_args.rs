@@ -27,7 +27,7 @@ pub(super) struct LimitArgs {
     #[arg(value_parser = parse_positive)]
     max_connections_per_address: Option<u64>,
 
-    /// Streams at a time on one gRPC connection, such as followers; further ones are refused
+    /// Streams at a time on one gRPC connection, such as tailing readers; further ones are rejected
     #[arg(long, env = "PROGLOG_MAX_STREAMS", value_name = "N", default_value = "1024")]
     #[arg(value_parser = parse_positive)]
     max_streams: u64,
@@ -86,7 +86,7 @@ pub(super) struct LimitArgs {
     #[arg(default_value = "30s", value_parser = parse_duration)]
     keep_alive_interval: Duration,
 
-    /// How long the client has to answer that check
+    /// How long the client has to acknowledge that keepalive ping
     #[arg(long, env = "PROGLOG_KEEP_ALIVE_TIMEOUT", value_name = "DURATION")]
     #[arg(default_value = "20s", value_parser = parse_duration)]
     keep_alive_timeout: Duration,

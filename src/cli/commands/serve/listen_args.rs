@@ -27,16 +27,16 @@ pub(super) struct ListenArgs {
 
     /// Where gRPC also listens, for clients outside of the servers' network, who are told other addresses
     ///
-    /// Behind load balancers or port forwarding, servers have one address inside and another one outside. `GetServers`
-    /// answers here with those of --advertise-external-grpc.
+    /// Behind load balancers or port forwarding, servers have one address inside and another one outside. On this port,
+    /// `GetServers` returns those of --advertise-external-grpc.
     #[arg(long, env = "PROGLOG_EXTERNAL_GRPC_ADDR", value_name = "HOST:PORT")]
     #[arg(value_parser = ListenAddress::parse, requires = "advertise_external_grpc")]
     external_grpc_addr: Option<ListenAddress>,
 
-    /// Where /livez, /startupz, /readyz and /metrics are served without TLS and login, such as 127.0.0.1:8402
+    /// Where /livez, /startupz, /readyz and /metrics are served without TLS or authentication, such as 127.0.0.1:8402
     ///
     /// For a kubelet, load balancers and Prometheus, which have no certificate for the other ports. Everybody who can
-    /// connect sees health and metrics, but no records. Probes are answered until the log is closed.
+    /// connect sees health and metrics, but no records. Probes are served until the log is closed.
     #[arg(long, env = "PROGLOG_HEALTH_ADDR", value_name = "HOST:PORT")]
     #[arg(value_parser = ListenAddress::parse)]
     health_addr: Option<ListenAddress>,
@@ -85,12 +85,12 @@ pub(super) struct Ports {
     pub(super) external_grpc: Option<TcpListener>,
     /// The listener of `--health-addr`.
     pub(super) probes: Option<TcpListener>,
-    /// That for the other servers of a cluster.
+    /// The listener of `--peer-addr`.
     pub(super) peers: Option<TcpListener>,
 }
 
 impl ListenArgs {
-    /// Looks the addresses up, and refuses those that `exposure` forbids.
+    /// Looks the addresses up, and rejects those that `exposure` forbids.
     pub(super) fn look_up(&self, exposure: Exposure) -> Result<Interfaces<'_>, Failure> {
         let health = |address| Interface::new("--health-addr", address, Exposure::OnlyHealth);
         let external = |address| Interface::new("--external-grpc-addr", address, exposure);
@@ -122,7 +122,8 @@ impl ListenArgs {
         }
     }
 
-    /// Has the server tell clients the addresses that were given for that. `external_grpc` is the listener for those outside.
+    /// Has the server tell clients the addresses that were given for that. `external_grpc` is the listener for those
+    /// outside.
     pub(super) fn advertise<L: CommitLog>(
         &self,
         mut server: Server<L>,
@@ -142,7 +143,7 @@ impl ListenArgs {
 }
 
 impl Interfaces<'_> {
-    /// How many of them take connections from clients, besides those that only ask whether the server is well.
+    /// How many of them take connections from clients, not counting the health port.
     pub(super) fn n_for_clients(&self) -> usize {
         2 + usize::from(self.external_grpc.is_some())
     }
@@ -155,7 +156,7 @@ impl Interfaces<'_> {
     }
 }
 
-/// Parses `HOST:PORT`, and refuses what no client can connect to.
+/// Parses `HOST:PORT`, and rejects what no client can connect to.
 fn parse_advertised(text: &str) -> Result<String, String> {
     if let Some((_, address)) = text.split_once("://") {
         return Err(format!("`{text}` has a scheme: use {}", address.trim_end_matches('/')));

@@ -30,7 +30,7 @@ impl LogOpener {
     }
 }
 
-/// Everything that is needed to take part in a cluster.
+/// Everything needed to start a node.
 pub(super) struct ClusterOpener {
     pub(super) listener: TcpListener,
     pub(super) config: NodeConfig,
@@ -40,7 +40,7 @@ pub(super) struct ClusterOpener {
 }
 
 impl ClusterOpener {
-    /// Returns once this server belongs to a cluster, which may take until the others are there.
+    /// Returns once this node has bootstrapped or joined a cluster, which may wait for its peers.
     async fn run(self) -> anyhow::Result<Node> {
         let (dir, marks) = (self.config.dir.clone(), self.disk.watermarks);
         self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
@@ -53,7 +53,7 @@ impl ClusterOpener {
     }
 }
 
-/// Everything that is needed to open a log of this machine and to start its upkeep.
+/// Everything that is needed to open a standalone log and start its background threads.
 pub(super) struct LocalOpener {
     pub(super) dir: PathBuf,
     pub(super) config: LogConfig,
@@ -70,14 +70,14 @@ impl LocalOpener {
         })?
     }
 
-    /// Opens the log, even if it is damaged: the sound records are served.
+    /// Opens the log, even if it is damaged: the intact records are served.
     fn open(self) -> anyhow::Result<LocalLog> {
         let max_waiting_bytes = self.config.max_waiting_bytes;
         let log = Log::open(&self.dir, self.config)?;
         if let Some(refusal) = log.refusal() {
             // This is an error, so that it is printed even with --quiet.
             tracing::error!(
-                "READ-ONLY: {refusal}; records are served, appends are answered with 503; stop the server and run \
+                "READ-ONLY: {refusal}; records are served, appends are rejected with 503; stop the server and run \
                  `proglog repair` to see what can be done"
             );
             for corruption in &log.recovery().damage {
@@ -90,7 +90,7 @@ impl LocalOpener {
         let log = LocalLog::start_metered(log, &config, &self.metrics)
             .map_err(|error| failed("start the storage thread", &error))?;
         keep_up(&log, self.disk, self.retention)
-            .map_err(|error| failed("start the threads for upkeep", &error))?;
+            .map_err(|error| failed("start the background threads", &error))?;
         Ok(log)
     }
 }

@@ -1,4 +1,4 @@
-//! The port of `--health-addr`. It answers probes from before the log is opened until it is closed.
+//! The port of `--health-addr`. It serves probes from before the log is opened until it is closed.
 
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -6,14 +6,14 @@ use tokio::task::JoinHandle;
 use crate::server::{self, Server, Shutdown, ShutdownTrigger};
 use crate::service::CommitLog;
 
-/// The port, while it answers. Dropping it closes it, too.
+/// The port, while it is open. Dropping it closes it, too.
 pub(super) struct ProbePort {
     end: ShutdownTrigger,
     serving: JoinHandle<()>,
 }
 
 impl ProbePort {
-    /// Starts to answer on `listener`. `/readyz` refuses once `shutdown` is requested.
+    /// Starts serving on `listener`. `/readyz` fails once `shutdown` is requested.
     pub(super) fn start<L: CommitLog>(
         server: Server<L>,
         listener: TcpListener,
@@ -24,7 +24,7 @@ impl ProbePort {
         ProbePort { end: trigger, serving }
     }
 
-    /// Closes the port when the probes that are being answered are finished.
+    /// Closes the port once the probes in flight have finished.
     pub(super) async fn close(self) {
         self.end.request();
         if let Err(error) = self.serving.await {

@@ -1,4 +1,4 @@
-//! Flags for encryption, logins and permissions, and the files that they name.
+//! Flags for TLS, authentication and authorization, and the files that they name.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use crate::security::{
 };
 use crate::server::Protection;
 
-/// Encryption, logins and permissions.
+/// TLS, authentication and authorization.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Security")]
 pub(super) struct SecurityArgs {
-    /// The server's certificate, and those between it and its authority (PEM); turns TLS on
+    /// The server's certificate, followed by its intermediate CAs (PEM); turns TLS on
     #[arg(long, env = "PROGLOG_TLS_CERT", value_name = "FILE")]
     tls_cert: Option<PathBuf>,
 
@@ -27,11 +27,11 @@ pub(super) struct SecurityArgs {
     #[arg(long, env = "PROGLOG_TLS_KEY", value_name = "FILE")]
     tls_key: Option<PathBuf>,
 
-    /// Accept only clients with a certificate from these authorities (PEM): mutual TLS
+    /// Accept only clients with a certificate from these CAs (PEM): mutual TLS
     #[arg(long, env = "PROGLOG_TLS_CLIENT_CA", value_name = "FILE")]
     tls_client_ca: Option<PathBuf>,
 
-    /// Accept bearer tokens that this key verifies: PEM, JWKS or a secret; repeatable
+    /// Accept bearer tokens (JWT) that this key verifies: PEM, JWKS or a secret; repeatable
     #[arg(long, env = "PROGLOG_TOKEN_KEY", value_name = "FILE")]
     token_key: Vec<PathBuf>,
 
@@ -43,7 +43,7 @@ pub(super) struct SecurityArgs {
     #[arg(long, env = "PROGLOG_TOKEN_ISSUER", value_name = "NAME")]
     token_issuer: Option<String>,
 
-    /// Who may do what: one rule per line, such as `p, root, *, produce`
+    /// The ACL policy: one rule per line, such as `p, root, *, produce`
     #[arg(long, env = "PROGLOG_ACL_POLICY_FILE", value_name = "FILE")]
     acl_policy_file: Option<PathBuf>,
 
@@ -57,8 +57,8 @@ pub(super) struct SecurityArgs {
 
     /// Another host name by which HTTP clients reach the server, such as that of a proxy; repeatable
     ///
-    /// Web pages of that host may send requests. Other clients need it only if the server listens for this machine alone
-    /// and without a login.
+    /// Web pages of that host may send requests. Other clients need it only if the server listens for this machine
+    /// alone and without authentication.
     #[arg(long, env = "PROGLOG_HTTP_NAME", value_name = "NAME", value_parser = parse_host_name)]
     pub(super) http_name: Vec<String>,
 
@@ -69,7 +69,7 @@ pub(super) struct SecurityArgs {
 }
 
 impl SecurityArgs {
-    /// Whether connections are encrypted and clients have to log in, so that other machines may reach the server.
+    /// Whether connections are encrypted and clients have to authenticate, so that other machines may reach the server.
     pub(super) fn is_protected(&self) -> bool {
         self.tls_cert.is_some() && self.tls_key.is_some() && self.knows_callers()
     }
@@ -96,7 +96,7 @@ impl SecurityArgs {
     pub(super) fn load(&self) -> Result<Protection, Failure> {
         self.check_pairs()?;
         if self.acl_policy_file.is_some() && !self.knows_callers() {
-            let message = "--acl-policy-file alone lets nobody in, because no client can log in";
+            let message = "--acl-policy-file alone lets nobody in, because no client can authenticate";
             return Err(Failure::usage(message).hint("add --tls-client-ca or --token-key"));
         }
         let guard = Guard::new(GuardConfig {

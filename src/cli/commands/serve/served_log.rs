@@ -1,4 +1,4 @@
-//! The log that `serve` offers: that of this machine alone, or that of a cluster.
+//! The log that `serve` offers: standalone or replicated.
 
 use crate::cluster::{ClusterLog, Node};
 use crate::service::{

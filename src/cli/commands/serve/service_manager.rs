@@ -37,9 +37,9 @@ pub(super) struct Notifier(Option<Arc<Manager>>);
 struct Manager {
     socket: UnixDatagram,
     address: SocketAddr,
-    /// How often the manager expects a sign of life.
+    /// How often the manager expects a heartbeat.
     watchdog: Option<Duration>,
-    /// Whether the manager was notified that requests are answered.
+    /// Whether the manager was notified that the server is ready.
     is_ready: AtomicBool,
 }
 
@@ -56,7 +56,7 @@ impl Notifier {
         }
     }
 
-    /// Reports that requests are answered from now on.
+    /// Reports that the server is ready from now on.
     pub(super) fn ready(&self) {
         if let Some(manager) = &self.0 {
             manager.is_ready.store(true, Ordering::Relaxed);
@@ -75,7 +75,7 @@ impl Notifier {
     }
 
     /// Reports that files are being read again, until [`reloaded`](Notifier::reloaded) is called. To the manager, both
-    /// messages mean that requests are answered, so they are sent only if that is so.
+    /// messages mean that the server is ready, so they are sent only if that is so.
     pub(super) fn reloading(&self) {
         if !self.is_ready() {
             return;
@@ -98,8 +98,8 @@ impl Notifier {
         self.0.as_ref().is_some_and(|manager| manager.is_ready.load(Ordering::Relaxed))
     }
 
-    /// Reports the progress of recovery, and asks for more time whenever there is some. A server that waits for its cluster
-    /// may wait as long as the others take. Never returns.
+    /// Reports the progress of recovery, and asks for more time whenever there is some. A server that waits for its
+    /// cluster may wait as long as the others take. Never returns.
     pub(super) async fn recovery(&self, progress: &ProgressNote) -> Infallible {
         self.status("opening the log");
         let mut last = RecoveryProgress::default();
@@ -129,7 +129,7 @@ impl Notifier {
         self.send(|| Ok("STOPPING=1\nSTATUS=stopping".into()));
     }
 
-    /// Sends a sign of life twice in each period of the watchdog. As this is a task, it also proves that the runtime
+    /// Sends a heartbeat twice in each period of the watchdog. As this is a task, it also proves that the runtime
     /// still gets to its tasks, such as those of requests. Returns only if there is no watchdog.
     pub(super) async fn watchdog(self) {
         let Some(period) = self.0.as_ref().and_then(|manager| manager.watchdog) else { return };

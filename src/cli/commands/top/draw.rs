@@ -1,4 +1,4 @@
-//! Draws the screen: rows from the top down, as many as there is room for.
+//! Draws the screen: rows from the top down, as many as fit.
 
 use std::collections::VecDeque;
 
@@ -84,7 +84,7 @@ struct Screen<'a, 'b> {
 }
 
 impl Screen<'_, '_> {
-    /// Takes the next rows, if there is room for them.
+    /// Takes the next rows, if they fit.
     fn take(&mut self, height: u16) -> Option<Rect> {
         if height == 0 || self.rest.height < height {
             return None;
@@ -193,7 +193,7 @@ impl Screen<'_, '_> {
         self.row(name, format!("{p50:>10}  {p99:>10}"));
     }
 
-    /// Draws the rates and their histories in the room that is left.
+    /// Draws the rates and their histories in the remaining space.
     fn flows(&mut self, view: &View, rates: Option<&Rates>, has_reads: bool) {
         self.blank();
         let n_flows = if has_reads { 2 } else { 1 };

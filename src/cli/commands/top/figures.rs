@@ -1,4 +1,4 @@
-//! Formats figures for people. A dash stands for an unknown value.
+//! Formats numbers for people. A dash stands for an unknown value.
 
 use crate::cli::reporting::output::{binary_bytes, grouped};
 

@@ -12,7 +12,7 @@ pub(super) const STARTING: &str = "starting";
 #[derive(Clone, Debug)]
 pub(super) struct Sample {
     pub(super) at: Instant,
-    /// The server that has answered: one of several, if several are watched.
+    /// The server that responded: one of several, if several are watched.
     pub(super) address: Option<String>,
     pub(super) health: Health,
     pub(super) lowest: u64,
@@ -49,11 +49,11 @@ pub(super) struct Disk {
     /// Between 0 and 1, as `df` has it.
     pub(super) used_ratio: f64,
     pub(super) free_bytes: u64,
-    /// The share from which on appends are refused.
+    /// The share from which on appends are rejected.
     pub(super) high_ratio: Option<f64>,
 }
 
-/// Figures that only a server's metrics have.
+/// Values that only a server's metrics have.
 #[derive(Clone, Debug)]
 pub(super) struct ServerFigures {
     pub(super) read: Counters,
@@ -71,7 +71,7 @@ impl Health {
         Health { word, detail: None, is_good: true }
     }
 
-    /// The state of a server. `refusal` is the reason if it refuses appends.
+    /// The state of a server. `refusal` is the reason if it rejects appends.
     pub(super) fn of_server(refusal: Option<String>) -> Health {
         match refusal {
             None => Health::good("ready"),

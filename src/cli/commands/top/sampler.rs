@@ -1,4 +1,4 @@
-//! Takes samples on a thread of its own, so that the user can quit while a server doesn't answer.
+//! Takes samples on a thread of its own, so that the user can quit while a server doesn't respond.
 
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread;

@@ -80,7 +80,7 @@ impl MetricValues<'_> {
     fn health(&self, about: Option<&LogDescription>) -> Option<Health> {
         let is_writable = self.value("proglog_writable")? > 0.0;
         let why = about.and_then(|about| about.refusal.as_ref()).map(|why| why.detail.clone());
-        let untold = || "appends are refused; the server's log and /readyz say why".to_owned();
+        let untold = || "appends are rejected; the server's log and /readyz say why".to_owned();
         Some(Health::of_server((!is_writable).then(|| why.unwrap_or_else(untold))))
     }
 

@@ -19,7 +19,7 @@ pub(super) enum WatchTarget {
 }
 
 impl WatchTarget {
-    /// Shows the server that has answered in the place of a list of them.
+    /// Replaces a list of servers with the one that responded.
     pub(super) fn note_answer(&mut self, answering: Option<&String>) {
         if let (WatchTarget::Http(shown) | WatchTarget::Grpc(shown), Some(answering)) =
             (self, answering)

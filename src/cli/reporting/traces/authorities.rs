@@ -1,4 +1,4 @@
-//! Finds the file with the certificates of the authorities that the system trusts.
+//! Finds the file with the system's trusted CA certificates.
 
 use std::path::{Path, PathBuf};
 
@@ -21,6 +21,6 @@ pub(super) fn of_system() -> Result<PathBuf, String> {
     }
     let found = FILES.iter().map(Path::new).find(|path| path.is_file());
     found.map(Path::to_owned).ok_or_else(|| {
-        "the system has no file of trusted authorities; name one in OTEL_EXPORTER_OTLP_CERTIFICATE".into()
+        "the system has no CA bundle; name one in OTEL_EXPORTER_OTLP_CERTIFICATE".into()
     })
 }

@@ -8,8 +8,8 @@ use crate::cli::commands::append::batch::BatchLimits;
 use crate::cli::commands::append::tally::Tally;
 use crate::log::{Appended, Durability, LogError, Offset};
 
-/// Keeps each batch it was given; refuses records of more than 9 bytes, can't sync `unsynced`, and loses the
-/// answer to `lost`.
+/// Keeps each batch it was given; rejects records of more than 9 bytes, can't sync `unsynced`, and loses the
+/// response to `lost`.
 #[derive(Default)]
 struct Memory {
     batches: RefCell<Vec<Vec<String>>>,
@@ -78,7 +78,7 @@ fn run(format: InputFormat, limits: (u64, u64), expect: Option<u64>, events: Vec
 
 fn feed(sender: &SyncSender<Event>, events: Vec<Event>) {
     for event in events {
-        assert!(sender.send(event).is_ok(), "the channel has room for all");
+        assert!(sender.send(event).is_ok(), "the channel has capacity for all");
     }
 }
 
@@ -159,7 +159,7 @@ fn an_unknown_outcome_says_how_to_go_on() {
     let run = run(InputFormat::Line, (2, 100), None, stdin(&lines, Event::End));
     let failure = failure(&run);
     assert_eq!((failure.exit, &*failure.code), (Exit::Failed, "outcome_unknown"));
-    let hint = failure.hint.as_deref().expect("a way to go on");
+    let hint = failure.hint.as_deref().expect("a hint to resume");
     let way_on = "only the input from line 3 of standard input on, with `--expect-offset 2`";
     assert!(hint.contains(way_on), "{hint}");
     assert_eq!((&failure.fields["line"], &failure.fields["appended"]), (&3.into(), &2.into()));
@@ -180,7 +180,7 @@ fn a_batch_that_could_not_be_synced_is_not_appended_twice() {
             Event::End,
         ];
         let run = run(InputFormat::Line, (2, 100), None, events);
-        let hint = failure(&run).hint.as_deref().expect("a way to go on");
+        let hint = failure(&run).hint.as_deref().expect("a hint to resume");
         assert!(hint.contains(way_on), "{hint}");
     }
 }

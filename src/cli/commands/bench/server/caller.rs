@@ -116,6 +116,6 @@ pub(super) async fn connect(server: &str) -> Result<LogCalls, Failure> {
 }
 
 fn failed(status: &Status) -> Failure {
-    let message = format!("the server answered {:?}: {}", status.code(), status.message());
+    let message = format!("the server responded with {:?}: {}", status.code(), status.message());
     Failure::new(Exit::Failed, "refused", message)
 }

@@ -56,7 +56,7 @@ impl Poster {
             return Ok(self.value.len());
         }
         let text = String::from_utf8_lossy(&body);
-        let message = format!("the server answered {status}: {}", text.trim_end());
+        let message = format!("the server responded with {status}: {}", text.trim_end());
         Err(Failure::new(Exit::Failed, "refused", message).into())
     }
 }

@@ -1,4 +1,4 @@
-//! Prints the figures of a server: with one client, with many, and for comparison the time that this machine's disk
+//! Prints the results for a server: with one client, with many, and for comparison the time that this machine's disk
 //! takes to sync.
 
 use std::io::{self, Write};
