@@ -48,11 +48,11 @@ fn parse(words: &[OsString]) -> anyhow::Result<Cli> {
 /// Tries to understand a command line that clap rejects. A guess that only reads and has one meaning is run; any other
 /// is suggested in the error.
 fn guess(words: &[OsString], error: anyhow::Error) -> anyhow::Result<Cli> {
-    let Some(refusal) = error.downcast_ref::<clap::Error>() else { return Err(error) };
-    if !matches!(refusal.kind(), ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand) {
+    let Some(rejection) = error.downcast_ref::<clap::Error>() else { return Err(error) };
+    if !matches!(rejection.kind(), ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand) {
         return Err(error);
     }
-    if let Some(failure) = missing::failure(refusal) {
+    if let Some(failure) = missing::failure(rejection) {
         return Err(failure.into());
     }
     match Guess::of(command(), words) {
@@ -65,7 +65,7 @@ fn guess(words: &[OsString], error: anyhow::Error) -> anyhow::Result<Cli> {
             Ok(cli)
         }
         Some(guess) if command().try_get_matches_from(guess.to_words()).is_ok() => {
-            Err(usage_failure(refusal).hint(format!("use `{guess}`")).into())
+            Err(usage_failure(rejection).hint(format!("use `{guess}`")).into())
         }
         _ => Err(error),
     }

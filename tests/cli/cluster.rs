@@ -13,7 +13,7 @@ const RECOVER: &str = "cluster recover --accept-loss --yes";
 const SERVE: &str = "serve --http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0 --peer-addr 127.0.0.1:0";
 
 #[track_caller]
-fn assert_refused(said: &RunOutput, exit: i32, words: &[&str]) {
+fn assert_rejected(said: &RunOutput, exit: i32, words: &[&str]) {
     assert_eq!(said.exit, Some(exit), "{}{}", said.stdout, said.stderr);
     for word in words {
         assert!(said.stderr.contains(word), "no {word:?} in: {}", said.stderr);
@@ -33,15 +33,15 @@ fn member() -> Place {
     place.run("cluster init --node-name a").success();
     let serving = place.serve_with("--node-name a --peer-addr 127.0.0.1:0");
     append(&place, &serving, "--expect-offset 0", "one\n");
-    assert_refused(&place.run(RECOVER), 6, &["in use", "`proglog cluster status`"]);
-    assert_refused(&place.run("cluster recover"), 6, &["in use"]);
-    assert_refused(&place.run("cluster forget"), 6, &["in use"]);
+    assert_rejected(&place.run(RECOVER), 6, &["in use", "`proglog cluster status`"]);
+    assert_rejected(&place.run("cluster recover"), 6, &["in use"]);
+    assert_rejected(&place.run("cluster forget"), 6, &["in use"]);
     assert_eq!(serving.stop(Signal::TERM).0, Some(0));
     place
 }
 
 #[test]
-fn a_cluster_of_one_goes_on_as_another_cluster_with_its_records() {
+fn a_cluster_of_one_continues_as_another_cluster_with_its_records() {
     let place = member();
     let cluster = || {
         let shown = place.run("cluster recover --output json").success();
@@ -59,7 +59,7 @@ fn a_cluster_of_one_goes_on_as_another_cluster_with_its_records() {
     append(&place, &serving, "--expect-offset 1", "two\n");
     assert_eq!(serving.stop(Signal::TERM).0, Some(0));
     assert_eq!(place.run("read").success(), "one\ntwo\n");
-    assert_refused(&place.run("cluster forget"), 5, &["has begun", "2 records"]);
+    assert_rejected(&place.run("cluster forget"), 5, &["has begun", "2 records"]);
 }
 
 #[test]
@@ -67,17 +67,17 @@ fn a_damaged_file_of_a_server_is_named_and_nothing_is_changed() {
     let place = member();
     for name in ["id", "vote", "control"] {
         let path = place.log().join("raft").join(name);
-        let sound = fs::read(&path).expect("a file");
-        let mut damaged = sound.clone();
+        let intact = fs::read(&path).expect("a file");
+        let mut damaged = intact.clone();
         damaged[9] ^= 1;
         fs::write(&path, &damaged).expect("written");
         for words in ["cluster recover", RECOVER, "cluster forget"] {
-            assert_refused(&place.run(words), 3, &[&format!("raft/{name} can't be used")]);
+            assert_rejected(&place.run(words), 3, &[&format!("raft/{name} can't be used")]);
         }
-        assert_refused(&place.run(RECOVER), 3, &["If another node's directory is intact"]);
-        assert_refused(&place.run(SERVE), 3, &[&format!("raft/{name} can't be used")]);
+        assert_rejected(&place.run(RECOVER), 3, &["If another node's directory is intact"]);
+        assert_rejected(&place.run(SERVE), 3, &[&format!("raft/{name} can't be used")]);
         assert_eq!(fs::read(&path).expect("a file"), damaged);
-        fs::write(&path, &sound).expect("written");
+        fs::write(&path, &intact).expect("written");
     }
     place.run(RECOVER).success();
 }
@@ -107,7 +107,7 @@ fn remove(place: &Place, names: &[&str]) {
 /// Runs the steps that `cluster recover` prints for a damaged directory, and returns what the new cluster holds.
 fn follow_advice(place: &Place) -> String {
     let said = place.run(RECOVER);
-    assert_refused(&said, 3, &["nothing was changed", "keep it"]);
+    assert_rejected(&said, 3, &["nothing was changed", "keep it"]);
     let (saved, new) = (Place::new(), Place::new());
     let program = Path::new(env!("CARGO_BIN_EXE_proglog")).parent().expect("a directory");
     let search = format!("{}:{}", program.display(), std::env::var("PATH").expect("a path"));
@@ -147,13 +147,13 @@ fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
         remove(&place, names);
         let advice = ["don't delete the directory", "cluster replace", "cluster recover"];
         let verified = place.run("verify");
-        assert_refused(&verified, 3, &advice);
+        assert_rejected(&verified, 3, &advice);
         assert!(verified.stdout.contains(finding), "{}", verified.stdout);
         // Without flags, it must not become a standalone server.
         let started = place.run(SERVE.trim_end_matches(" --peer-addr 127.0.0.1:0"));
-        assert_refused(&started, 3, &[&[finding], &advice[..]].concat());
+        assert_rejected(&started, 3, &[&[finding], &advice[..]].concat());
         assert!(!started.stderr.contains("proglog repair"), "{}", started.stderr);
-        assert_refused(&place.run("cluster forget"), 3, &[finding]);
+        assert_rejected(&place.run("cluster forget"), 3, &[finding]);
         assert_eq!(follow_advice(&place), lines(left.into_iter()), "{names:?}");
     }
 }
@@ -166,7 +166,7 @@ fn recover_finds_a_damaged_record_that_a_start_does_not_read() {
     store[400] ^= 1;
     fs::write(&path, &store).expect("written");
     let id = fs::read(place.log().join("raft/id")).expect("a file");
-    assert_refused(&place.run("cluster recover"), 3, &["offset 21", "20.store"]);
+    assert_rejected(&place.run("cluster recover"), 3, &["offset 21", "20.store"]);
     assert_eq!(follow_advice(&place), lines((10..21).chain(22..40)));
     assert_eq!(fs::read(place.log().join("raft/id")).expect("a file"), id);
     assert_eq!(fs::read(&path).expect("a store"), store);
@@ -177,7 +177,7 @@ fn a_node_without_any_segment_is_damaged_and_not_empty() {
     let place = member();
     remove(&place, &["0.store", "0.index"]);
     for words in ["verify", "info", "read", SERVE] {
-        assert_refused(&place.run(words), 3, &["don't delete the directory"]);
+        assert_rejected(&place.run(words), 3, &["don't delete the directory"]);
     }
 }
 

@@ -74,13 +74,13 @@ fn a_file_of_a_log_leads_to_its_directory() {
 fn an_empty_directory_is_followed_until_a_log_is_started() {
     let place = Place::new();
     fs::create_dir(place.log()).expect("a directory");
-    let mut follower = place.start("read --follow -n 1");
-    let mut notes = BufReader::new(follower.stderr.take().expect("a pipe"));
+    let mut tailer = place.start("read --follow -n 1");
+    let mut notes = BufReader::new(tailer.stderr.take().expect("a pipe"));
     let mut note = String::new();
     notes.read_line(&mut note).expect("text");
     assert!(note.contains("waiting for a log to be started"), "{note}");
     append_to(&place, "log", "one\n");
-    let said = RunOutput::of(follower.wait_with_output().expect("it ends"));
+    let said = RunOutput::of(tailer.wait_with_output().expect("it ends"));
     assert_eq!((said.exit, &*said.stdout), (Some(0), "one\n"));
 }
 
@@ -109,13 +109,13 @@ fn following_ends_when_another_log_is_there() {
     append_to(&place, "a", "1\n2\n3\n");
     append_to(&place, "b", "101\n102\n103\n104\n105\n");
     symlink("a", place.log()).expect("a link");
-    let mut follower = place.start("read --follow");
-    let mut records = BufReader::new(follower.stdout.take().expect("a pipe"));
+    let mut tailer = place.start("read --follow");
+    let mut records = BufReader::new(tailer.stdout.take().expect("a pipe"));
     assert_eq!(lines(&mut records, 3), "1\n2\n3\n");
     // Renaming replaces the link in one step, so that there is always a directory.
     symlink("b", place.log().with_file_name("new")).expect("another link");
     fs::rename(place.log().with_file_name("new"), place.log()).expect("renamed");
-    let said = RunOutput::of(follower.wait_with_output().expect("it ends"));
+    let said = RunOutput::of(tailer.wait_with_output().expect("it ends"));
     assert_said(&said, 4, &["holds another log by now", "record 2 is not the one", "hint: "]);
     assert_eq!(lines(&mut records, 1), "", "it went on in the middle");
 }
@@ -124,11 +124,11 @@ fn following_ends_when_another_log_is_there() {
 fn following_ends_when_the_directory_is_removed() {
     let place = Place::new();
     append_to(&place, "log", "1\n");
-    let mut follower = place.start("read --follow");
-    let mut records = BufReader::new(follower.stdout.take().expect("a pipe"));
+    let mut tailer = place.start("read --follow");
+    let mut records = BufReader::new(tailer.stdout.take().expect("a pipe"));
     assert_eq!(lines(&mut records, 1), "1\n");
     fs::rename(place.log(), place.log().with_file_name("away")).expect("renamed");
-    let said = RunOutput::of(follower.wait_with_output().expect("it ends"));
+    let said = RunOutput::of(tailer.wait_with_output().expect("it ends"));
     assert_said(&said, 4, &["was removed while it was followed"]);
 }
 
@@ -140,14 +140,14 @@ fn following_a_server_ends_when_it_comes_back_with_another_log() {
     let serving = served.serve();
     let address = serving.grpc.to_string();
     let words = ["read", "--follow", "--server", &address];
-    let mut follower = elsewhere.bare_command(words).spawn().expect("it starts");
-    let mut records = BufReader::new(follower.stdout.take().expect("a pipe"));
+    let mut tailer = elsewhere.bare_command(words).spawn().expect("it starts");
+    let mut records = BufReader::new(tailer.stdout.take().expect("a pipe"));
     assert_eq!(lines(&mut records, 3), "1\n2\n3\n");
     serving.stop(Signal::TERM);
     fs::remove_dir_all(served.log()).expect("removed");
     fs::rename(served.log().with_file_name("other"), served.log()).expect("in its place");
     let _serving = served.serve_with(&format!("--grpc-addr {address}"));
-    let said = RunOutput::of(follower.wait_with_output().expect("it ends"));
+    let said = RunOutput::of(tailer.wait_with_output().expect("it ends"));
     assert_said(&said, 4, &["has another log by now", "record 2 is not the one"]);
     assert_eq!(lines(&mut records, 1), "", "it went on in the middle");
 }
@@ -170,6 +170,6 @@ fn truncating_the_log_of_a_server_says_how_the_server_does_it() {
     );
     let mut connection = TcpStream::connect(serving.http).expect("a server");
     connection.write_all(request.as_bytes()).expect("sent");
-    let answer = io::read_to_string(connection).expect("text");
-    assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
+    let response = io::read_to_string(connection).expect("text");
+    assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
 }

@@ -9,13 +9,13 @@ use rustix::process::Signal;
 use crate::support::Place;
 
 const ENCRYPTED: &str = "--tls-cert certs/server.pem --tls-key certs/server-key.pem";
-const WITH_LOGIN: &str = "--tls-client-ca certs/ca.pem --acl-policy-file policy.csv";
+const WITH_AUTH: &str = "--tls-client-ca certs/ca.pem --acl-policy-file policy.csv";
 
 /// Returns the message with which `serve` rejects to listen on all addresses.
-fn refusal(place: &Place, flags: &str) -> String {
-    let refused = place.run(format!("serve --http-addr 0.0.0.0:0 {flags}").trim_end());
-    assert_eq!(refused.exit, Some(2), "{flags}: {}", refused.stderr);
-    refused.stderr
+fn rejection(place: &Place, flags: &str) -> String {
+    let rejected = place.run(format!("serve --http-addr 0.0.0.0:0 {flags}").trim_end());
+    assert_eq!(rejected.exit, Some(2), "{flags}: {}", rejected.stderr);
+    rejected.stderr
 }
 
 #[test]
@@ -25,17 +25,17 @@ fn only_a_protected_server_can_be_reached_by_others() {
         place.run(words).success();
     }
     place.write("policy.csv", "p, root, *, produce\n", 0o600);
-    let refused = refusal(&place, "");
+    let rejected = rejection(&place, "");
     assert!(
-        refused.contains("authentication is missing") && refused.contains("--insecure"),
-        "{refused}"
+        rejected.contains("authentication is missing") && rejected.contains("--insecure"),
+        "{rejected}"
     );
-    assert!(refusal(&place, ENCRYPTED).contains("authentication is missing"));
+    assert!(rejection(&place, ENCRYPTED).contains("authentication is missing"));
 
-    let protected = format!("{ENCRYPTED} {WITH_LOGIN}");
+    let protected = format!("{ENCRYPTED} {WITH_AUTH}");
     let key = place.log().with_file_name("certs/server-key.pem");
     fs::set_permissions(&key, Permissions::from_mode(0o644)).expect("a key that all can read");
-    assert!(refusal(&place, &protected).contains("chmod 600"));
+    assert!(rejection(&place, &protected).contains("chmod 600"));
     fs::set_permissions(&key, Permissions::from_mode(0o600)).expect("a secret key");
     let all_addresses = "--http-addr 0.0.0.0:0 --grpc-addr 0.0.0.0:0";
     let (code, said) = place.serve_with(&format!("{all_addresses} {protected}")).stop(Signal::TERM);

@@ -87,9 +87,9 @@ fn what_a_server_does_not_know_is_a_wrong_use() {
         ("append --segment-bytes 1MiB", "--segment-bytes can't be used"),
         ("--dir x -- read", "--dir can't be used"),
     ] {
-        let refused = run(&serving, words);
-        assert_eq!(refused.exit, Some(2), "{words}");
-        assert!(refused.stderr.contains(said), "{words}: {}", refused.stderr);
+        let rejected = run(&serving, words);
+        assert_eq!(rejected.exit, Some(2), "{words}");
+        assert!(rejected.stderr.contains(said), "{words}: {}", rejected.stderr);
     }
     let nobody = Place::new().run_bare("read --server 127.0.0.1:1");
     assert_eq!(nobody.exit, Some(1));
@@ -115,11 +115,11 @@ fn a_record_too_large_for_the_server_is_named() {
     let serving = served.serve();
     let mut input = b"a\nb\n".to_vec();
     input.resize((5 << 20) + 4, b'x');
-    let refused = run_with(&serving, "append", &input);
-    assert_eq!(refused.exit, Some(1));
+    let rejected = run_with(&serving, "append", &input);
+    assert_eq!(rejected.exit, Some(1));
     let said = "standard input, line 3: the line is longer than 4193280 bytes";
-    assert!(refused.stderr.contains(said), "{}", refused.stderr);
-    assert!(refused.stderr.contains("start the server with"), "{}", refused.stderr);
+    assert!(rejected.stderr.contains(said), "{}", rejected.stderr);
+    assert!(rejected.stderr.contains("start the server with"), "{}", rejected.stderr);
     assert_eq!(run(&serving, "read").stdout, "a\nb\n");
 }
 
@@ -128,12 +128,12 @@ fn a_record_of_a_time_to_come_is_named() {
     let served = Place::new();
     let serving = served.serve();
     let input = b"{\"text\":\"a\"}\n{\"text\":\"b\",\"timestamp\":\"2999-01-01T00:00:00Z\"}\n{\"text\":\"c\"}\n";
-    let refused = run_with(&serving, "append --format json", input);
-    assert_eq!(refused.exit, Some(1));
+    let rejected = run_with(&serving, "append --format json", input);
+    assert_eq!(rejected.exit, Some(1));
     let said =
         "standard input, line 2: the time 2999-01-01T00:00:00.000000Z is too far in the future";
-    assert!(refused.stderr.contains(said), "{}", refused.stderr);
-    assert!(refused.stderr.contains("1 record was appended before"), "{}", refused.stderr);
+    assert!(rejected.stderr.contains(said), "{}", rejected.stderr);
+    assert!(rejected.stderr.contains("1 record was appended before"), "{}", rejected.stderr);
     assert_eq!(run(&serving, "read").stdout, "a\n");
 }
 
@@ -144,11 +144,11 @@ fn who_does_not_speak_grpc_is_told_at_once() {
     let address = serving.http.to_string();
     for words in ["info --server", "read --server", "append --server"] {
         let begun = Instant::now();
-        let refused = Place::new().run_bare(&format!("{words} {address}"));
+        let rejected = Place::new().run_bare(&format!("{words} {address}"));
         // With retries it would take nearly `total` to time out.
         assert!(begun.elapsed() < RetryConfig::default().total / 2, "it was retried");
-        assert_eq!(refused.exit, Some(1), "{words}");
-        assert!(refused.stderr.starts_with("error: can't reach"), "{words}: {}", refused.stderr);
+        assert_eq!(rejected.exit, Some(1), "{words}");
+        assert!(rejected.stderr.starts_with("error: can't reach"), "{words}: {}", rejected.stderr);
     }
 }
 
@@ -167,14 +167,14 @@ fn a_server_that_is_yet_to_come_is_waited_for_if_asked() {
 }
 
 #[test]
-fn following_goes_on_when_the_server_is_back_and_ends_with_a_signal() {
+fn following_continues_when_the_server_is_back_and_ends_with_a_signal() {
     let (served, elsewhere) = (Place::new(), Place::new());
     let serving = served.serve();
     let address = serving.grpc.to_string();
     assert_eq!(run_with(&serving, "append", b"one\n").exit, Some(0));
     let words = ["read", "--follow", "--server", &address];
-    let mut follower = elsewhere.bare_command(words).spawn().expect("it starts");
-    let mut records = BufReader::new(follower.stdout.take().expect("a pipe"));
+    let mut tailer = elsewhere.bare_command(words).spawn().expect("it starts");
+    let mut records = BufReader::new(tailer.stdout.take().expect("a pipe"));
     let mut next = || {
         let mut line = String::new();
         records.read_line(&mut line).expect("text");
@@ -185,8 +185,8 @@ fn following_goes_on_when_the_server_is_back_and_ends_with_a_signal() {
     let serving = serve_at(&served, &address);
     assert_eq!(run_with(&serving, "append", b"two\n").exit, Some(0));
     assert_eq!(next(), "two\n");
-    signal(&follower, Signal::INT);
-    assert_eq!(wait(&mut follower).code(), Some(0));
+    signal(&tailer, Signal::INT);
+    assert_eq!(wait(&mut tailer).code(), Some(0));
     assert_eq!(next(), "");
 }
 
@@ -197,26 +197,26 @@ fn following_from_a_time_in_the_future_prints_nothing_older() {
     let start = jiff::Timestamp::now() + jiff::SignedDuration::from_mins(30);
     let (offset, address) = (format!("@{start}"), serving.grpc.to_string());
     let words = ["read", "--follow", "--count", "1", "--offset", &offset];
-    let followers = [
+    let tailers = [
         served.command(words),
         elsewhere.bare_command(words.into_iter().chain(["--server", &address])),
     ];
-    let followers = followers.map(|mut command| command.spawn().expect("it starts"));
-    for follower in &followers {
-        wait_until_following(follower);
+    let tailers = tailers.map(|mut command| command.spawn().expect("it starts"));
+    for tailer in &tailers {
+        wait_until_following(tailer);
     }
     let records = format!("{{\"text\":\"early\"}}\n{{\"text\":\"due\",\"timestamp\":\"{start}\"}}");
     run_with(&serving, "append --format json", records.as_bytes()).success();
-    for follower in followers {
-        assert_eq!(RunOutput::of(follower.wait_with_output().expect("it ends")).stdout, "due\n");
+    for tailer in tailers {
+        assert_eq!(RunOutput::of(tailer.wait_with_output().expect("it ends")).stdout, "due\n");
     }
 }
 
 /// Waits until `read --follow` has found its start: from then on it catches SIGTERM.
-fn wait_until_following(follower: &std::process::Child) {
+fn wait_until_following(tailer: &std::process::Child) {
     let begun = Instant::now();
     loop {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", follower.id()));
+        let status = std::fs::read_to_string(format!("/proc/{}/status", tailer.id()));
         let status = status.expect("it runs");
         let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).expect("a mask");
         let caught = u64::from_str_radix(caught.trim(), 16).expect("a mask");

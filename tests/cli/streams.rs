@@ -40,7 +40,7 @@ fn a_slow_producers_line_is_durable_at_once() {
 }
 
 #[test]
-fn a_second_writer_is_refused_and_readers_are_not() {
+fn a_second_writer_is_rejected_and_readers_are_not() {
     let place = Place::new();
     let (mut child, mut input, mut offsets) = appending(&place);
     input.write_all(b"one\n").expect("written");
@@ -109,14 +109,14 @@ fn following_prints_what_comes_until_there_is_enough() {
     let (mut child, mut input, mut offsets) = appending(&place);
     input.write_all(b"one\n").expect("written");
     assert_eq!(line(&mut offsets), "0\n");
-    let mut follower = place.start("read --follow -n 3");
-    let mut records = BufReader::new(follower.stdout.take().expect("piped"));
+    let mut tailer = place.start("read --follow -n 3");
+    let mut records = BufReader::new(tailer.stdout.take().expect("piped"));
     assert_eq!(line(&mut records), "one\n");
     input.write_all(b"two\n").expect("written");
     assert_eq!(line(&mut records), "two\n");
     input.write_all(b"three\nfour\n").expect("written");
     assert_eq!(line(&mut records), "three\n");
-    assert_eq!(wait(&mut follower).code(), Some(0));
+    assert_eq!(wait(&mut tailer).code(), Some(0));
     assert_eq!(line(&mut records), "");
     drop(input);
     assert_eq!(wait(&mut child).code(), Some(0));
@@ -127,17 +127,17 @@ fn following_stops_when_asked_or_when_nobody_reads() {
     let place = Place::new();
     assert_eq!(place.run_with("append", b"one\n").exit, Some(0));
     for by_signal in [true, false] {
-        let mut follower = place.start("read --follow");
-        let mut records = BufReader::new(follower.stdout.take().expect("piped"));
+        let mut tailer = place.start("read --follow");
+        let mut records = BufReader::new(tailer.stdout.take().expect("piped"));
         assert_eq!(line(&mut records), "one\n");
         if by_signal {
-            signal(&follower, Signal::INT);
+            signal(&tailer, Signal::INT);
         } else {
             drop(records);
         }
-        assert_eq!(wait(&mut follower).code(), Some(0));
+        assert_eq!(wait(&mut tailer).code(), Some(0));
         let mut stderr = String::new();
-        follower.stderr.take().expect("piped").read_to_string(&mut stderr).expect("readable");
+        tailer.stderr.take().expect("piped").read_to_string(&mut stderr).expect("readable");
         assert_eq!(stderr, "");
     }
 }

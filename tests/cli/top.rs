@@ -169,9 +169,9 @@ fn what_cannot_be_seen_from_the_start_is_an_error() {
         (format!("-d x top --http {}", serving.http), 2, "--dir can't be used with --http"),
         ("-d nowhere top --count 1".to_owned(), 1, "nowhere"),
     ] {
-        let refused = Place::new().run_bare(&words);
-        assert_eq!(refused.exit, Some(exit), "{words}: {}", refused.stderr);
-        assert!(refused.stderr.contains(said), "{words}: {}", refused.stderr);
+        let rejected = Place::new().run_bare(&words);
+        assert_eq!(rejected.exit, Some(exit), "{words}: {}", rejected.stderr);
+        assert!(rejected.stderr.contains(said), "{words}: {}", rejected.stderr);
     }
 }
 
@@ -201,9 +201,9 @@ fn who_may_see_the_metrics_alone_sees_them_and_is_denied_the_rest_once() {
     let metrics = io::read_to_string(stream).expect("text");
     assert!(metrics.contains("\nproglog_denied_total 1.0\n"), "{metrics}");
     for (token, hint) in [(Some(issue("eve")), "the action `metrics`"), (None, "--token-file")] {
-        let refused = top(token.as_deref(), 1);
-        assert_eq!(refused.exit, Some(1));
-        assert!(refused.stderr.contains(hint), "{}", refused.stderr);
+        let rejected = top(token.as_deref(), 1);
+        assert_eq!(rejected.exit, Some(1));
+        assert!(rejected.stderr.contains(hint), "{}", rejected.stderr);
     }
 }
 
@@ -220,7 +220,7 @@ fn a_server_with_tls_is_watched_as_well() {
     let client = "--client-cert certs/root.pem --client-key certs/root-key.pem";
     let shown = place.run_bare(&format!("{top} {client}")).success();
     assert_eq!(shown.lines().count(), 3, "{shown}");
-    let refused = place.run_bare(&top);
-    assert_eq!(refused.exit, Some(1));
-    assert!(refused.stderr.contains("CertificateRequired"), "{}", refused.stderr);
+    let rejected = place.run_bare(&top);
+    assert_eq!(rejected.exit, Some(1));
+    assert!(rejected.stderr.contains("CertificateRequired"), "{}", rejected.stderr);
 }

@@ -1,6 +1,6 @@
 //! `proglog certs`: creates a CA, and issues server and client certificates.
 
-mod authority;
+mod ca;
 mod certificate_files;
 mod client;
 mod common;

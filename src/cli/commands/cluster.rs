@@ -120,7 +120,7 @@ pub(crate) fn run(
         ClusterChange::Remove(name) => {
             let before = runtime.block_on(client.cluster());
             let before = before.map_err(|error| Failure::from(&error))?;
-            format!("{done}; {}", majority_without(name, &before))
+            format!("{done}; {}", quorum_without(name, &before))
         }
         _ => done,
     };
@@ -136,7 +136,7 @@ pub(crate) fn run(
 }
 
 /// The quorum that remains once the node called `name` is removed.
-fn majority_without(name: &str, cluster: &ClusterInfo) -> String {
+fn quorum_without(name: &str, cluster: &ClusterInfo) -> String {
     let voters = cluster.servers.iter().filter(|server| server.role != ServerRole::Learner);
     let left: Vec<&str> =
         voters.map(|server| &server.name[..]).filter(|voter| *voter != name).collect();
@@ -253,7 +253,7 @@ mod tests {
     use crate::service::Offset;
 
     #[test]
-    fn who_removes_a_server_learns_which_majority_is_left() {
+    fn removing_a_node_reports_the_remaining_quorum() {
         let server =
             |name: &str, role| ServerInfo { name: name.to_owned(), role, ..ServerInfo::default() };
         let servers = vec![
@@ -263,7 +263,7 @@ mod tests {
             server("d", ServerRole::Learner),
         ];
         let cluster = ClusterInfo { servers, ..ClusterInfo::default() };
-        assert_eq!(majority_without("c", &cluster), "2 of a, b have to run now");
+        assert_eq!(quorum_without("c", &cluster), "2 of a, b have to run now");
     }
 
     #[test]

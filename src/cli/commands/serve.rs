@@ -7,7 +7,7 @@ mod cluster_args;
 mod disk_args;
 mod http_origin;
 mod interface;
-mod known_server;
+mod known_node;
 mod limit_args;
 mod listen_args;
 mod log_opener;

@@ -3,7 +3,6 @@
 
 mod directory;
 mod draw;
-mod figures;
 mod grpc;
 mod http;
 mod latency;
@@ -14,6 +13,7 @@ mod sampler;
 mod scrape;
 mod source;
 mod terminal;
+mod units;
 mod view;
 
 use std::io::{self, IsTerminal, Write};
@@ -25,7 +25,7 @@ use self::sample::STARTING;
 use self::source::{SampleSource, WatchTarget};
 use self::view::View;
 use crate::cli::parsing::log_target::LogTarget;
-use crate::cli::parsing::server_args::LoginArgs;
+use crate::cli::parsing::server_args::AuthArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::system::signals::stop_flag;
@@ -76,7 +76,7 @@ pub(crate) struct TopArgs {
     count: Option<u64>,
 
     #[command(flatten)]
-    login: LoginArgs,
+    auth: AuthArgs,
 }
 
 /// The shortest interval. A shorter one would put load on what is watched.
@@ -113,7 +113,7 @@ impl TopArgs {
 /// Watches until `--count` lines are printed, the reader of standard output is gone, or the user stops it.
 pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let target = args.watch_target(context);
-    let mut source = SampleSource::open(&target, &args.login)?;
+    let mut source = SampleSource::open(&target, &args.auth)?;
     let first = source.sample();
     let mut view = View::new(target, args.interval);
     // If the first sample fails, that is an error, unless the log is just being opened. Later failures are shown, since

@@ -136,9 +136,7 @@ fn advise(report: &Report, context: &Context) {
         Verdict::Sound if report.findings.is_empty() => return,
         Verdict::Sound => "move files that aren't the log's out of its directory",
         Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
-        Verdict::NeedsRecovery => {
-            "the next append recovers it, and so does `proglog repair --yes`"
-        }
+        Verdict::NeedsRecovery => "the next append recovers it, and so does `proglog repair --yes`",
         Verdict::Damaged if is_of_cluster => return context.note(&replace_node(&context.dir)),
         Verdict::Damaged => "intact records stay readable; `proglog repair` shows what can be done",
     });

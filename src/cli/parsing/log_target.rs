@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_of_a_directory_are_refused_with_a_server() {
+    fn flags_of_a_directory_are_rejected_with_a_server() {
         assert_eq!(target_of("proglog append --server a:1"), Ok(LogTarget::Server));
         assert_eq!(target_of("proglog append --fsync never"), Ok(LogTarget::AsNamed));
         for words in [

@@ -27,9 +27,10 @@ pub(crate) fn is_missing(word: &str) -> bool {
 }
 
 /// The failure for a word that clap rejects, if only this build doesn't know it.
-pub(crate) fn failure(refusal: &clap::Error) -> Option<Failure> {
+pub(crate) fn failure(rejection: &clap::Error) -> Option<Failure> {
     let kinds = [ContextKind::InvalidSubcommand, ContextKind::InvalidArg];
-    let Some(ContextValue::String(word)) = kinds.iter().find_map(|kind| refusal.get(*kind)) else {
+    let Some(ContextValue::String(word)) = kinds.iter().find_map(|kind| rejection.get(*kind))
+    else {
         return None;
     };
     is_missing(word).then(|| Failure::usage(sentence(word)))

@@ -12,7 +12,7 @@ pub(crate) enum Address {}
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ServerArgs {
     #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", hide = true)]
-    #[arg(value_parser = refuse_server)]
+    #[arg(value_parser = reject_server)]
     pub(crate) server: Option<Address>,
 }
 
@@ -21,14 +21,14 @@ pub(crate) use ServerArgs as CallArgs;
 #[derive(Args, Clone, Debug)]
 pub(crate) struct HttpArgs {
     #[arg(long, env = "PROGLOG_HTTP", value_name = "HOST:PORT", hide = true)]
-    #[arg(value_parser = refuse_http)]
+    #[arg(value_parser = reject_http)]
     pub(crate) http: Option<Address>,
 }
 
-fn refuse_server(_address: &str) -> Result<Address, String> {
+fn reject_server(_address: &str) -> Result<Address, String> {
     Err(sentence("--server"))
 }
 
-fn refuse_http(_address: &str) -> Result<Address, String> {
+fn reject_http(_address: &str) -> Result<Address, String> {
     Err(sentence("--http"))
 }

@@ -17,7 +17,7 @@ use crate::text::time::parse_duration;
 use crate::text::values::parse_positive;
 
 /// How long a single call is retried by default: long enough for a server that is just starting.
-const SHORT_PATIENCE: Duration = Duration::from_secs(3);
+const SHORT_RETRY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Flags for a log that is reached through a server.
 #[derive(Args, Clone, Debug, Default)]
@@ -32,7 +32,7 @@ pub(crate) struct ServerArgs {
     retry_for: Option<Duration>,
 
     #[command(flatten)]
-    login: LoginArgs,
+    auth: AuthArgs,
 }
 
 /// Flags for measuring a server instead of this machine's disk.
@@ -58,7 +58,7 @@ pub(crate) struct HttpArgs {
 
 /// The client's TLS settings and credentials.
 #[derive(Args, Clone, Debug, Default)]
-pub(crate) struct LoginArgs {
+pub(crate) struct AuthArgs {
     /// Connect with TLS, and accept only servers with a certificate from these CAs (PEM)
     #[arg(long, env = "PROGLOG_TLS_CA", value_name = "FILE")]
     tls_ca: Option<PathBuf>,
@@ -80,7 +80,7 @@ pub(crate) struct LoginArgs {
     token_file: Option<PathBuf>,
 }
 
-impl LoginArgs {
+impl AuthArgs {
     fn tls(&self) -> Result<Option<Arc<ClientTls>>, Failure> {
         let (cert, key) = (self.client_cert.is_some(), self.client_key.is_some());
         let (ca, name) = (self.tls_ca.is_some(), self.tls_server_name.is_some());
@@ -110,7 +110,7 @@ impl LoginArgs {
     }
 }
 
-impl LoginArgs {
+impl AuthArgs {
     /// The configuration of a client that uses these flags.
     pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
         let (tls, token) = (self.tls()?, self.token()?);
@@ -121,9 +121,9 @@ impl LoginArgs {
 impl ServerArgs {
     /// A client of the server that the flags name, or else of the one at `default`, and the runtime for its calls.
     pub(crate) fn client(&self, default: &str) -> Result<(Runtime, Client), Failure> {
-        let total = self.retry_for.unwrap_or(SHORT_PATIENCE);
+        let total = self.retry_for.unwrap_or(SHORT_RETRY_TIMEOUT);
         let retry = RetryConfig { total, ..RetryConfig::default() };
-        let config = ClientConfig { retry, ..self.login.config()? };
+        let config = ClientConfig { retry, ..self.auth.config()? };
         let runtime = runtime()?;
         let address = self.server.as_deref().unwrap_or(default);
         let client = runtime.block_on(async { Client::lazy(address, config) });
@@ -141,7 +141,7 @@ impl ServerArgs {
         let default = if follows { Duration::MAX } else { RetryConfig::default().total };
         let total = self.retry_for.unwrap_or(default);
         let retry = RetryConfig { total, ..RetryConfig::default() };
-        let config = ClientConfig { retry, ..self.login.config()? };
+        let config = ClientConfig { retry, ..self.auth.config()? };
         let connected =
             BlockingClient::connect(address, config, self.retry_for.unwrap_or_default(), times);
         connected.map_err(|mut failure| {
@@ -159,16 +159,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn half_of_a_login_is_refused_wherever_it_comes_from() {
+    fn an_incomplete_identity_is_rejected_wherever_it_comes_from() {
         let file = |name: &str| Some(PathBuf::from(name));
-        let none = LoginArgs::default;
-        for (login, said) in [
-            (LoginArgs { client_cert: file("a"), tls_ca: file("b"), ..none() }, "--client-key"),
-            (LoginArgs { client_key: file("a"), tls_ca: file("b"), ..none() }, "--client-cert"),
-            (LoginArgs { client_cert: file("a"), client_key: file("b"), ..none() }, "--tls-ca"),
-            (LoginArgs { tls_server_name: Some("a".to_owned()), ..none() }, "--tls-ca"),
+        let none = AuthArgs::default;
+        for (auth, said) in [
+            (AuthArgs { client_cert: file("a"), tls_ca: file("b"), ..none() }, "--client-key"),
+            (AuthArgs { client_key: file("a"), tls_ca: file("b"), ..none() }, "--client-cert"),
+            (AuthArgs { client_cert: file("a"), client_key: file("b"), ..none() }, "--tls-ca"),
+            (AuthArgs { tls_server_name: Some("a".to_owned()), ..none() }, "--tls-ca"),
         ] {
-            let failure = login.config().expect_err(said);
+            let failure = auth.config().expect_err(said);
             assert!(failure.message.ends_with(&format!(" needs {said}")), "{failure}");
         }
     }

@@ -120,7 +120,7 @@ impl ConfigReader<'_> {
                 Ok(text) => text,
                 Err(reason) => return Err(self.bad(value.span(), name, subcommands, &reason)),
             };
-            if let Some(reason) = self.refusal(arg, name, &text, subcommands) {
+            if let Some(reason) = self.rejection(arg, name, &text, subcommands) {
                 return Err(self.bad(value.span(), name, subcommands, &reason));
             }
             values.push(text);
@@ -129,7 +129,13 @@ impl ConfigReader<'_> {
     }
 
     /// Why the flag rejects a value, if it does. This is checked here because clap panics if a default is invalid.
-    fn refusal(&self, arg: &Arg, name: &str, text: &str, subcommands: &[String]) -> Option<String> {
+    fn rejection(
+        &self,
+        arg: &Arg,
+        name: &str,
+        text: &str,
+        subcommands: &[String],
+    ) -> Option<String> {
         if !arg.get_action().takes_values() {
             return None;
         }

@@ -10,7 +10,7 @@ use crate::client::{ClientError, Refusal};
 pub(crate) const UNAUTHENTICATED: &str = "unauthenticated";
 
 /// What such a client can do.
-pub(crate) const LOG_IN: &str =
+pub(crate) const AUTH_HINT: &str =
     "use a token with --token-file, or a certificate with --client-cert";
 
 impl From<&ClientError> for Failure {
@@ -36,8 +36,8 @@ fn from_refusal(refusal: &Refusal) -> Failure {
     let mut failure = Failure::new(exit_by_code(code), code.clone(), message.clone());
     failure.fields.extend(numbers.iter().map(|(name, number)| (name.clone(), (*number).into())));
     let own_hint = Some(refusal.hint.clone()).filter(|hint| !hint.is_empty());
-    let login = (code == UNAUTHENTICATED).then(|| LOG_IN.to_owned());
-    failure.hint = hint_by_code(code, &failure.fields).or(login).or(own_hint);
+    let auth = (code == UNAUTHENTICATED).then(|| AUTH_HINT.to_owned());
+    failure.hint = hint_by_code(code, &failure.fields).or(auth).or(own_hint);
     failure
 }
 
@@ -47,12 +47,12 @@ mod tests {
     use crate::log::{LogError, Offset};
     use crate::service::ServiceError;
 
-    fn refused(refusal: Refusal) -> Failure {
+    fn rejected(refusal: Refusal) -> Failure {
         Failure::from(&ClientError::Refused(Box::new(refusal)))
     }
 
     /// The response of a server whose log fails like this.
-    fn answer(error: &LogError) -> Refusal {
+    fn response(error: &LogError) -> Refusal {
         let error = ServiceError::from(error.clone());
         let numbers = error.numbers().into_iter().map(|(name, n)| (name.to_owned(), n)).collect();
         Refusal {
@@ -72,7 +72,7 @@ mod tests {
             LogError::OutOfRange { offset, lowest: next, next },
             LogError::OffsetMismatch { expected: offset, next },
         ] {
-            let (remote, local) = (refused(answer(&error)), Failure::from(&error));
+            let (remote, local) = (rejected(response(&error)), Failure::from(&error));
             assert_eq!((remote.exit, remote.code), (local.exit, local.code));
             assert_eq!((remote.message, remote.hint), (local.message, local.hint));
             assert_eq!(remote.fields, local.fields);
@@ -87,7 +87,7 @@ mod tests {
             ("something_new", Exit::Failed),
         ] {
             assert_eq!(
-                refused(Refusal { code: code.to_owned(), ..Refusal::default() }).exit,
+                rejected(Refusal { code: code.to_owned(), ..Refusal::default() }).exit,
                 exit,
                 "{code}"
             );

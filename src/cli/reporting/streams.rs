@@ -62,7 +62,7 @@ impl<S: Read + AsFd> Read for BlockingStream<S> {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     wait(&self.0, PollFlags::IN)?
                 }
-                answer => return answer,
+                result => return result,
             }
         }
     }
@@ -75,7 +75,7 @@ impl<S: Write + AsFd> Write for BlockingStream<S> {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     wait(&self.0, PollFlags::OUT)?
                 }
-                answer => return answer,
+                result => return result,
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Exports traces as the variables `OTEL_*` ask for: over gRPC or HTTP, with or without TLS.
 
-mod authorities;
+mod ca_bundle;
 mod variables;
 
 use std::sync::Arc;
@@ -90,7 +90,7 @@ fn tcp(timeout: Duration) -> HttpConnector {
 
 fn load_tls() -> Result<Arc<ClientTls>, String> {
     let variables = Variables::of_process();
-    let ca = variables.authorities().map_or_else(authorities::of_system, Ok)?;
+    let ca = variables.ca_file().map_or_else(ca_bundle::of_system, Ok)?;
     let options = ClientTlsOptions { ca, identity: variables.identity()?, server_name: None };
     ClientTls::load(options).map(Arc::new).map_err(|error| error.to_string())
 }

@@ -24,29 +24,29 @@ impl BlockingClient {
     pub(crate) fn connect(
         address: &str,
         config: ClientConfig,
-        patience: Duration,
+        retry_for: Duration,
         times: &[u64],
     ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
         let runtime = runtime()?;
-        let is_hasty = patience < config.retry.total;
-        let retry = RetryConfig { total: patience, ..config.retry.clone() };
+        let is_hasty = retry_for < config.retry.total;
+        let retry = RetryConfig { total: retry_for, ..config.retry.clone() };
         let client = runtime.block_on(async { Client::lazy(address, config) });
         let client = client.map_err(|error| Failure::from(&error))?;
-        let mut answer = runtime.block_on(client.with_retry(retry).info(times));
+        let mut response = runtime.block_on(client.with_retry(retry).info(times));
         // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
         // retry timeout applies.
         if is_hasty
-            && let Err(ClientError::Refused(refusal)) = &answer
+            && let Err(ClientError::Refused(refusal)) = &response
             && refusal.retry_after.is_some()
         {
-            answer = runtime.block_on(client.info(times));
+            response = runtime.block_on(client.info(times));
         }
-        if let Err(error) = &answer
+        if let Err(error) = &response
             && !matches!(error, ClientError::Refused(_))
         {
             return Err(Failure::from(error));
         }
-        Ok((BlockingClient { runtime, client }, answer))
+        Ok((BlockingClient { runtime, client }, response))
     }
 
     pub(crate) fn block_on<F: Future>(&self, future: F) -> F::Output {

@@ -23,7 +23,7 @@ pub(super) async fn start(dir: &Path) -> Option<Servers> {
     let mut client = Connection::connect(servers.ports[0].clients, 0).await;
     let stream = br#"{"name": "log", "subjects": ["log"], "storage": "file"}"#;
     client.publish("$JS.API.STREAM.CREATE.log", stream, 1).await;
-    client.answer().await;
+    client.reply().await;
     Some(servers)
 }
 
@@ -51,7 +51,7 @@ impl Connection {
     }
 
     /// Reads one response, and replies to the server's pings.
-    async fn answer(&mut self) {
+    async fn reply(&mut self) {
         let mut line = String::new();
         loop {
             line.clear();
@@ -76,23 +76,23 @@ impl Connection {
 impl Client for Connection {
     async fn append(&mut self) {
         self.publish("log", &[7; VALUE_BYTES], 1).await;
-        self.answer().await;
+        self.reply().await;
     }
 
     async fn stream(mut self, n_in_flight: usize, until: Instant) -> u64 {
         let half = n_in_flight / 2;
-        let mut n_answers = 0;
+        let mut n_replies = 0;
         self.publish("log", &[7; VALUE_BYTES], half).await;
         while Instant::now() < until {
             self.publish("log", &[7; VALUE_BYTES], half).await;
             for _ in 0..half {
-                self.answer().await;
+                self.reply().await;
             }
-            n_answers += half as u64;
+            n_replies += half as u64;
         }
         for _ in 0..half {
-            self.answer().await;
+            self.reply().await;
         }
-        n_answers + half as u64
+        n_replies + half as u64
     }
 }

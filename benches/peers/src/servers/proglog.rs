@@ -80,20 +80,20 @@ impl Client for Grpc {
     }
 
     async fn stream(mut self, n_in_flight: usize, until: Instant) -> u64 {
-        let room = Arc::new(Semaphore::new(n_in_flight));
+        let permits = Arc::new(Semaphore::new(n_in_flight));
         let requests =
-            stream::unfold((Arc::clone(&room), self.request), move |(room, request)| async move {
-                room.acquire().await.expect("open").forget();
-                (Instant::now() < until).then(|| (request.clone(), (room, request)))
+            stream::unfold((Arc::clone(&permits), self.request), move |(permits, request)| async move {
+                permits.acquire().await.expect("open").forget();
+                (Instant::now() < until).then(|| (request.clone(), (permits, request)))
             });
-        let answers = self.calls.produce_stream(requests).await.expect("a stream");
-        let (mut answers, mut n_answers) = (answers.into_inner(), 0);
-        while let Some(answer) = answers.next().await {
-            answer.expect("appended");
-            room.add_permits(1);
-            n_answers += 1;
+        let replies = self.calls.produce_stream(requests).await.expect("a stream");
+        let (mut replies, mut n_replies) = (replies.into_inner(), 0);
+        while let Some(reply) = replies.next().await {
+            reply.expect("appended");
+            permits.add_permits(1);
+            n_replies += 1;
         }
-        n_answers
+        n_replies
     }
 }
 

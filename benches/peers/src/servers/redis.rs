@@ -49,7 +49,7 @@ impl Connection {
     }
 
     /// Reads the number that the record got: its length, and then the number itself.
-    async fn answer(&mut self, line: &mut String) {
+    async fn reply(&mut self, line: &mut String) {
         for _ in 0..2 {
             line.clear();
             self.stream.read_line(line).await.expect("a response");
@@ -61,24 +61,24 @@ impl Connection {
 impl Client for Connection {
     async fn append(&mut self) {
         self.send(1).await;
-        self.answer(&mut String::new()).await;
+        self.reply(&mut String::new()).await;
     }
 
     async fn stream(mut self, n_in_flight: usize, until: Instant) -> u64 {
         // Half of the requests are sent while the other half is acknowledged.
         let half = n_in_flight / 2;
-        let (mut line, mut n_answers) = (String::new(), 0);
+        let (mut line, mut n_replies) = (String::new(), 0);
         self.send(half).await;
         while Instant::now() < until {
             self.send(half).await;
             for _ in 0..half {
-                self.answer(&mut line).await;
+                self.reply(&mut line).await;
             }
-            n_answers += half as u64;
+            n_replies += half as u64;
         }
         for _ in 0..half {
-            self.answer(&mut line).await;
+            self.reply(&mut line).await;
         }
-        n_answers + half as u64
+        n_replies + half as u64
     }
 }

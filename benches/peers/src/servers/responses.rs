@@ -15,8 +15,8 @@ use super::batches;
 
 /// Reads the body of each POST, and acknowledges it.
 pub(crate) async fn http(listener: TcpListener) {
-    const ANSWER: &str = r#"{"first_offset":0,"last_offset":0,"durability":"os"}"#;
-    let router = Router::new().route("/v1/records", post(async |_: Bytes| ANSWER));
+    const REPLY: &str = r#"{"first_offset":0,"last_offset":0,"durability":"os"}"#;
+    let router = Router::new().route("/v1/records", post(async |_: Bytes| REPLY));
     let listener = listener.tap_io(|stream| stream.set_nodelay(true).expect("no delay"));
     axum::serve(listener, router).await.expect("it serves");
 }
@@ -38,13 +38,13 @@ pub(crate) async fn grpc(listener: TcpListener) {
 
 struct Echo;
 
-type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 #[tonic::async_trait]
 impl v1::log_server::Log for Echo {
-    type ConsumeStreamStream = Answers<v1::ConsumeResponse>;
-    type ProduceStreamStream = Answers<v1::ProduceResponse>;
-    type ConsumeBatchStream = Answers<v1::ConsumeBatchResponse>;
+    type ConsumeStreamStream = Replies<v1::ConsumeResponse>;
+    type ProduceStreamStream = Replies<v1::ProduceResponse>;
+    type ConsumeBatchStream = Replies<v1::ConsumeBatchResponse>;
 
     async fn produce(
         &self,
@@ -57,11 +57,11 @@ impl v1::log_server::Log for Echo {
         &self,
         request: Request<Streaming<v1::ProduceRequest>>,
     ) -> Result<Response<Self::ProduceStreamStream>, Status> {
-        let answers = request.into_inner().map(|request| {
+        let replies = request.into_inner().map(|request| {
             request?;
             Ok(v1::ProduceResponse::default())
         });
-        Ok(Response::new(Box::pin(answers)))
+        Ok(Response::new(Box::pin(replies)))
     }
 
     async fn produce_batch(

@@ -136,7 +136,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                     if self.batcher.is_empty() {
                         self.batch_started = (!self.linger.is_zero()).then(Instant::now);
                     }
-                    self.batcher.push(record, place).map_err(|error| self.refused(error))?;
+                    self.batcher.push(record, place).map_err(|error| self.rejected(error))?;
                 }
                 Err(reason) => {
                     self.flush()?;
@@ -149,7 +149,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
     }
 
     fn flush(&mut self) -> anyhow::Result<()> {
-        self.batcher.flush().map_err(|error| self.refused(error))
+        self.batcher.flush().map_err(|error| self.rejected(error))
     }
 
     /// The failure for input that can't be read beyond the last complete line.
@@ -177,7 +177,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
         }
     }
 
-    fn refused(&self, error: BatchError) -> anyhow::Error {
+    fn rejected(&self, error: BatchError) -> anyhow::Error {
         match error {
             BatchError::Record(place, RecordFault::TooLarge { bytes, max }) => {
                 let reason = format!("a record of {bytes} bytes is over the limit of {max}");
@@ -192,43 +192,43 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                             --max-timestamp-ahead";
                 self.bad_input(place, "timestamp_ahead", &reason, Some(hint)).into()
             }
-            BatchError::Refused(place, failure) => {
-                let way_on = match &*failure.code {
+            BatchError::Rejected(place, failure) => {
+                let resume_hint = match &*failure.code {
                     // Another writer got in between, so no offset is safe to name.
                     "offset_mismatch" => self.rest(place),
                     // A batch whose sync failed may be in the log.
-                    "io" | "disk_full" => self.way_on(place),
-                    _ => self.way_on(place).filter(|_| self.batcher.tally().records > 0),
+                    "io" | "disk_full" => self.resume_hint(place),
+                    _ => self.resume_hint(place).filter(|_| self.batcher.tally().records > 0),
                 };
-                self.with_way_on(place, failure, way_on).into()
+                self.with_resume_hint(place, failure, resume_hint).into()
             }
             BatchError::Unknown(place, failure) => {
-                let way_on = self.way_on(place).map(|way_on| {
+                let resume_hint = self.resume_hint(place).map(|resume_hint| {
                     format!(
-                        "{way_on}. An append that was started with --expect-offset retries safely by itself, as long as \
-                         nobody else appends"
+                        "{resume_hint}. An append that was started with --expect-offset retries safely by itself, as long \
+                         as nobody else appends"
                     )
                 });
                 // Its own hint is for programs.
                 let failure =
-                    Failure { hint: failure.hint.filter(|_| way_on.is_none()), ..failure };
-                self.with_way_on(place, failure, way_on).into()
+                    Failure { hint: failure.hint.filter(|_| resume_hint.is_none()), ..failure };
+                self.with_resume_hint(place, failure, resume_hint).into()
             }
             BatchError::Output(error) => self.batcher.tally().not_printed(&error).into(),
         }
     }
 
     /// The failure of the batch that begins at `place`, with what was appended before it and how to resume.
-    fn with_way_on(
+    fn with_resume_hint(
         &self,
         place: InputLine,
         mut failure: Failure,
-        way_on: Option<String>,
+        resume_hint: Option<String>,
     ) -> Failure {
         if self.batcher.tally().records > 0 {
             failure.message = format!("{}; {}", failure.message, self.describe_tally());
         }
-        let hints: Vec<String> = failure.hint.take().into_iter().chain(way_on).collect();
+        let hints: Vec<String> = failure.hint.take().into_iter().chain(resume_hint).collect();
         failure.hint = (!hints.is_empty()).then(|| hints.join("; "));
         let failure = failure.field("input", self.name(place));
         self.with_tally(failure.field("line", (!self.is_raw()).then_some(place.line)))
@@ -236,7 +236,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
 
     /// How to append the rest without having records twice, if it is unknown whether those from `place` on are in the
     /// log. The command can't find out by itself: others may append the same records meanwhile.
-    fn way_on(&self, place: InputLine) -> Option<String> {
+    fn resume_hint(&self, place: InputLine) -> Option<String> {
         let last = self.batcher.tally().last_offset;
         let next = last.map(Offset::next).or(self.next_offset)?;
         let from = self.describe(place);

@@ -57,7 +57,7 @@ pub(crate) enum BatchError {
     /// This record was rejected. The ones before it were appended.
     Record(InputLine, RecordFault),
     /// The log rejects all records from this line on, or can't be reached.
-    Refused(InputLine, Failure),
+    Rejected(InputLine, Failure),
     /// The outcome is unknown: the records from this line on may have been appended.
     Unknown(InputLine, Failure),
     /// The offsets can't be written to standard output.
@@ -153,15 +153,15 @@ impl<'a, S: Sink> Batcher<'a, S> {
                 self.count_older(batch, now_us);
                 self.acknowledge(&appended)
             }
-            Err(refusal) if may_be_of_one_record(&refusal) && batch.len() > 1 => {
+            Err(rejection) if may_be_of_one_record(&rejection) && batch.len() > 1 => {
                 let half = batch.len() / 2;
                 self.append(&batch[..half], &lines[..half])?;
                 self.append(&batch[half..], &lines[half..])
             }
-            Err(refusal) => Err(match RecordFault::of(&refusal) {
+            Err(rejection) => Err(match RecordFault::of(&rejection) {
                 Some(fault) => BatchError::Record(*first, fault),
-                None if refusal.code == OUTCOME_UNKNOWN => BatchError::Unknown(*first, refusal),
-                None => BatchError::Refused(*first, refusal),
+                None if rejection.code == OUTCOME_UNKNOWN => BatchError::Unknown(*first, rejection),
+                None => BatchError::Rejected(*first, rejection),
             }),
         }
     }
@@ -189,7 +189,7 @@ impl<'a, S: Sink> Batcher<'a, S> {
                 self.offsets = None;
                 Ok(())
             }
-            answer => answer.map_err(BatchError::Output),
+            result => result.map_err(BatchError::Output),
         }
     }
 }

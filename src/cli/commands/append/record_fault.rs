@@ -16,9 +16,9 @@ pub(crate) enum RecordFault {
 
 impl RecordFault {
     /// The fault of the record, if the batch had only one and that is the reason.
-    pub(crate) fn of(refusal: &Failure) -> Option<RecordFault> {
-        let number = |name| refusal.fields.get(name).and_then(Value::as_u64);
-        match &*refusal.code {
+    pub(crate) fn of(rejection: &Failure) -> Option<RecordFault> {
+        let number = |name| rejection.fields.get(name).and_then(Value::as_u64);
+        match &*rejection.code {
             "record_too_large" => {
                 Some(RecordFault::TooLarge { bytes: number("bytes")?, max: number("max")? })
             }
@@ -32,9 +32,9 @@ impl RecordFault {
 }
 
 /// Whether a single record may be the reason, so that the rest of the batch would be accepted.
-pub(crate) fn may_be_of_one_record(refusal: &Failure) -> bool {
+pub(crate) fn may_be_of_one_record(rejection: &Failure) -> bool {
     matches!(
-        &*refusal.code,
+        &*rejection.code,
         "record_too_large" | "batch_too_large" | "timestamp_ahead" | "timestamp_unit"
     )
 }

@@ -60,9 +60,9 @@ pub(super) fn append(
 }
 
 /// Fails before any input is read if the server would reject every record.
-fn check_ready(status: &LogStatus, expected: Option<u64>, has_others: bool) -> Result<(), Failure> {
+fn check_ready(status: &LogStatus, expected: Option<u64>, has_peers: bool) -> Result<(), Failure> {
     // Retries handle a transient rejection, and one that failing over to another node avoids.
-    let passes = |code: &str| code == NO_LEADER || (has_others && code == TAKES_NO_PART);
+    let passes = |code: &str| code == NO_LEADER || (has_peers && code == TAKES_NO_PART);
     let lasting = status.refusal.as_ref().filter(|(code, _)| !passes(code));
     if let Some((code, message)) = lasting {
         let failure = Failure::new(log_failure::exit_by_code(code), code.clone(), message.clone());
@@ -109,12 +109,12 @@ mod tests {
             offsets_at: Vec::new(),
             n_damaged: 0,
         };
-        let refused = |refusal, expected| {
+        let rejected = |refusal, expected| {
             check_ready(&status(refusal), Some(expected), false).err().map(|failure| failure.code)
         };
-        assert_eq!(refused(None, 99), None);
-        assert_eq!(refused(None, 100).as_deref(), Some("offset_mismatch"));
-        assert_eq!(refused(Some(NO_LEADER), 100), None);
-        assert_eq!(refused(Some("damaged"), 99).as_deref(), Some("damaged"));
+        assert_eq!(rejected(None, 99), None);
+        assert_eq!(rejected(None, 100).as_deref(), Some("offset_mismatch"));
+        assert_eq!(rejected(Some(NO_LEADER), 100), None);
+        assert_eq!(rejected(Some("damaged"), 99).as_deref(), Some("damaged"));
     }
 }

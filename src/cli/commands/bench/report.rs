@@ -113,7 +113,7 @@ impl Comparison {
     }
 
     fn document(&self) -> ComparisonDocument<'_> {
-        let (log, floor) = (Figures::of(&self.log), Figures::of(&self.floor));
+        let (log, floor) = (Statistics::of(&self.log), Statistics::of(&self.floor));
         ComparisonDocument { name: self.name, log, floor, ratio: self.ratio() }
     }
 }
@@ -135,13 +135,13 @@ struct BenchDocument<'a> {
 #[derive(Serialize)]
 struct ComparisonDocument<'a> {
     name: &'a str,
-    log: Figures,
-    floor: Figures,
+    log: Statistics,
+    floor: Statistics,
     ratio: f64,
 }
 
 #[derive(Serialize)]
-pub(super) struct Figures {
+pub(super) struct Statistics {
     records_per_second: f64,
     megabytes_per_second: f64,
     p50_us: f64,
@@ -149,10 +149,10 @@ pub(super) struct Figures {
     p999_us: f64,
 }
 
-impl Figures {
-    pub(super) fn of(measured: &Measurement) -> Figures {
+impl Statistics {
+    pub(super) fn of(measured: &Measurement) -> Statistics {
         let micros = |share| measured.latencies.quantile(share).as_nanos() as f64 / 1e3;
-        Figures {
+        Statistics {
             records_per_second: measured.records_per_second(),
             megabytes_per_second: measured.megabytes_per_second(),
             p50_us: micros(0.5),

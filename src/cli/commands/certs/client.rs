@@ -3,7 +3,7 @@
 use clap::Args;
 use rcgen::ExtendedKeyUsagePurpose;
 
-use super::authority::Authority;
+use super::ca::Ca;
 use super::certificate_files::CertificateFiles;
 use super::common::{CertsDirArgs, params};
 use super::names::parse_client_name;
@@ -34,9 +34,9 @@ pub(super) fn run(args: &ClientCertArgs) -> anyhow::Result<CertificateReport> {
     let dir = &args.dir.out;
     let pair = CertificateFiles::new(dir, &args.cn).replacing(args.force);
     pair.check_free().map_err(|failure| failure.hint("--force replaces it"))?;
-    let authority = Authority::load(dir)?;
+    let ca = Ca::load(dir)?;
     let purposes = [ExtendedKeyUsagePurpose::ClientAuth];
-    let issued = authority.issue(params(&args.cn), &purposes, args.days)?;
+    let issued = ca.issue(params(&args.cn), &purposes, args.days)?;
     pair.write(&issued.certificate, &issued.key)?;
     let next = format!(
         "proglog read --server localhost:8400 --tls-ca {} --client-cert {} --client-key {}",

@@ -3,7 +3,7 @@
 use clap::Args;
 use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose};
 
-use super::authority::AUTHORITY;
+use super::ca::CA_NAME;
 use super::certificate_files::CertificateFiles;
 use super::common::{CertsDirArgs, params};
 use super::period::{Period, days};
@@ -26,7 +26,7 @@ pub(super) struct InitArgs {
 /// Creates a CA. It never replaces an existing one, which would invalidate every certificate that it has issued.
 pub(super) fn run(args: &InitArgs) -> anyhow::Result<CertificateReport> {
     let dir = &args.dir.out;
-    let pair = CertificateFiles::new(dir, AUTHORITY);
+    let pair = CertificateFiles::new(dir, CA_NAME);
     pair.check_free().map_err(|failure| {
         failure.hint("a CA is never replaced: create another one with --out DIR")
     })?;

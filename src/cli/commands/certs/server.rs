@@ -3,7 +3,7 @@
 use clap::Args;
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
 
-use super::authority::Authority;
+use super::ca::Ca;
 use super::certificate_files::CertificateFiles;
 use super::common::{CertsDirArgs, params};
 use super::names::{parse_common_name, parse_host};
@@ -51,19 +51,19 @@ pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
     let name = if args.peer { &cn } else { "server" };
     let pair = CertificateFiles::new(dir, name).replacing(args.force);
     pair.check_free().map_err(|failure| failure.hint("--force replaces it"))?;
-    let authority = Authority::load(dir)?;
+    let ca = Ca::load(dir)?;
     let hosts = CertificateParams::new(args.names.clone())?;
     let mut subject = params(&cn);
     subject.subject_alt_names = hosts.subject_alt_names;
     // Nodes connect to each other, so each is also a client.
     let purposes = [ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let purposes = if args.peer { &purposes[..] } else { &purposes[..1] };
-    let issued = authority.issue(subject, purposes, args.days)?;
+    let issued = ca.issue(subject, purposes, args.days)?;
     pair.write(&issued.certificate, &issued.key)?;
     let peer = if args.peer { "peer-" } else { "" };
-    let authority = if args.peer { "--peer-tls-ca" } else { "--tls-client-ca" };
+    let ca_flag = if args.peer { "--peer-tls-ca" } else { "--tls-client-ca" };
     let next = format!(
-        "proglog serve --{peer}tls-cert {} --{peer}tls-key {} {authority} {}",
+        "proglog serve --{peer}tls-cert {} --{peer}tls-key {} {ca_flag} {}",
         word(&pair.certificate),
         word(&pair.key),
         word(&dir.join("ca.pem")),

@@ -18,7 +18,7 @@ use crate::security::tls::{
     Alpn, ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles, peer_subject,
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct TestDir(TempDir);
 
@@ -76,10 +76,10 @@ async fn subject(server: &Arc<ServerTls>, client: &Arc<ClientTls>) -> Option<Str
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
     let uri: Uri = format!("https://{address}").parse().expect("a URI");
-    let (acceptor, connector) = (server.acceptor(Alpn::Http2), client.connector(PATIENCE));
+    let (acceptor, connector) = (server.acceptor(Alpn::Http2), client.connector(TIMEOUT));
     let accept = async {
         let (stream, _) = listener.accept().await.expect("a connection");
-        acceptor.accept(stream, PATIENCE).await
+        acceptor.accept(stream, TIMEOUT).await
     };
     let (accepted, connected) = tokio::join!(accept, connector.connect(&uri));
     let (stream, _connected) = (accepted.ok()?, connected.ok()?);
@@ -113,7 +113,7 @@ async fn a_certificate_has_one_purpose() {
 }
 
 #[test]
-fn an_authority_is_never_replaced() {
+fn a_ca_is_never_replaced() {
     let place = TestDir::new();
     place.made("init");
     let before = fs::read(place.path("ca-key.pem")).expect("a key");
@@ -121,8 +121,8 @@ fn an_authority_is_never_replaced() {
     fs::remove_file(place.path("ca.pem")).expect("a file");
     assert_eq!(place.failure("init").code, "exists", "the key is there");
     assert_eq!(fs::read(place.path("ca-key.pem")).expect("a key"), before);
-    let refused = place.certs("init --force").expect_err("no such flag");
-    assert!(refused.to_string().contains("unexpected argument '--force'"), "{refused}");
+    let rejected = place.certs("init --force").expect_err("no such flag");
+    assert!(rejected.to_string().contains("unexpected argument '--force'"), "{rejected}");
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn others_are_replaced_only_by_force() {
 }
 
 #[test]
-fn no_certificate_outlives_its_authority() {
+fn no_certificate_outlives_its_ca() {
     let place = TestDir::new();
     place.made("init --days 30");
     let end = |printed: &str| {
@@ -157,7 +157,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn an_authority_that_cannot_sign_says_why() {
+fn a_ca_that_cannot_sign_says_why() {
     let (place, other) = (TestDir::new(), TestDir::new());
     assert_eq!(place.failure("client --cn root").code, "no_authority");
     place.made("init");
@@ -168,24 +168,24 @@ fn an_authority_that_cannot_sign_says_why() {
     let kept = [place.path("kept.pem"), place.path("kept-key.pem")];
     copy(&ca, &kept[0]);
     copy(&key, &kept[1]);
-    let refused = |said: &str| {
+    let rejected = |said: &str| {
         let failure = place.failure("client --cn root");
         assert!(failure.message.contains(said), "{failure}");
         copy(&kept[0], &ca);
         copy(&kept[1], &key);
     };
     copy(&other.path("ca-key.pem"), &key);
-    refused("is not the certificate of the key in");
+    rejected("is not the certificate of the key in");
     copy(&place.path("server.pem"), &ca);
     copy(&place.path("server-key.pem"), &key);
-    refused("not a CA certificate");
+    rejected("not a CA certificate");
     fs::write(&ca, "words").expect("a file");
-    refused("is not valid PEM");
+    rejected("is not valid PEM");
     fs::write(&key, "words").expect("a file");
-    refused("is not valid PEM of a private key");
+    rejected("is not valid PEM of a private key");
     fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).expect("permissions");
-    refused("run `chmod 600");
+    rejected("run `chmod 600");
     fs::remove_file(&key).expect("a file");
-    refused("can't read");
+    rejected("can't read");
     place.made("client --cn root");
 }

@@ -21,12 +21,12 @@ pub(super) fn not_done(error: &LogError) -> Failure {
 }
 
 /// How to migrate a standalone log into a cluster.
-pub(crate) fn bring_over(dir: &Path, name: &str) -> String {
+pub(crate) fn migration_hint(dir: &Path, name: &str) -> String {
     let lowest = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
     format!(
-        "bootstrap the cluster in another directory, with `proglog -d NEW cluster init --node-name {name} --first-offset \
-         {lowest}`, start it, and copy: `proglog -d {} read --format json | proglog append --format json --expect-offset \
-         {lowest} --server HOST:PORT`",
+        "bootstrap the cluster in another directory, with `proglog -d NEW cluster init --node-name {name} \
+         --first-offset {lowest}`, start it, and copy: `proglog -d {} read --format json | proglog append \
+         --format json --expect-offset {lowest} --server HOST:PORT`",
         dir.display()
     )
 }

@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::{Args, value_parser};
 use serde_json::json;
 
-use super::hints::{bring_over, start_line};
+use super::hints::{migration_hint, start_line};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -61,7 +61,7 @@ pub(super) fn run(
 
 fn explain(error: &LogError, name: &str) -> Failure {
     let hint = match error {
-        LogError::HasRecords { dir } => bring_over(dir, name),
+        LogError::HasRecords { dir } => migration_hint(dir, name),
         LogError::ClusterMember { dir } => {
             format!("`proglog -d {} serve` starts that node", shell_word(dir))
         }

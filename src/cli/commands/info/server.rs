@@ -18,8 +18,8 @@ pub(super) fn info(address: &str, args: &ServerArgs) -> Result<Info, Failure> {
         _ => Failure::from(&error),
     })?;
     // With several addresses, the one that responded.
-    let answering = server.block_on(server.client.server());
-    Ok(Info::of_server(answering.unwrap_or_else(|| address.to_owned()), &status, false))
+    let responder = server.block_on(server.client.server());
+    Ok(Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false))
 }
 
 /// Asks a node for its own state, without a read index.
@@ -27,8 +27,8 @@ pub(super) fn unconfirmed(address: &str, args: &ServerArgs) -> Result<Info, Fail
     let (runtime, client) = args.client(address)?;
     let status = runtime.block_on(client.unconfirmed_info());
     let status = status.map_err(|error| Failure::from(&error))?;
-    let answering = runtime.block_on(client.server());
-    Ok(Info::of_server(answering.unwrap_or_else(|| address.to_owned()), &status, true))
+    let responder = runtime.block_on(client.server());
+    Ok(Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true))
 }
 
 impl Info {

@@ -81,8 +81,8 @@ impl Extent for ServerBounds {
     }
 
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        let mut answers = self.times.iter().zip(&self.status.offsets_at);
-        let found = answers.find(|(time, _)| **time == timestamp_us);
+        let mut offsets = self.times.iter().zip(&self.status.offsets_at);
+        let found = offsets.find(|(time, _)| **time == timestamp_us);
         // The server was asked about every time, so one of them fits.
         Ok(found.map_or(self.status.next, |(_, offset)| *offset))
     }

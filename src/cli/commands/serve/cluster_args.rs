@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 
 use super::address::ListenAddress;
 use super::interface::{Exposure, Interface};
-use super::known_server::{KnownServer, no_cluster};
+use super::known_node::{KnownNode, no_cluster};
 use super::listen_args::Advertised;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::exit::Exit;
@@ -112,9 +112,9 @@ impl ClusterArgs {
         dir: &Path,
         max_record_bytes: u64,
     ) -> Result<Option<ClusterNode<'_>>, Failure> {
-        let has_others = !self.initial_nodes.is_empty() || !self.join.is_empty();
-        let known = KnownServer::of(dir, self.node_name.as_ref())?;
-        if !has_others && known.is_none() {
+        let has_peers = !self.initial_nodes.is_empty() || !self.join.is_empty();
+        let known = KnownNode::of(dir, self.node_name.as_ref())?;
+        if !has_peers && known.is_none() {
             let is_of_a_cluster = self.vote
                 || self.node_name.is_some()
                 || self.peer_addr.is_some()
@@ -126,22 +126,22 @@ impl ClusterArgs {
         let is_member = known.as_ref().is_some_and(|known| known.peer.is_some());
         if let [only] = &self.initial_nodes[..]
             && !is_member
-            && self.founds()
+            && self.is_initial_voter()
         {
             return Err(alone(dir, only));
         }
-        if !is_member && !self.initial_nodes.is_empty() && !self.founds() {
+        if !is_member && !self.initial_nodes.is_empty() && !self.is_initial_voter() {
             let name = self.node_name.as_deref().unwrap_or_default();
             tracing::info!(target: CLUSTER, "{name} isn't in --initial-nodes, so it joins an existing cluster");
         }
-        let (name, seeds, listed) = match known.filter(|_| !has_others) {
+        let (name, seeds, listed) = match known.filter(|_| !has_peers) {
             Some(known) => {
                 let Peer { name, address } = known.alone(dir)?;
                 let has_address = self.peer_addr.is_some() || self.advertise_peer.is_some();
                 let listed = Some(address).filter(|address| !has_address && !address.is_empty());
                 (name, Seeds::Join(Vec::new()), listed)
             }
-            None => self.among_others()?,
+            None => self.with_seeds()?,
         };
         Ok(Some(ClusterNode { args: self, name, seeds, listed, tls: self.tls()? }))
     }
@@ -165,16 +165,16 @@ impl ClusterArgs {
     }
 
     /// Whether this node is an initial voter.
-    fn founds(&self) -> bool {
+    fn is_initial_voter(&self) -> bool {
         let is_listed =
             || self.initial_nodes.iter().any(|peer| Some(&peer.name) == self.node_name.as_ref());
         self.join.is_empty() || is_listed()
     }
 
     /// The node's name, its seeds, and its own address among the initial voters.
-    fn among_others(&self) -> Result<(String, Seeds, Option<String>), Failure> {
+    fn with_seeds(&self) -> Result<(String, Seeds, Option<String>), Failure> {
         let name = self.node_name.clone().unwrap_or_default();
-        if !self.founds() {
+        if !self.is_initial_voter() {
             return Ok((name, Seeds::Join(self.join.clone()), None));
         }
         check_list(&self.initial_nodes, &name)?;
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_cluster_is_refused_with_the_missing_half() {
+    fn half_a_cluster_is_rejected_with_the_missing_half() {
         for (words, said) in [
             ("--node-name a", "--initial-nodes or --join"),
             ("--peer-addr 127.0.0.1:8401", "--initial-nodes or --join"),
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_founder_listens_where_the_others_look_for_it() {
+    fn an_initial_voter_listens_where_the_others_look_for_it() {
         let args = parse("--node-name b --initial-nodes a=127.0.0.1:1,b=127.0.0.1:2");
         let node = args.to_node(Path::new("nowhere"), 0).expect("a cluster").expect("a cluster");
         assert_eq!(node.peer_address().expect("an address").to_string(), "127.0.0.1:2");
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn one_line_founds_a_cluster_and_joins_it_later() {
+    fn one_line_bootstraps_a_cluster_and_joins_it_later() {
         for (name, seeds) in [
             (
                 "a",

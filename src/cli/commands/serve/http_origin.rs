@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_origin_is_refused_with_what_to_write() {
+    fn what_is_no_origin_is_rejected_with_what_to_write() {
         for (text, said) in [
             ("app.example.com", "use https://app.example.com"),
             ("localhost:3000", "http://localhost:3000"),

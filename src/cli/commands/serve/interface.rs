@@ -11,7 +11,7 @@ use crate::cli::reporting::failure::Failure;
 
 /// The listen backlog. The usual 128 are too few for a
 /// client that opens 1,000 at once: the rest is dropped, and retried after a second or more.
-const MAX_PENDING: u32 = 4096;
+const BACKLOG: u32 = 4096;
 
 /// Which addresses a server may listen on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
     // Without this, old connections of a server that has just stopped would block its port.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(MAX_PENDING)
+    socket.listen(BACKLOG)
 }
 
 /// Rejects a name that other machines can reach, unless the server is protected or `--insecure` is given.

@@ -89,14 +89,18 @@ impl LocalOpener {
         let config = LocalLogConfig { max_waiting_bytes, ..LocalLogConfig::default() };
         let log = LocalLog::start_metered(log, &config, &self.metrics)
             .map_err(|error| failed("start the storage thread", &error))?;
-        keep_up(&log, self.disk, self.retention)
+        start_background_threads(&log, self.disk, self.retention)
             .map_err(|error| failed("start the background threads", &error))?;
         Ok(log)
     }
 }
 
 /// Starts the threads that watch the disk and remove old segments.
-fn keep_up(log: &LocalLog, disk: DiskWatch, retention: Retention) -> io::Result<()> {
+fn start_background_threads(
+    log: &LocalLog,
+    disk: DiskWatch,
+    retention: Retention,
+) -> io::Result<()> {
     log.watch_disk(disk)?;
     if retention.keeps_all() { Ok(()) } else { log.retain(retention) }
 }

@@ -21,11 +21,11 @@ pub(super) fn start(protection: Protection, notifier: Notifier) -> io::Result<()
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                _ = ticks.tick() => look(protection.clone()).await,
+                _ = ticks.tick() => reload(protection.clone()).await,
                 _ = asked.recv() => {
                     tracing::info!("SIGHUP: checking the files");
                     notifier.reloading();
-                    look(protection.clone()).await;
+                    reload(protection.clone()).await;
                     notifier.reloaded();
                 }
             }
@@ -34,7 +34,7 @@ pub(super) fn start(protection: Protection, notifier: Notifier) -> io::Result<()
     Ok(())
 }
 
-async fn look(Protection { tls, guard }: Protection) {
+async fn reload(Protection { tls, guard }: Protection) {
     let looked = tokio::task::spawn_blocking(move || {
         // Both log their errors themselves.
         tls.map(|tls| tls.reload_if_changed());

@@ -96,7 +96,8 @@ impl SecurityArgs {
     pub(super) fn load(&self) -> Result<Protection, Failure> {
         self.check_pairs()?;
         if self.acl_policy_file.is_some() && !self.knows_callers() {
-            let message = "--acl-policy-file alone lets nobody in, because no client can authenticate";
+            let message =
+                "--acl-policy-file alone lets nobody in, because no client can authenticate";
             return Err(Failure::usage(message).hint("add --tls-client-ca or --token-key"));
         }
         let guard = Guard::new(GuardConfig {
@@ -170,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn half_of_a_pair_is_refused() {
+    fn half_of_a_pair_is_rejected() {
         for (words, missing) in [
             ("--tls-cert a --token-key k", "--tls-key"),
             ("--tls-key a", "--tls-cert"),

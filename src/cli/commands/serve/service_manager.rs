@@ -24,10 +24,10 @@ const RECOVERY_PERIOD: Duration = Duration::from_millis(500);
 
 /// How much more time the manager is asked to allow whenever recovery has made progress. Reading counts as progress.
 /// The repair after it, at most a segment that is written again and synced, has to be done in this time.
-const RECOVERY_PATIENCE: Duration = Duration::from_secs(120);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a message waits while the manager's socket is full.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends messages to the service manager, if there is one. Cheap to clone.
 #[derive(Clone, Debug, Default)]
@@ -108,7 +108,7 @@ impl Notifier {
             ticks.tick().await;
             if let Some(reason) = progress.reason_to_wait() {
                 self.status(format_args!("waiting for the cluster: {reason}"));
-                self.extend_timeout(RECOVERY_PATIENCE);
+                self.extend_timeout(RECOVERY_TIMEOUT);
                 continue;
             }
             let progress = progress.get();
@@ -118,7 +118,7 @@ impl Notifier {
                     "recovering the log: {n_examined} of {n_segments} segments, \
                      {position} of {store_bytes} bytes of the next"
                 ));
-                self.extend_timeout(RECOVERY_PATIENCE);
+                self.extend_timeout(RECOVERY_TIMEOUT);
                 last = progress;
             }
         }
@@ -159,7 +159,7 @@ impl Manager {
         };
         let socket = UnixDatagram::unbound()?;
         // Wait for a manager that is busy for a moment, because READY is sent only once.
-        socket.set_write_timeout(Some(PATIENCE))?;
+        socket.set_write_timeout(Some(TIMEOUT))?;
         Ok(Manager { socket, address, watchdog, is_ready: AtomicBool::new(false) })
     }
 

@@ -180,9 +180,9 @@ mod tests {
         );
         assert!(text(Some(Ok(()))).starts_with("verified"));
         assert_eq!(document(&said(), None)["verified"], false);
-        let refused = document(&said(), Some(Err(TokenError::Expired)));
+        let rejected = document(&said(), Some(Err(TokenError::Expired)));
         assert_eq!(
-            (&refused["verified"], &refused["reason"]),
+            (&rejected["verified"], &rejected["reason"]),
             (&json!(false), &json!("the token has expired"))
         );
         assert_eq!(document(&said(), Some(Ok(())))["verified"], true);

@@ -8,11 +8,11 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{LineGauge, Sparkline};
 
-use super::figures;
 use super::latency::Quantiles;
 use super::rates::{Flow, Rates};
-use super::sample::{Disk, Sample, ServerFigures};
+use super::sample::{Disk, Sample, ServerMetrics};
 use super::source::WatchTarget;
+use super::units;
 use super::view::View;
 use crate::cli::reporting::output::{binary_bytes, counted};
 use crate::text::time::display_time;
@@ -145,11 +145,11 @@ impl Screen<'_, '_> {
     fn disk(&mut self, disk: Option<&Disk>) {
         let Some(disk) = disk else { return };
         let high = disk.high_ratio;
-        let mark = high.map(|high| format!("; appends stop at {}", figures::percent(high)));
+        let mark = high.map(|high| format!("; appends stop at {}", units::percent(high)));
         let is_over = high.is_some_and(|high| disk.used_ratio >= high);
         let text = format!(
             " {} used, {} free{}",
-            figures::percent(disk.used_ratio),
+            units::percent(disk.used_ratio),
             binary_bytes(disk.free_bytes),
             mark.unwrap_or_default()
         );
@@ -169,7 +169,7 @@ impl Screen<'_, '_> {
         self.frame.render_widget(Line::from(text), text_area);
     }
 
-    fn connections(&mut self, server: Option<&ServerFigures>) {
+    fn connections(&mut self, server: Option<&ServerMetrics>) {
         let Some(server) = server else { return };
         let (http, grpc) = (server.http_connections, server.grpc_connections);
         self.row("connections", format!("HTTP {http}, gRPC {grpc}"));
@@ -188,8 +188,8 @@ impl Screen<'_, '_> {
     }
 
     fn quantiles(&mut self, name: &str, quantiles: Option<Quantiles>) {
-        let p50 = figures::seconds(quantiles.map(|quantiles| quantiles.p50_s));
-        let p99 = figures::seconds(quantiles.map(|quantiles| quantiles.p99_s));
+        let p50 = units::seconds(quantiles.map(|quantiles| quantiles.p50_s));
+        let p99 = units::seconds(quantiles.map(|quantiles| quantiles.p99_s));
         self.row(name, format!("{p50:>10}  {p99:>10}"));
     }
 
@@ -209,10 +209,10 @@ impl Screen<'_, '_> {
     }
 
     fn flow(&mut self, name: &str, flow: Option<Flow>) {
-        let records = figures::rate(flow.map(|flow| flow.records_per_s));
+        let records = units::rate(flow.map(|flow| flow.records_per_s));
         let bytes = flow.and_then(|flow| flow.bytes_per_s);
         let bytes =
-            bytes.map_or_else(String::new, |bytes| format!(", {}/s", figures::bytes(Some(bytes))));
+            bytes.map_or_else(String::new, |bytes| format!(", {}/s", units::bytes(Some(bytes))));
         self.row(name, format!("{records} records/s{bytes}"));
     }
 

@@ -21,7 +21,7 @@ use tonic::codegen::http::uri::Authority;
 
 use super::sample::{STARTING, Sample};
 use super::scrape::MetricValues;
-use crate::cli::reporting::client_failure::{LOG_IN, UNAUTHENTICATED};
+use crate::cli::reporting::client_failure::{AUTH_HINT, UNAUTHENTICATED};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
@@ -30,10 +30,10 @@ use crate::net;
 use crate::security::tls::{self, Alpn, TlsConnector};
 
 /// The time limit for one sample.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(5);
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The size limit of a response. The ones that are requested are much shorter.
-const MAX_ANSWER_BYTES: usize = 4 << 20;
+const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
 type BoxError = Box<dyn Error + Send + Sync>;
 
@@ -60,7 +60,7 @@ struct Server {
     token: Option<Token>,
 }
 
-struct Answer {
+struct HttpResponse {
     status: StatusCode,
     body: Bytes,
 }
@@ -93,7 +93,7 @@ impl HttpSource {
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
         let HttpSource { runtime, servers, kept, may_ask_about } = self;
         if kept.is_some() || servers.len() == 1 {
-            let sample = runtime.block_on(look_in_time(&servers[0], kept, may_ask_about));
+            let sample = runtime.block_on(scrape_with_timeout(&servers[0], kept, may_ask_about));
             if sample.is_ok() || servers.len() == 1 {
                 return sample;
             }
@@ -102,7 +102,7 @@ impl HttpSource {
         }
         let attempts = servers.iter().enumerate().map(async |(place, server)| {
             let (mut kept, mut may_ask_about) = (None, true);
-            let sample = look_in_time(server, &mut kept, &mut may_ask_about).await?;
+            let sample = scrape_with_timeout(server, &mut kept, &mut may_ask_about).await?;
             Ok::<_, Failure>((place, sample, kept, may_ask_about))
         });
         let first = runtime.block_on(net::first_success(attempts.collect()));
@@ -113,14 +113,15 @@ impl HttpSource {
     }
 }
 
-async fn look_in_time(
+async fn scrape_with_timeout(
     server: &Server,
     kept: &mut Option<KeptConnection>,
     may_ask_about: &mut bool,
 ) -> Result<Sample, Failure> {
     // A connection that has timed out isn't kept: its late response would be taken for that of the next request.
-    let sample = timeout(LOOK_TIMEOUT, look(server, kept, may_ask_about)).await;
-    let late = |_| unreached(&format!("{}: {}", server.authority, net::no_response(LOOK_TIMEOUT)));
+    let sample = timeout(SAMPLE_TIMEOUT, scrape(server, kept, may_ask_about)).await;
+    let late =
+        |_| unreached(&format!("{}: {}", server.authority, net::no_response(SAMPLE_TIMEOUT)));
     Ok(Sample { address: Some(server.authority.to_string()), ..sample.map_err(late)?? })
 }
 
@@ -129,19 +130,19 @@ fn unreached(where_and_why: &str) -> Failure {
         .hint("check that the server runs and listens there for HTTP; for gRPC use --server")
 }
 
-async fn look(
+async fn scrape(
     server: &Server,
     kept: &mut Option<KeptConnection>,
     may_ask_about: &mut bool,
 ) -> Result<Sample, Failure> {
     let metrics = server.get(kept, "/metrics").await?;
     if metrics.status != StatusCode::OK {
-        return Err(server.refused(&metrics));
+        return Err(server.rejected(&metrics));
     }
     // A node without a leader is worth watching, too.
     let path = "/v1/log?allow_unconfirmed=true";
     let about = if *may_ask_about { Some(server.get(kept, path).await?) } else { None };
-    let is_denied = |about: &Answer| {
+    let is_denied = |about: &HttpResponse| {
         about.status == StatusCode::FORBIDDEN || about.status == StatusCode::UNAUTHORIZED
     };
     *may_ask_about = *may_ask_about && !about.as_ref().is_some_and(is_denied);
@@ -149,14 +150,16 @@ async fn look(
     let description = description.and_then(|about| serde_json::from_slice(&about.body).ok());
     let text = String::from_utf8_lossy(&metrics.body);
     let scraped = MetricValues::parse(&text);
-    scraped.sample(description).ok_or_else(|| match about.as_ref().and_then(Answer::problem) {
-        _ if !scraped.is_of_proglog() => server.is_another(),
-        Some(problem) if problem.code == STARTING => problem.into_failure(),
-        _ => server.has_no_log(),
+    scraped.sample(description).ok_or_else(|| {
+        match about.as_ref().and_then(HttpResponse::problem) {
+            _ if !scraped.is_of_proglog() => server.is_another(),
+            Some(problem) if problem.code == STARTING => problem.into_failure(),
+            _ => server.has_no_log(),
+        }
     })
 }
 
-impl Answer {
+impl HttpResponse {
     fn problem(&self) -> Option<Problem> {
         serde_json::from_slice(&self.body).ok()
     }
@@ -170,30 +173,34 @@ impl Problem {
 
 impl Server {
     /// Sends a request on the connection that is kept, or on a new one if that fails.
-    async fn get(&self, kept: &mut Option<KeptConnection>, path: &str) -> Result<Answer, Failure> {
+    async fn get(
+        &self,
+        kept: &mut Option<KeptConnection>,
+        path: &str,
+    ) -> Result<HttpResponse, Failure> {
         if let Some(mut old) = kept.take()
-            && let Ok(answer) = self.send(&mut old.requests, path).await
+            && let Ok(response) = self.send(&mut old.requests, path).await
         {
             *kept = Some(old);
-            return Ok(answer);
+            return Ok(response);
         }
         let (host, port) = (self.authority.host(), self.authority.port_u16().unwrap_or_default());
         let first = net::connect(host, port, |address| self.get_at(address, path)).await;
-        let (new, answer) = first.map_err(|failed| unreached(&failed.describe(host, port)))?;
+        let (new, response) = first.map_err(|failed| unreached(&failed.describe(host, port)))?;
         *kept = Some(new);
-        Ok(answer)
+        Ok(response)
     }
 
     async fn get_at(
         &self,
         address: SocketAddr,
         path: &str,
-    ) -> Result<(KeptConnection, Answer), String> {
+    ) -> Result<(KeptConnection, HttpResponse), String> {
         let stream = tls::open(address, self.authority.host(), self.tls.as_ref()).await;
         let stream = TokioIo::new(stream.map_err(|error| error.to_string())?);
         let mut new = KeptConnection::begin(stream).await.map_err(|error| innermost(&error))?;
         match self.send(&mut new.requests, path).await {
-            Ok(answer) => Ok((new, answer)),
+            Ok(response) => Ok((new, response)),
             Err(error) => Err(new.why(error).await),
         }
     }
@@ -202,7 +209,7 @@ impl Server {
         &self,
         requests: &mut SendRequest<Empty<Bytes>>,
         path: &str,
-    ) -> Result<Answer, BoxError> {
+    ) -> Result<HttpResponse, BoxError> {
         let mut request = Request::get(path).header(HOST, self.authority.as_str());
         if let Some(token) = &self.token {
             let mut value = HeaderValue::from_bytes(token.current().as_bytes())?;
@@ -210,17 +217,17 @@ impl Server {
             request = request.header(AUTHORIZATION, value);
         }
         requests.ready().await?;
-        let answer = requests.send_request(request.body(Empty::new())?).await?;
-        let status = answer.status();
-        let body = Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect().await?;
-        Ok(Answer { status, body: body.to_bytes() })
+        let response = requests.send_request(request.body(Empty::new())?).await?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await?;
+        Ok(HttpResponse { status, body: body.to_bytes() })
     }
 
     /// The failure for an error response, in the server's own words if it has any.
-    fn refused(&self, answer: &Answer) -> Failure {
-        let Some(problem) = answer.problem() else { return self.is_another() };
+    fn rejected(&self, response: &HttpResponse) -> Failure {
+        let Some(problem) = response.problem() else { return self.is_another() };
         let hint = match problem.code.as_str() {
-            UNAUTHENTICATED => LOG_IN.to_owned(),
+            UNAUTHENTICATED => AUTH_HINT.to_owned(),
             "permission_denied" => {
                 "ask the operator of the server for permission for the action `metrics`".to_owned()
             }

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::figures;
 use super::rates::Flow;
 use super::sampler::SampleResult;
 use super::source::WatchTarget;
+use super::units;
 use super::view::View;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -104,32 +104,31 @@ fn joined(columns: impl Iterator<Item = String>) -> String {
 /// The columns for which the target has values.
 fn columns(view: &View) -> Vec<Column> {
     let line = Line::of(view);
-    let bytes = |bytes: Option<u64>| figures::bytes(bytes.map(|bytes| bytes as f64));
+    let bytes = |bytes: Option<u64>| units::bytes(bytes.map(|bytes| bytes as f64));
     let mut columns = vec![
         ("time", 20, time(view)),
         ("state", 14, line.state.to_owned()),
-        ("next", 13, figures::number(line.next_offset)),
-        ("segments", 8, figures::number(line.segments)),
+        ("next", 13, units::number(line.next_offset)),
+        ("segments", 8, units::number(line.segments)),
         ("size", 10, bytes(line.bytes)),
-        ("append/s", 10, figures::rate(line.append_records_per_s)),
+        ("append/s", 10, units::rate(line.append_records_per_s)),
     ];
     if !matches!(view.target, WatchTarget::Grpc(_)) {
-        columns.push(("append B/s", 10, figures::bytes(line.append_bytes_per_s)));
+        columns.push(("append B/s", 10, units::bytes(line.append_bytes_per_s)));
     }
     if matches!(view.target, WatchTarget::Http(_)) {
         columns.extend([
-            ("read/s", 10, figures::rate(line.read_records_per_s)),
-            ("read B/s", 10, figures::bytes(line.read_bytes_per_s)),
-            ("append p50", 10, figures::seconds(line.append_p50_seconds)),
-            ("append p99", 10, figures::seconds(line.append_p99_seconds)),
-            ("fsync p50", 10, figures::seconds(line.fsync_p50_seconds)),
-            ("fsync p99", 10, figures::seconds(line.fsync_p99_seconds)),
-            ("clients", 7, figures::number(line.connections())),
+            ("read/s", 10, units::rate(line.read_records_per_s)),
+            ("read B/s", 10, units::bytes(line.read_bytes_per_s)),
+            ("append p50", 10, units::seconds(line.append_p50_seconds)),
+            ("append p99", 10, units::seconds(line.append_p99_seconds)),
+            ("fsync p50", 10, units::seconds(line.fsync_p50_seconds)),
+            ("fsync p99", 10, units::seconds(line.fsync_p99_seconds)),
+            ("clients", 7, units::number(line.connections())),
         ]);
     }
     if !matches!(view.target, WatchTarget::Grpc(_)) {
-        let percent =
-            line.disk_used_ratio.map_or_else(|| figures::UNKNOWN.into(), figures::percent);
+        let percent = line.disk_used_ratio.map_or_else(|| units::UNKNOWN.into(), units::percent);
         columns.push(("disk", 5, percent));
     }
     columns

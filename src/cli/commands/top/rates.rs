@@ -1,7 +1,7 @@
 //! Rates and latencies between two samples.
 
 use super::latency::Quantiles;
-use super::sample::{Counters, Sample, ServerFigures};
+use super::sample::{Counters, Sample, ServerMetrics};
 
 /// What happened between two samples. `None` stands for what the source doesn't report.
 #[derive(Clone, Debug, PartialEq)]
@@ -46,8 +46,8 @@ impl Rates {
 
     fn of_server(
         appends: Flow,
-        before: &ServerFigures,
-        now: &ServerFigures,
+        before: &ServerMetrics,
+        now: &ServerMetrics,
         seconds: f64,
     ) -> Option<Rates> {
         if before.started_s != now.started_s {

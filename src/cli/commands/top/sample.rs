@@ -23,7 +23,7 @@ pub(super) struct Sample {
     pub(super) bytes: u64,
     pub(super) appended: Counters,
     pub(super) disk: Option<Disk>,
-    pub(super) server: Option<ServerFigures>,
+    pub(super) server: Option<ServerMetrics>,
 }
 
 /// Whether the log works as it should.
@@ -55,7 +55,7 @@ pub(super) struct Disk {
 
 /// Values that only a server's metrics have.
 #[derive(Clone, Debug)]
-pub(super) struct ServerFigures {
+pub(super) struct ServerMetrics {
     pub(super) read: Counters,
     pub(super) append_latency: Buckets,
     pub(super) fsync_latency: Buckets,

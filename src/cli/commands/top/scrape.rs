@@ -6,7 +6,7 @@ use std::time::Instant;
 use serde::Deserialize;
 
 use super::latency::{Bucket, Buckets};
-use super::sample::{Counters, Disk, Health, Sample, ServerFigures};
+use super::sample::{Counters, Disk, Health, Sample, ServerMetrics};
 
 /// The values of a server's metrics, by series: the name with its labels, as the server writes it.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl MetricValues<'_> {
             bytes: self.count("proglog_store_bytes")?,
             appended: self.counted("append")?,
             disk: self.disk(),
-            server: Some(ServerFigures {
+            server: Some(ServerMetrics {
                 read: self.counted("read")?,
                 append_latency: self.buckets("proglog_append_duration_seconds"),
                 fsync_latency: self.buckets("proglog_fsync_duration_seconds"),
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reason_of_a_refusal_needs_permission() {
+    fn the_reason_for_a_rejection_needs_permission() {
         let text = r#"{"lowest_offset": 1, "next_offset": 10, "committed_offset": 10, "segments": 4,
             "bytes": 77, "refusal": {"detail": "it is full"}}"#;
         let about: LogDescription = serde_json::from_str(text).expect("JSON");

@@ -7,7 +7,7 @@ use super::directory::DirectorySource;
 use super::grpc::GrpcSource;
 use super::http::HttpSource;
 use super::sample::Sample;
-use crate::cli::parsing::server_args::LoginArgs;
+use crate::cli::parsing::server_args::AuthArgs;
 use crate::cli::reporting::failure::Failure;
 
 /// The log that is watched.
@@ -20,11 +20,11 @@ pub(super) enum WatchTarget {
 
 impl WatchTarget {
     /// Replaces a list of servers with the one that responded.
-    pub(super) fn note_answer(&mut self, answering: Option<&String>) {
-        if let (WatchTarget::Http(shown) | WatchTarget::Grpc(shown), Some(answering)) =
-            (self, answering)
+    pub(super) fn note_responder(&mut self, responder: Option<&String>) {
+        if let (WatchTarget::Http(shown) | WatchTarget::Grpc(shown), Some(responder)) =
+            (self, responder)
         {
-            shown.clone_from(answering);
+            shown.clone_from(responder);
         }
     }
 }
@@ -47,14 +47,14 @@ impl fmt::Display for WatchTarget {
 }
 
 impl SampleSource {
-    pub(super) fn open(target: &WatchTarget, login: &LoginArgs) -> Result<SampleSource, Failure> {
+    pub(super) fn open(target: &WatchTarget, auth: &AuthArgs) -> Result<SampleSource, Failure> {
         Ok(match target {
             WatchTarget::Directory(dir) => SampleSource::Directory(DirectorySource::open(dir)?),
             WatchTarget::Http(address) => {
-                SampleSource::Http(HttpSource::new(address, &login.config()?)?)
+                SampleSource::Http(HttpSource::new(address, &auth.config()?)?)
             }
             WatchTarget::Grpc(address) => {
-                SampleSource::Grpc(GrpcSource::connect(address, login.config()?)?)
+                SampleSource::Grpc(GrpcSource::connect(address, auth.config()?)?)
             }
         })
     }

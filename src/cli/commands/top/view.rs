@@ -52,7 +52,7 @@ impl View {
             Ok(now) => {
                 let before = self.sample.as_ref();
                 self.rates = before.and_then(|before| Rates::between(before, &now));
-                self.target.note_answer(now.address.as_ref());
+                self.target.note_responder(now.address.as_ref());
                 (self.sample, self.trouble) = (Some(now), None);
             }
             Err(failure) => (self.rates, self.trouble) = (None, Some(failure)),
@@ -78,7 +78,7 @@ pub(super) mod testing {
     use std::time::Instant;
 
     use super::super::latency::{Bucket, Buckets};
-    use super::super::sample::{Counters, Disk, Health, ServerFigures};
+    use super::super::sample::{Counters, Disk, Health, ServerMetrics};
     use super::*;
 
     pub(in super::super) fn of_directory() -> Sample {
@@ -103,7 +103,7 @@ pub(super) mod testing {
             health: Health::of_server(None),
             committed: Some(1_234_567),
             disk: Some(Disk { used_ratio: 0.42, free_bytes: 7 << 30, high_ratio: Some(0.95) }),
-            server: Some(ServerFigures {
+            server: Some(ServerMetrics {
                 read: Counters { records: 5, bytes: Some(50) },
                 append_latency: buckets.clone(),
                 fsync_latency: buckets.clone(),

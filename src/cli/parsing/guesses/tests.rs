@@ -58,7 +58,7 @@ fn what_only_reads_and_has_one_meaning_is_done() {
 }
 
 #[test]
-fn everything_else_is_answered_with_a_command() {
+fn everything_else_suggests_a_command() {
     for (typed, meant) in [
         (&["read", "5"][..], "proglog read --offset 5"),
         (&["read", "no such log"], "proglog read --dir 'no such log'"),

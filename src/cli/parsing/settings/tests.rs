@@ -15,7 +15,7 @@ fn raw(matches: &ArgMatches, id: &str) -> Vec<String> {
     values.map(|value| value.to_string_lossy().into_owned()).collect()
 }
 
-fn refused(config: &str) -> String {
+fn rejected(config: &str) -> String {
     let failure = parse(config, &["proglog", "info"]).expect_err(config);
     assert_eq!((failure.exit, &*failure.code), (Exit::Usage, "config"));
     format!("{} {}", failure.message, failure.hint.unwrap_or_default())
@@ -67,13 +67,13 @@ fn the_command_line_goes_before_the_file() {
 
 #[test]
 fn unknown_keys_are_named_with_their_line() {
-    let message = refused("# comment\n\ndirr = 1\n");
+    let message = rejected("# comment\n\ndirr = 1\n");
     assert!(message.starts_with("p.toml, line 3: unknown key `dirr`"), "{message}");
     assert!(message.contains("known here: dir, "), "{message}");
     assert!(message.contains("[append]"), "{message}");
-    let message = refused("[append]\nfsink = 'never'\n");
+    let message = rejected("[append]\nfsink = 'never'\n");
     assert!(message.starts_with("p.toml, line 2: unknown key `append.fsink`"), "{message}");
-    assert!(refused("[appendd]\n").contains("line 1: unknown key `appendd`"));
+    assert!(rejected("[appendd]\n").contains("line 1: unknown key `appendd`"));
     for never in [
         "config = 'x'",
         "help = true",
@@ -81,7 +81,7 @@ fn unknown_keys_are_named_with_their_line() {
         "[append]\ndir = 'x'",
         "[serve]\ncheck-config = true",
     ] {
-        assert!(refused(never).contains("unknown key"), "{never}");
+        assert!(rejected(never).contains("unknown key"), "{never}");
     }
 }
 
@@ -101,7 +101,7 @@ fn bad_values_are_named_with_their_line() {
         ("dir = ", "line 1: "),
         ("a = 1\na = 2", "line 2: duplicate key"),
     ] {
-        let message = refused(config);
+        let message = rejected(config);
         assert!(message.contains(said), "{config}: {message}");
     }
 }

@@ -186,7 +186,7 @@ impl Variables {
         Err(format!("{name} has to be `name=value`, several with commas between them"))
     }
 
-    pub(super) fn authorities(&self) -> Option<PathBuf> {
+    pub(super) fn ca_file(&self) -> Option<PathBuf> {
         self.of_exporter("CERTIFICATE").map(|(_, path)| path.into())
     }
 

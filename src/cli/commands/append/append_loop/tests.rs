@@ -154,20 +154,20 @@ fn a_record_over_the_limit_is_found_in_its_batch() {
 }
 
 #[test]
-fn an_unknown_outcome_says_how_to_go_on() {
+fn an_unknown_outcome_says_how_to_resume() {
     let lines = ["a\nb\nc\nlost\n"];
     let run = run(InputFormat::Line, (2, 100), None, stdin(&lines, Event::End));
     let failure = failure(&run);
     assert_eq!((failure.exit, &*failure.code), (Exit::Failed, "outcome_unknown"));
     let hint = failure.hint.as_deref().expect("a hint to resume");
-    let way_on = "only the input from line 3 of standard input on, with `--expect-offset 2`";
-    assert!(hint.contains(way_on), "{hint}");
+    let resume_hint = "only the input from line 3 of standard input on, with `--expect-offset 2`";
+    assert!(hint.contains(resume_hint), "{hint}");
     assert_eq!((&failure.fields["line"], &failure.fields["appended"]), (&3.into(), &2.into()));
 }
 
 #[test]
 fn a_batch_that_could_not_be_synced_is_not_appended_twice() {
-    for (lines, way_on) in [
+    for (lines, resume_hint) in [
         ("unsynced\n", "only the input from line 1 of standard input on, with `--expect-offset 0`"),
         (
             "a\nb\nunsynced\n",
@@ -181,7 +181,7 @@ fn a_batch_that_could_not_be_synced_is_not_appended_twice() {
         ];
         let run = run(InputFormat::Line, (2, 100), None, events);
         let hint = failure(&run).hint.as_deref().expect("a hint to resume");
-        assert!(hint.contains(way_on), "{hint}");
+        assert!(hint.contains(resume_hint), "{hint}");
     }
 }
 

@@ -94,8 +94,8 @@ impl Caller {
             Caller::Consume { calls, lowest, n_records, random } => {
                 let offset = *lowest + random.u64(..*n_records);
                 let request = v1::ConsumeRequest { offset };
-                let answer = calls.consume(request).await.map_err(|status| failed(&status))?;
-                Ok(answer.into_inner().record.map_or(0, |record| record.value.len()))
+                let response = calls.consume(request).await.map_err(|status| failed(&status))?;
+                Ok(response.into_inner().record.map_or(0, |record| record.value.len()))
             }
             Caller::Post(poster) => poster.post().await,
         }

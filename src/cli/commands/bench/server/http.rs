@@ -49,9 +49,9 @@ impl Poster {
             .body(Full::new(self.value.clone()))
             .map_err(|error| Failure::usage(format!("`{}`: {error}", self.address)))?;
         self.requests.ready().await.map_err(broken)?;
-        let answer = self.requests.send_request(request).await.map_err(broken)?;
-        let status = answer.status();
-        let body = answer.into_body().collect().await.map_err(broken)?.to_bytes();
+        let response = self.requests.send_request(request).await.map_err(broken)?;
+        let status = response.status();
+        let body = response.into_body().collect().await.map_err(broken)?.to_bytes();
         if status == StatusCode::CREATED || status == StatusCode::OK {
             return Ok(self.value.len());
         }

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 
 use super::target::{ServerBench, Service};
-use crate::cli::commands::bench::report::{Figures, print_row};
+use crate::cli::commands::bench::report::{Statistics, print_row};
 use crate::cli::commands::bench::workload::Measurement;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
@@ -81,10 +81,10 @@ impl ServerReport<'_> {
             records: self.many.n_records,
             record_bytes: self.record_bytes(),
             clients: self.bench.n_clients,
-            one_client: Figures::of(&self.one),
-            many_clients: Figures::of(&self.many),
+            one_client: Statistics::of(&self.one),
+            many_clients: Statistics::of(&self.many),
             ratio: self.ratio(),
-            fdatasync: self.fdatasync.as_ref().map(Figures::of),
+            fdatasync: self.fdatasync.as_ref().map(Statistics::of),
             dir: self.dir.as_deref(),
         }
     }
@@ -99,11 +99,11 @@ struct ServerBenchDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     record_bytes: Option<u64>,
     clients: u64,
-    one_client: Figures,
-    many_clients: Figures,
+    one_client: Statistics,
+    many_clients: Statistics,
     ratio: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    fdatasync: Option<Figures>,
+    fdatasync: Option<Statistics>,
     #[serde(skip_serializing_if = "Option::is_none")]
     dir: Option<&'a str>,
 }

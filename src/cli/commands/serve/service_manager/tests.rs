@@ -46,7 +46,7 @@ fn a_message_goes_to_a_path_or_an_abstract_name() {
 }
 
 #[test]
-fn what_is_no_address_is_refused() {
+fn what_is_no_address_is_rejected() {
     for name in ["", "notify", "vsock:2:1234"] {
         assert!(Manager::new(OsStr::new(name), None).is_err(), "{name:?}");
     }
@@ -77,7 +77,7 @@ fn a_reload_before_it_is_ready_does_not_say_that_it_is() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn more_time_is_asked_for_as_long_as_recovery_goes_on() {
+async fn more_time_is_asked_for_as_long_as_recovery_continues() {
     let (notifier, manager) = notifier_and_manager();
     let progress = ProgressNote::default();
     let observer = observer(&Arc::new(Metrics::new()), progress.clone());

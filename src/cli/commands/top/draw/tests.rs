@@ -59,7 +59,7 @@ fn a_directory_shows_no_latencies() {
 }
 
 #[test]
-fn why_appends_are_refused_stands_at_the_top() {
+fn why_appends_are_rejected_stands_at_the_top() {
     let mut sample = of_server();
     sample.health = Health::of_server(Some("the disk is nearly full".to_owned()));
     let view = view_of(sample);

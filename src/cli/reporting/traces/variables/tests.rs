@@ -49,7 +49,7 @@ fn there_are_no_traces_without_an_endpoint() {
 }
 
 #[test]
-fn what_is_not_there_is_refused_by_its_name() {
+fn what_is_not_there_is_rejected_by_its_name() {
     for wrong in [
         "TRACES_EXPORTER=zipkin",
         "EXPORTER_OTLP_PROTOCOL=http/json",

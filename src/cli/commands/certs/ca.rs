@@ -18,9 +18,9 @@ use crate::cli::reporting::failure::Failure;
 use crate::security::{clean_pem, read_secret};
 
 /// The name of the CA's files.
-pub(super) const AUTHORITY: &str = "ca";
+pub(super) const CA_NAME: &str = "ca";
 
-pub(super) struct Authority {
+pub(super) struct Ca {
     issuer: Issuer<'static, KeyPair>,
     /// In Unix seconds.
     not_after: u64,
@@ -33,11 +33,11 @@ pub(super) struct IssuedCertificate {
     pub(super) period: Period,
 }
 
-impl Authority {
+impl Ca {
     /// Loads the CA from a directory. Fails if the key isn't that of the certificate, or if the certificate has
     /// expired.
-    pub(super) fn load(dir: &Path) -> Result<Authority, Failure> {
-        let files = CertificateFiles::new(dir, AUTHORITY);
+    pub(super) fn load(dir: &Path) -> Result<Ca, Failure> {
+        let files = CertificateFiles::new(dir, CA_NAME);
         if !files.certificate.exists() {
             let message = format!("there is no CA in {}", dir.display());
             let failure = Failure::new(Exit::Failed, "no_authority", message);
@@ -51,7 +51,7 @@ impl Authority {
         let not_after = check(&certificate, &key, &files)?;
         let issuer = Issuer::from_ca_cert_der(&certificate, key)
             .map_err(|error| bad(&files.certificate, &format!("can't be used: {error}")))?;
-        Ok(Authority { issuer, not_after })
+        Ok(Ca { issuer, not_after })
     }
 
     /// Signs a certificate for these purposes, with a new key.

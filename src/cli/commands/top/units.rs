@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_short() {
+    fn numbers_are_short() {
         assert_eq!(rate(Some(12_345.6)), "12,346");
         assert_eq!((rate(Some(0.25)).as_str(), rate(Some(0.0)).as_str()), ("0.2", "0"));
         for (time, expected) in

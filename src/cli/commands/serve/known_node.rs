@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::cli::commands::cluster::hints::bring_over;
+use crate::cli::commands::cluster::hints::migration_hint;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir::is_log;
@@ -10,14 +10,14 @@ use crate::cluster::{Membership, Peer};
 use crate::log::LogError;
 
 /// The node that the directory belongs to, if any.
-pub(super) struct KnownServer {
+pub(super) struct KnownNode {
     /// Its name and peer address. `None` if it isn't in the stored membership.
     pub(super) peer: Option<Peer>,
 }
 
-impl KnownServer {
+impl KnownNode {
     /// Reads the directory. Rejects a name that differs from the stored one.
-    pub(super) fn of(dir: &Path, name: Option<&String>) -> Result<Option<KnownServer>, Failure> {
+    pub(super) fn of(dir: &Path, name: Option<&String>) -> Result<Option<KnownNode>, Failure> {
         let peer = match Membership::of(dir) {
             Ok(Some(membership)) => membership.server,
             Err(
@@ -37,7 +37,7 @@ impl KnownServer {
             return Err(Failure::new(Exit::Usage, "usage", message)
                 .hint(format!("use --node-name {name}, or name another directory with --dir")));
         }
-        Ok(Some(KnownServer { peer }))
+        Ok(Some(KnownNode { peer }))
     }
 
     /// The name and the address of a node that is started without seeds.
@@ -59,10 +59,9 @@ pub(super) fn no_cluster(dir: &Path, name: Option<&String>) -> Failure {
     let (place, name) = (dir.display(), name.map_or("NAME", |name| name));
     if is_log(dir) {
         let message = format!("{place} holds a log that belongs to no cluster");
-        return Failure::usage(message).hint(bring_over(dir, name));
+        return Failure::usage(message).hint(migration_hint(dir, name));
     }
-    let message =
-        "a cluster node needs --initial-nodes or --join, since its directory is empty";
+    let message = "a cluster node needs --initial-nodes or --join, since its directory is empty";
     Failure::usage(message).hint(format!(
         "if the cluster exists, name one of its nodes with --join. For a new one, list all nodes, this one included, as in \
          a=log-a:8401,b=log-b:8401; for a new cluster of one, run `proglog -d {place} cluster init --node-name {name}` first"
