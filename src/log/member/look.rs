@@ -39,6 +39,20 @@ impl MemberLog {
         let (dir, _lock) = lock_member(Arc::new(OsFileSystem), dir)?;
         summary(&dir)
     }
+
+    /// Whether the stopped node in `dir` has lost data that it had acknowledged, or has a damaged Raft file. Takes no
+    /// lock, so the result is meaningless while the node runs.
+    #[cfg(feature = "directory")]
+    pub(crate) fn has_lost_data(dir: &Path) -> Result<bool, LogError> {
+        match losses::check(&LogDir::open(Arc::new(OsFileSystem), dir)?) {
+            Err(
+                LogError::NodeDamaged { .. }
+                | LogError::MemberDamaged { .. }
+                | LogError::Corrupt(_),
+            ) => Ok(true),
+            checked => checked.map(|()| false),
+        }
+    }
 }
 
 fn seat(raft: &RaftDir, controls: &ControlLog) -> Result<Seat, LogError> {

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes};
 use crate::cli::system::log_dir;
+use crate::log::member::MemberLog;
 use crate::log::{Checksums, LogReader, Recovery};
 use crate::text::printable::printable;
 use crate::text::time::display_time;
@@ -53,6 +54,9 @@ impl Info {
         let (lowest, next) = (log.lowest_offset(), log.next_offset());
         let ends = log.ends()?;
         let recovery = log.recovery();
+        // A node's files may all be valid although some are missing, such as its newest segment.
+        let has_lost_data =
+            recovery.damage.is_empty() && !log.has_writer() && MemberLog::has_lost_data(dir)?;
         Ok(Info {
             dir: Some(dir.display().to_string()),
             server: None,
@@ -64,8 +68,10 @@ impl Info {
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
             checksummed: ends.checksums.map(Checksums::as_str),
-            state: state(&recovery, log.has_writer()),
-            damaged: recovery.damage.len() as u64 + recovery.damage_untold,
+            state: if has_lost_data { "damaged" } else { state(&recovery, log.has_writer()) },
+            damaged: recovery.damage.len() as u64
+                + recovery.damage_untold
+                + u64::from(has_lost_data),
             writer: log.has_writer(),
             serving: None,
         })
