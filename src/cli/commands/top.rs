@@ -43,7 +43,7 @@ server shows them only over HTTP.
 If a server goes away, that is shown, and it is retried until it is back. Of several, as in
 --http a:8080,b:8080, one is watched that can be reached, and named. With an ACL, --http
 needs permission for `metrics`, and for `consume` to show the committed offset and why appends are
-refused.
+rejected.
 
 A directory may be in use by a writer. Nothing is written to it, and no lock is held.
 

@@ -46,7 +46,7 @@ pub(super) fn run(args: &InitArgs) -> anyhow::Result<CertificateReport> {
     Ok(CertificateReport::new(
         &pair,
         CertificateFacts {
-            what: "authority",
+            what: "CA",
             subject: SUBJECT,
             names: &[],
             not_after: period.end(),

@@ -60,7 +60,7 @@ fn a_manager_that_does_not_listen_holds_nothing_up() {
     assert!(manager.send("READY=1").is_err(), "nobody is there");
     let _deaf = UnixDatagram::bind(&path).expect("bound");
     // Its queue is full at some point, because nobody reads from it.
-    let full = (0..100_000).find_map(|_| manager.send("READY=1").err()).expect("no room");
+    let full = (0..100_000).find_map(|_| manager.send("READY=1").err()).expect("a full queue");
     assert_eq!(full.kind(), io::ErrorKind::WouldBlock);
 }
 
