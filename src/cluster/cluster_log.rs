@@ -13,12 +13,12 @@ use super::health::monitor::{self, Health};
 use super::health::{disk_monitor, metrics, rejection, status};
 use super::member::append_result::no_leader;
 use super::member::local_member::Member;
-use super::member::node_state::Shared;
+use super::member::node_state::NodeState;
 use super::peers::channels::Lane;
 use super::raft::Visible;
-use super::requests::append_router::{Courier, LEADER_WAIT};
-use super::requests::read_index::Reads;
-use super::requests::retention::LedLog;
+use super::requests::append_router::{AppendRouter, LEADER_WAIT};
+use super::requests::read_index::ReadIndex;
+use super::requests::retention::LeaderLog;
 use super::requests::{change_router, remote_read};
 use super::runtime::machine::spawn_blocking;
 use crate::log::member::MemberLog;
@@ -37,23 +37,23 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The log of a cluster, as one of its servers offers it. Appends go to the leader, wherever they arrive. A record that is
 /// read was committed by a majority, and whoever reads sees everything that was acknowledged before.
 pub struct ClusterLog {
-    shared: Arc<Shared>,
+    state: Arc<NodeState>,
     member: Member,
     max_record_bytes: u64,
     queue: Queue,
-    reads: Reads,
+    read_index: ReadIndex,
     meter: Meter,
     health: watch::Sender<Health>,
     /// Ends when the last batch has its answer.
-    courier: Mutex<Option<JoinHandle<()>>>,
-    upkeep: [JoinHandle<()>; 3],
+    router: Mutex<Option<JoinHandle<()>>>,
+    tasks: [JoinHandle<()>; 3],
     /// The threads of retention and for the disk.
     threads: std::sync::Mutex<Vec<PeriodicThread>>,
 }
 
 impl ClusterLog {
     pub(super) fn new(
-        shared: Arc<Shared>,
+        state: Arc<NodeState>,
         member: Member,
         max_record_bytes: u64,
         metrics: Option<&Arc<Metrics>>,
@@ -65,30 +65,30 @@ impl ClusterLog {
             append_timeout: Some(LEADER_WAIT),
         });
         let meter = Meter::new(metrics.cloned());
-        let courier = Courier::new(member.clone(), meter.clone()).run(waiting);
-        let courier = member.consensus.spawn(courier);
+        let router = AppendRouter::new(member.clone(), meter.clone()).run(waiting);
+        let router = member.consensus.spawn(router);
         let health = watch::Sender::new(Health::unavailable(no_leader()));
-        let upkeep = [
-            tokio::spawn(monitor::monitor(Arc::clone(&shared), member.clone(), health.clone())),
-            tokio::spawn(rejection::look_for_room(member.consensus.clone())),
+        let tasks = [
+            tokio::spawn(monitor::monitor(Arc::clone(&state), member.clone(), health.clone())),
+            tokio::spawn(rejection::probe_free_space(member.consensus.clone())),
             tokio::spawn(save_committed(Arc::clone(member.consensus.member()))),
         ];
         if let Some(metrics) = metrics {
             metrics::watch_log(metrics, &member, health.subscribe());
-            metrics::watch(metrics, &shared, health.subscribe());
+            metrics::watch(metrics, &state, health.subscribe());
         }
-        let reads = Reads::new(member.clone());
-        let courier = Mutex::new(Some(courier));
+        let read_index = ReadIndex::new(member.clone());
+        let router = Mutex::new(Some(router));
         ClusterLog {
-            shared,
+            state,
             member,
             max_record_bytes,
             queue,
-            reads,
+            read_index,
             meter,
             health,
-            courier,
-            upkeep,
+            router,
+            tasks,
             threads: std::sync::Mutex::default(),
         }
     }
@@ -123,13 +123,13 @@ impl ClusterLog {
         let max_age_ms =
             retention.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         let _ = self
-            .shared
+            .state
             .retention
             .set(peers::Retention { max_age_ms, max_bytes: retention.max_bytes });
         if retention.keeps_all() {
             return Ok(());
         }
-        let log = LedLog { member: self.member.clone(), runtime: Handle::current() };
+        let log = LeaderLog { member: self.member.clone(), runtime: Handle::current() };
         let mut enforcer = RetentionEnforcer::new(retention, log);
         let work = move || enforcer.tick();
         self.add_thread(PeriodicThread::start("proglog-retain", RETENTION_TICK, work)?);
@@ -166,34 +166,36 @@ impl ClusterLog {
             ServiceError::Io(error) => self.member.links.damage.note(error),
             _ => return None,
         }
-        remote_read::read_elsewhere(&self.member, offset).await
+        remote_read::read_from_peer(&self.member, offset).await
     }
 
     /// Makes sure that this server has all that is committed. One that takes no part any more never gets it.
-    async fn confirm(&self) -> Result<(), ServiceError> {
-        if self.shared.is_removed() {
+    async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
+        if self.state.is_removed() {
             return Err(ServiceError::Failed(LogError::Removed));
         }
-        let refusal = self.health.borrow().refusal.clone();
-        match refusal {
-            Some(refusal) if rejection::is_final(&refusal) => Err(refusal),
-            Some(refusal @ ServiceError::DiskFull(_)) if self.member.consensus.waits_for_room() => {
-                Err(refusal)
+        let rejection = self.health.borrow().rejection.clone();
+        match rejection {
+            Some(rejection) if rejection::is_final(&rejection) => Err(rejection),
+            Some(rejection @ ServiceError::DiskFull(_))
+                if self.member.consensus.waits_for_free_space() =>
+            {
+                Err(rejection)
             }
-            _ => self.reads.confirm().await,
+            _ => self.read_index.wait().await,
         }
     }
 
     /// Waits for a read index unless this node has the record: "out of range" names the end of the log, which must not be
     /// stale.
-    async fn confirm_end(&self, offset: Offset) -> Result<(), ServiceError> {
+    async fn wait_unless_local(&self, offset: Offset) -> Result<(), ServiceError> {
         let local = self.records().lowest_offset()..self.visible().next_offset;
-        if local.contains(&offset) { Ok(()) } else { self.confirm().await }
+        if local.contains(&offset) { Ok(()) } else { self.wait_for_read_index().await }
     }
 
     /// Returns once this server has found no leader for so long that the others may well go on without it. Who waits for
     /// its next record would wait for ever.
-    async fn cut_off(&self) {
+    async fn partitioned(&self) {
         let mut health = self.health.subscribe();
         let has_no_leader = |health: &Health| {
             matches!(health.unready, Some(ServiceError::Failed(LogError::NoLeader)))
@@ -214,19 +216,19 @@ impl ClusterLog {
     /// # Errors
     /// The error of closing the log.
     pub async fn close(&self) -> Result<(), ServiceError> {
-        let Some(courier) = self.courier.lock().await.take() else { return Ok(()) };
+        let Some(router) = self.router.lock().await.take() else { return Ok(()) };
         self.queue.close();
         let threads = mem::take(&mut *self.threads.lock().unwrap_or_else(PoisonError::into_inner));
         // Dropping a thread waits for its work.
         let _ = spawn_blocking(move || drop(threads)).await;
         // It fails only if it panicked, which has been reported.
-        let _ = courier.await;
-        self.upkeep.iter().for_each(JoinHandle::abort);
+        let _ = router.await;
+        self.tasks.iter().for_each(JoinHandle::abort);
         self.health.send_modify(|health| {
-            (health.refusal, health.unready) =
+            (health.rejection, health.unready) =
                 (Some(ServiceError::Closed), Some(ServiceError::Closed));
         });
-        self.member.hand_over().await;
+        self.member.transfer_leadership().await;
         self.member.consensus.close().await.map_err(ServiceError::from)
     }
 }
@@ -234,9 +236,9 @@ impl ClusterLog {
 impl Drop for ClusterLog {
     /// Ends everything as a crash would, unless the log was closed.
     fn drop(&mut self) {
-        self.upkeep.iter().for_each(JoinHandle::abort);
-        if let Some(courier) = self.courier.get_mut() {
-            courier.abort();
+        self.tasks.iter().for_each(JoinHandle::abort);
+        if let Some(router) = self.router.get_mut() {
+            router.abort();
             self.member.consensus.abort();
         }
     }
@@ -244,17 +246,17 @@ impl Drop for ClusterLog {
 
 impl CommitLog for ClusterLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        match &self.health.borrow().refusal {
+        match &self.health.borrow().rejection {
             // A leader may be elected before the batch has waited too long.
             None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
-            Some(refusal) => return Err(refusal.clone()),
+            Some(rejection) => return Err(rejection.clone()),
         }
         self.queue.push(batch, self.meter.start()).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {
         let started = self.meter.start();
-        self.confirm_end(offset).await?;
+        self.wait_unless_local(offset).await?;
         let mut read = self.blocking(move |log| log.read(offset)).await.map(Record::from);
         if let Err(error) = &read
             && let Some(copy) = self.copy_of(offset, error).await
@@ -267,7 +269,7 @@ impl CommitLog for ClusterLog {
 
     async fn scan(&self, from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError> {
         let started = self.meter.start();
-        self.confirm_end(from).await?;
+        self.wait_unless_local(from).await?;
         // A chunk ends before a damaged record, and the next one begins with a copy of it.
         let strict = ScanLimits { skips_corrupt: false, ..limits };
         let mut chunk = self.blocking(move |log| read_chunk(log.scan(from)?, &strict)).await;
@@ -285,25 +287,25 @@ impl CommitLog for ClusterLog {
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
         let mut visible = self.member.consensus.visible();
         let mut health = self.health.subscribe();
-        let is_final = |health: &Health| health.refusal.as_ref().is_some_and(rejection::is_final);
+        let is_final = |health: &Health| health.rejection.as_ref().is_some_and(rejection::is_final);
         tokio::select! {
             reached = visible.wait_for(|visible| visible.next_offset > offset) => {
                 reached.map(drop).map_err(|_| ServiceError::Closed)
             }
-            refused = health.wait_for(is_final) => {
-                Err(refused.ok().and_then(|health| health.refusal.clone()).unwrap_or(ServiceError::Closed))
+            rejected = health.wait_for(is_final) => {
+                Err(rejected.ok().and_then(|health| health.rejection.clone()).unwrap_or(ServiceError::Closed))
             }
-            () = self.cut_off() => Err(no_leader()),
+            () = self.partitioned() => Err(no_leader()),
         }
     }
 
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
-        self.confirm().await?;
+        self.wait_for_read_index().await?;
         self.blocking(move |log| log.offset_at_time(timestamp_us)).await
     }
 
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
-        self.confirm().await?;
+        self.wait_for_read_index().await?;
         let (lowest, next) = (self.records().lowest_offset(), self.records().next_offset());
         if offset > next {
             return Err(ServiceError::OutOfRange { offset, lowest, next });
@@ -312,12 +314,12 @@ impl CommitLog for ClusterLog {
         if leader == self.member.id() {
             return self.member.truncate_before(offset).await;
         }
-        let mut calls = self.member.calls(leader, Lane::Clients).map_err(|_| no_leader())?;
+        let mut client = self.member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
         let (route, offset) = (Some(self.member.links.route(leader)), offset.0);
-        let truncated = calls.truncate(TruncateRequest { route, offset }).await;
+        let truncated = client.truncate(TruncateRequest { route, offset }).await;
         let lowest = truncated.map_err(|_| no_leader())?.into_inner().lowest_offset;
         // This server has to have it, too, before a client asks again.
-        self.confirm().await?;
+        self.wait_for_read_index().await?;
         Ok(Offset(lowest))
     }
 
@@ -344,25 +346,25 @@ impl CommitLog for ClusterLog {
             committed: next,
             durability: Durability::Fsync,
             max_record_bytes: self.max_record_bytes,
-            refusal: self.health.borrow().refusal.clone(),
+            refusal: self.health.borrow().rejection.clone(),
             disk: self.member.disk.usage(),
         }
     }
 
     async fn latest_info(&self) -> Result<LogInfo, ServiceError> {
-        self.confirm().await?;
+        self.wait_for_read_index().await?;
         Ok(self.info())
     }
 
     fn cluster(&self) -> Option<ClusterInfo> {
-        Some(status::describe(&self.shared))
+        Some(status::describe(&self.state))
     }
 
     async fn change_cluster(&self, change: ClusterChange) -> Result<(), String> {
-        if let Some(refusal) = self.info().refusal.filter(rejection::is_final) {
-            return Err(refusal.to_string());
+        if let Some(rejection) = self.info().refusal.filter(rejection::is_final) {
+            return Err(rejection.to_string());
         }
-        change_router::route(&self.shared, &self.member, change.into()).await
+        change_router::route(&self.state, &self.member, change.into()).await
     }
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {

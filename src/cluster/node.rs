@@ -9,11 +9,11 @@ use tokio::time::sleep;
 
 use super::bootstrap::auto_promote;
 use super::cluster_log::ClusterLog;
-use super::health::gossip::keep_in_touch;
+use super::health::gossip::run_gossip;
 use super::health::lag_monitor;
 use super::member::config::{NodeConfig, PeerTls};
 use super::member::local_member::Member;
-use super::member::node_state::{MEET_INTERVAL, Shared};
+use super::member::node_state::{GOSSIP_INTERVAL, NodeState};
 use super::member::proposals::MAX_RECORD_BYTES;
 use super::member::voter_changes;
 use super::peers_server;
@@ -57,28 +57,28 @@ impl Node {
         config.log.max_record_bytes = max_record_bytes;
         let thread = TaskThread::start("proglog-raft");
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
-        let shared = Arc::new(Shared::new(config, thread));
-        shared.neighbours.load(&shared.neighbours_file());
+        let state = Arc::new(NodeState::new(config, thread));
+        state.peer_table.load(&state.peer_table_file());
         // Others must not take this server for a new one while it opens its log. So they get no answer until then.
-        if let Some(log) = shared.open_log().await? {
-            shared.take_part(log).await?;
+        if let Some(log) = state.open_log().await? {
+            state.start_raft(log).await?;
         }
         let mut tasks = JoinSet::new();
-        let served = peers_server::serve(listener, Arc::clone(&shared));
-        tasks.spawn_on(served, shared.thread.runtime());
-        if let Some(PeerTls { server, client }) = shared.config.tls.clone() {
+        let served = peers_server::serve(listener, Arc::clone(&state));
+        tasks.spawn_on(served, state.thread.runtime());
+        if let Some(PeerTls { server, client }) = state.config.tls.clone() {
             tasks.spawn(server.reload_every(RELOAD_INTERVAL));
             tasks.spawn(client.reload_every(RELOAD_INTERVAL));
         }
-        let member = shared.find_cluster().await?;
-        tasks.spawn(keep_in_touch(Arc::clone(&shared)));
+        let member = state.find_cluster().await?;
+        tasks.spawn(run_gossip(Arc::clone(&state)));
         tasks.spawn(lag_monitor::watch(member.clone()));
         tasks.spawn(remove_old_segments(member.clone()));
         tasks.spawn(voter_changes::finish_changes(member.clone()));
-        if shared.config.wants_vote {
-            tasks.spawn(auto_promote::get(Arc::clone(&shared), member.clone()));
+        if state.config.wants_vote {
+            tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }
-        let log = ClusterLog::new(Arc::clone(&shared), member, max_record_bytes, metrics.as_ref());
+        let log = ClusterLog::new(Arc::clone(&state), member, max_record_bytes, metrics.as_ref());
         Ok(Node { log: Arc::new(log), _tasks: tasks })
     }
 
@@ -101,6 +101,6 @@ async fn remove_old_segments(member: Member) {
         if let Err(error) = member.remove_old_segments().await {
             tracing::warn!(%error, "old segments are still there");
         }
-        sleep(MEET_INTERVAL).await;
+        sleep(GOSSIP_INTERVAL).await;
     }
 }

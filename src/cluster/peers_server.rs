@@ -18,17 +18,17 @@ use tonic::{Request, Response, Status, Streaming};
 use tower::ServiceExt;
 use tracing::Instrument;
 
-use super::member::append_result::Verdict;
+use super::member::append_result::AppendResult;
 use super::member::local_member::Member;
-use super::member::node_state::Shared;
+use super::member::node_state::NodeState;
 use super::peers::channels::{
     KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES,
 };
 use super::peers::keepalive;
 use super::peers::peer::Peer;
-use super::peers::protocol::{TOO_DIFFERENT, is_common};
+use super::peers::protocol::{INCOMPATIBLE, is_compatible};
 use super::raft::ChangeError;
-use super::requests::in_flight::DueVerdict;
+use super::requests::in_flight::ResultFuture;
 use super::runtime::machine::{Listener, spawn_blocking};
 use crate::log::Offset;
 use crate::security::tls::Alpn;
@@ -51,9 +51,9 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(500);
 const MAX_CONNECTIONS: usize = 256;
 
 /// Serves until the task is aborted, which also ends all connections.
-pub(super) async fn serve(listener: impl Listener, shared: Arc<Shared>) {
-    let tls = shared.config.tls.as_ref().map(|tls| tls.server.acceptor(Alpn::Http2));
-    let methods = PeersServer::new(PeersService { shared })
+pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
+    let tls = state.config.tls.as_ref().map(|tls| tls.server.acceptor(Alpn::Http2));
+    let methods = PeersServer::new(PeersService { state })
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let (mut connections, warnings) = (JoinSet::new(), Arc::new(HandshakeWarnings::default()));
@@ -73,9 +73,9 @@ pub(super) async fn serve(listener: impl Listener, shared: Arc<Shared>) {
         let (tls, methods, warnings) = (tls.clone(), methods.clone(), Arc::clone(&warnings));
         connections.spawn(async move {
             match tls {
-                None => converse(stream, methods).await,
+                None => serve_connection(stream, methods).await,
                 Some(tls) => match tls.accept(stream, HANDSHAKE_TIMEOUT).await {
-                    Ok(stream) => converse(stream, methods).await,
+                    Ok(stream) => serve_connection(stream, methods).await,
                     Err(error) => warnings.warn(&error),
                 },
             }
@@ -104,7 +104,7 @@ impl HandshakeWarnings {
 }
 
 /// Answers the calls of one connection.
-async fn converse<S>(stream: S, methods: PeersServer<PeersService>)
+async fn serve_connection<S>(stream: S, methods: PeersServer<PeersService>)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -130,13 +130,13 @@ where
 const APPEND: &str = "proglog.cluster.v1.Peers/Append";
 
 struct PeersService {
-    shared: Arc<Shared>,
+    state: Arc<NodeState>,
 }
 
 impl PeersService {
     /// This server as a member, if it is one.
     fn own_member(&self) -> Result<&Member, Status> {
-        let member = self.shared.member();
+        let member = self.state.member();
         member.ok_or_else(|| Status::unavailable("it belongs to no cluster yet"))
     }
 
@@ -147,13 +147,13 @@ impl PeersService {
         if route.cluster != member.links.cluster || route.to != member.id() {
             return Err(Status::failed_precondition("the call is meant for another server"));
         }
-        if !is_common(route.lowest_protocol, route.highest_protocol) {
-            return Err(Status::failed_precondition(TOO_DIFFERENT));
+        if !is_compatible(route.lowest_protocol, route.highest_protocol) {
+            return Err(Status::failed_precondition(INCOMPATIBLE));
         }
-        if let Some(reason) = self.shared.neighbours.refusal_between(route.from, route.to) {
+        if let Some(reason) = self.state.peer_table.block_reason_between(route.from, route.to) {
             return Err(Status::failed_precondition(reason));
         }
-        if !self.shared.neighbours.recognize(route.from, route.start) {
+        if !self.state.peer_table.accept_incarnation(route.from, route.incarnation) {
             return Err(Status::failed_precondition("the caller's disk is old"));
         }
         Ok(member)
@@ -164,18 +164,18 @@ impl PeersService {
         let member = self.member(request.route)?;
         // While its disk hangs, what the leader sends again and again would only fill the memory.
         if !request.entries.is_empty()
-            && let Some(wait) = member.consensus.useless_for()
+            && let Some(wait) = member.consensus.disk_stall()
         {
             return Err(Status::unavailable(format!("it has waited for its disk for {wait:?}")));
         }
-        let room = member.disk.take_room(records_bytes(&request.entries));
-        room.map_err(|refusal| Status::resource_exhausted(refusal.to_string()))?;
-        self.shared.neighbours.follow(request.route.map_or(0, |route| route.from));
+        let reserved = member.disk.reserve(records_bytes(&request.entries));
+        reserved.map_err(|rejection| Status::resource_exhausted(rejection.to_string()))?;
+        self.state.peer_table.follow(request.route.map_or(0, |route| route.from));
         Ok(member)
     }
 }
 
-type Answers = Pin<Box<dyn Stream<Item = Result<peers::AppendEntriesResponse, Status>> + Send>>;
+type Responses = Pin<Box<dyn Stream<Item = Result<peers::AppendEntriesResponse, Status>> + Send>>;
 
 /// The bytes of all records in these entries.
 fn records_bytes(entries: &[peers::Entry]) -> u64 {
@@ -186,40 +186,40 @@ fn records_bytes(entries: &[peers::Entry]) -> u64 {
     entries.iter().map(bytes).sum()
 }
 
-type Verdicts = Pin<Box<dyn Stream<Item = Result<peers::Appended, Status>> + Send>>;
+type AppendResponses = Pin<Box<dyn Stream<Item = Result<peers::AppendResponse, Status>> + Send>>;
 
 #[tonic::async_trait]
 impl Peers for PeersService {
-    type AppendStream = Verdicts;
-    type ReplicateStream = Answers;
+    type AppendStream = AppendResponses;
+    type ReplicateStream = Responses;
 
     async fn meet(
         &self,
-        request: Request<peers::Server>,
-    ) -> Result<Response<peers::Server>, Status> {
-        self.shared.neighbours.meet(request.into_inner());
-        Ok(Response::new(self.shared.describe()))
+        request: Request<peers::NodeInfo>,
+    ) -> Result<Response<peers::NodeInfo>, Status> {
+        self.state.peer_table.note_gossip(request.into_inner());
+        Ok(Response::new(self.state.describe()))
     }
 
     async fn promise(
         &self,
         request: Request<peers::PromiseRequest>,
-    ) -> Result<Response<peers::Server>, Status> {
+    ) -> Result<Response<peers::NodeInfo>, Status> {
         // The caller may be gone before the directory is complete.
-        let shared = Arc::clone(&self.shared);
-        let promised = tokio::spawn(async move { shared.promise(request.into_inner()).await });
+        let state = Arc::clone(&self.state);
+        let promised = tokio::spawn(async move { state.promise(request.into_inner()).await });
         let promised = promised.await.map_err(|error| Status::internal(error.to_string()))?;
         promised.map(Response::new)
     }
 
     async fn join(&self, request: Request<peers::Member>) -> Result<Response<Done>, Status> {
         let new = request.into_inner();
-        let member = self.shared.member();
+        let member = self.state.member();
         let member = member.filter(|member| member.links.cluster == new.cluster);
         let member = member.ok_or_else(|| Status::failed_precondition("it is another cluster"))?;
         let peer = Peer { name: new.name, address: new.address };
         member
-            .take_in(new.id, peer)
+            .add_node(new.id, peer)
             .await
             .map_err(|error| Status::unavailable(error.to_string()))?;
         Ok(Response::new(Done {}))
@@ -232,29 +232,29 @@ impl Peers for PeersService {
         let request = request.into_inner();
         let member = self.receive(&request)?;
         let response = member.consensus.append_entries(request).await?;
-        let start = Some(member.links.start);
-        Ok(Response::new(peers::AppendEntriesResponse { start, ..response }))
+        let incarnation = Some(member.links.incarnation);
+        Ok(Response::new(peers::AppendEntriesResponse { incarnation, ..response }))
     }
 
     async fn replicate(
         &self,
         request: Request<Streaming<peers::AppendEntriesRequest>>,
-    ) -> Result<Response<Answers>, Status> {
+    ) -> Result<Response<Responses>, Status> {
         let member = self.own_member()?;
         let has_keepalive = keepalive::is_requested(&request);
-        let service = PeersService { shared: Arc::clone(&self.shared) };
+        let service = PeersService { state: Arc::clone(&self.state) };
         let requests = request.into_inner().map(move |request| {
             let request = request?;
             service.receive(&request)?;
             Ok(request)
         });
-        let start = Some(member.links.start);
-        let mut answers = member.consensus.append_all(requests);
-        let answers = stream::poll_fn(move |context| answers.poll_recv(context));
-        let answers = answers.map(move |answer| {
-            answer.map(|answer| peers::AppendEntriesResponse { start, ..answer })
+        let incarnation = Some(member.links.incarnation);
+        let mut responses = member.consensus.append_all(requests);
+        let responses = stream::poll_fn(move |context| responses.poll_recv(context));
+        let responses = responses.map(move |response| {
+            response.map(|response| peers::AppendEntriesResponse { incarnation, ..response })
         });
-        Ok(keepalive::respond(answers, has_keepalive))
+        Ok(keepalive::respond(responses, has_keepalive))
     }
 
     async fn vote(
@@ -264,23 +264,30 @@ impl Peers for PeersService {
         let request = request.into_inner();
         let member = self.member(request.route)?;
         let response = member.consensus.vote(request).await?;
-        Ok(Response::new(peers::VoteResponse { start: Some(member.links.start), ..response }))
+        Ok(Response::new(peers::VoteResponse {
+            incarnation: Some(member.links.incarnation),
+            ..response
+        }))
     }
 
     async fn install_boundary(
         &self,
-        request: Request<peers::InstallBoundaryRequest>,
-    ) -> Result<Response<peers::Ballot>, Status> {
+        request: Request<peers::InstallSnapshotRequest>,
+    ) -> Result<Response<peers::RaftVote>, Status> {
         let request = request.into_inner();
-        self.member(request.route)?.consensus.install_boundary(request).await.map(Response::new)
+        self.member(request.route)?.consensus.install_snapshot(request).await.map(Response::new)
     }
 
     async fn take_over(
         &self,
-        request: Request<peers::TakeOverRequest>,
-    ) -> Result<Response<peers::TakeOverResponse>, Status> {
+        request: Request<peers::LeadershipTransferRequest>,
+    ) -> Result<Response<peers::LeadershipTransferResponse>, Status> {
         let request = request.into_inner();
-        self.member(request.route)?.consensus.take_over(request).await.map(Response::new)
+        self.member(request.route)?
+            .consensus
+            .handle_leadership_transfer(request)
+            .await
+            .map(Response::new)
     }
 
     async fn get_entries(
@@ -306,12 +313,15 @@ impl Peers for PeersService {
     async fn append(
         &self,
         request: Request<Streaming<peers::Batch>>,
-    ) -> Result<Response<Verdicts>, Status> {
+    ) -> Result<Response<AppendResponses>, Status> {
         let member = self.own_member()?;
         let has_keepalive = keepalive::is_requested(&request);
-        let batches =
-            Batches { member: member.clone(), messages: request.into_inner(), route: None };
-        let appended = stream::unfold((batches, FuturesOrdered::new()), next_verdict);
+        let batches = ForwardedBatches {
+            member: member.clone(),
+            messages: request.into_inner(),
+            route: None,
+        };
+        let appended = stream::unfold((batches, FuturesOrdered::new()), next_result);
         Ok(keepalive::respond(appended.map(Ok), has_keepalive))
     }
 
@@ -351,44 +361,44 @@ impl Peers for PeersService {
 }
 
 /// The batches that another server forwards.
-struct Batches {
+struct ForwardedBatches {
     member: Member,
     messages: Streaming<peers::Batch>,
     /// That of the first message.
     route: Option<Route>,
 }
 
-type Forwarded = (Batches, FuturesOrdered<DueVerdict>);
+type Forwarded = (ForwardedBatches, FuturesOrdered<ResultFuture>);
 
 /// The next verdict, in the order of the batches. Meanwhile, further batches are proposed.
-async fn next_verdict(
+async fn next_result(
     (mut batches, mut pending): Forwarded,
-) -> Option<(peers::Appended, Forwarded)> {
+) -> Option<(peers::AppendResponse, Forwarded)> {
     loop {
         tokio::select! {
-            Some(verdict) = pending.next(), if !pending.is_empty() => {
-                return Some((verdict.into(), (batches, pending)));
+            Some(result) = pending.next(), if !pending.is_empty() => {
+                return Some((result.into(), (batches, pending)));
             }
             message = batches.messages.message() => match message {
                 Ok(Some(batch)) => pending.push_back(batches.submit(batch)),
                 // Those under way get their verdict all the same.
                 Ok(None) | Err(_) => {
-                    let verdict = pending.next().await?;
-                    return Some((verdict.into(), (batches, pending)));
+                    let result = pending.next().await?;
+                    return Some((result.into(), (batches, pending)));
                 }
             },
         }
     }
 }
 
-impl Batches {
+impl ForwardedBatches {
     /// Proposes a batch, and returns the future of its verdict. Until then, the trace of the client's request has a span of
     /// this server.
-    fn submit(&mut self, batch: peers::Batch) -> DueVerdict {
+    fn submit(&mut self, batch: peers::Batch) -> ResultFuture {
         let route = *self.route.get_or_insert(batch.route.unwrap_or_default());
         let is_meant = route.cluster == self.member.links.cluster && route.to == self.member.id();
         if !is_meant {
-            return Box::pin(async { Verdict::NotTaken });
+            return Box::pin(async { AppendResult::NotLeader });
         }
         let span = request_span(Protocol::Grpc, APPEND);
         let trace = TraceContext { traceparent: batch.traceparent, tracestate: batch.tracestate };
@@ -397,7 +407,7 @@ impl Batches {
             records: batch.records.into_iter().map(NewRecord::from).collect(),
             expected_offset: batch.expected_offset.map(Offset),
         };
-        let verdict = self.member.proposals.submit(Arc::new(batch));
-        Box::pin(verdict.instrument(span))
+        let result = self.member.proposals.submit(Arc::new(batch));
+        Box::pin(result.instrument(span))
     }
 }

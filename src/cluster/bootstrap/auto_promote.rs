@@ -7,30 +7,30 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use crate::cluster::member::local_member::Member;
-use crate::cluster::member::node_state::Shared;
+use crate::cluster::member::node_state::NodeState;
 use crate::cluster::requests::change_router;
 use crate::wire::peers::{self, change_request::Change};
 
 /// The pause between two requests. The log may be long, and others may join at the same time.
-const ASK_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Asks the leader for a vote until this node has one.
-pub(crate) async fn get(shared: Arc<Shared>, member: Member) {
-    let mut told = String::new();
+pub(crate) async fn run(state: Arc<NodeState>, member: Member) {
+    let mut last_reason = String::new();
     loop {
-        match stage(member.id(), &shared.config.name, &member.consensus.standing().members) {
+        match stage(member.id(), &state.config.name, &member.consensus.status().members) {
             Stage::Voter => return,
-            Stage::Learner(change) => match change_router::route(&shared, &member, change).await {
+            Stage::Learner(change) => match change_router::route(&state, &member, change).await {
                 Ok(()) => tracing::info!("this node has caught up, and is a voter now"),
-                Err(reason) if reason == told => {}
+                Err(reason) if reason == last_reason => {}
                 Err(reason) => {
                     tracing::info!("this node is no voter yet: {reason}");
-                    told = reason;
+                    last_reason = reason;
                 }
             },
             Stage::Removed => {}
         }
-        sleep(ASK_INTERVAL).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 

@@ -77,7 +77,7 @@ impl StoppedServer {
     /// # Errors
     /// `HasRecords`, `ClusterMember`: the directory isn't empty. `InUse`, or a failed call.
     pub fn create(dir: &Path, name: &str, first: Offset) -> Result<StoppedServer, LogError> {
-        let (node, cluster) = numbers(dir)?;
+        let (node, cluster) = new_ids(dir)?;
         // The server tells its address when it runs.
         let members = list_of_one(node, Peer { name: name.to_owned(), address: String::new() });
         // Others get the beginning of the log from here, which has to lie after an entry.
@@ -126,7 +126,7 @@ impl StoppedServer {
     ) -> Result<StoppedServer, LogError> {
         let mut server = self.membership.server.unwrap_or_default();
         server.name = name.map_or(server.name, str::to_owned);
-        let (node, cluster) = numbers(dir)?;
+        let (node, cluster) = new_ids(dir)?;
         let members = list_of_one(node, server);
         let config = LogConfig::default();
         close(MemberLog::start_afresh(dir, config, (node, cluster), &members)?)?;
@@ -153,7 +153,7 @@ impl StoppedServer {
 }
 
 /// Draws the numbers of a new server and of its cluster.
-fn numbers(dir: &Path) -> Result<(u64, u64), LogError> {
+fn new_ids(dir: &Path) -> Result<(u64, u64), LogError> {
     Ok((random_id(dir)?, random_id(dir)?))
 }
 

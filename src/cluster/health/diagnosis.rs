@@ -11,10 +11,10 @@ use jiff::SignedDuration;
 use super::voters::{MAX_SILENCE, Voters, count_voters, is_available, other_cluster};
 use crate::cluster::member::clock;
 use crate::cluster::member::local_member::Member;
-use crate::cluster::member::node_state::Shared;
-use crate::cluster::peers::peer_table::Neighbour;
-use crate::cluster::raft::Standing;
-use crate::wire::peers::{self, Server};
+use crate::cluster::member::node_state::NodeState;
+use crate::cluster::peers::peer_table::PeerState;
+use crate::cluster::raft::RaftStatus;
+use crate::wire::peers::{self, NodeInfo};
 
 const HALF_DONE: &str = "a membership change is half done: until the leader finishes it, a quorum of the old voters is \
                          needed, and one of the new ones";
@@ -27,42 +27,42 @@ const ELECTION_TIMEOUTS: u32 = 6;
 
 /// The cluster at one moment.
 pub(crate) struct Diagnosis<'a> {
-    shared: &'a Shared,
+    state: &'a NodeState,
     member: &'a Member,
-    standing: &'a Standing,
-    me: &'a Server,
+    status: &'a RaftStatus,
+    me: &'a NodeInfo,
     voters: Voters,
 }
 
 impl<'a> Diagnosis<'a> {
     pub(crate) fn new(
-        shared: &'a Shared,
+        state: &'a NodeState,
         member: &'a Member,
-        standing: &'a Standing,
-        me: &'a Server,
+        status: &'a RaftStatus,
+        me: &'a NodeInfo,
     ) -> Diagnosis<'a> {
-        Diagnosis { shared, member, standing, me, voters: count_voters(member, &standing.members) }
+        Diagnosis { state, member, status, me, voters: count_voters(member, &status.members) }
     }
 
-    fn neighbour(&self, id: u64) -> Neighbour {
-        self.shared.neighbours.get(id).unwrap_or_default()
+    fn peer(&self, id: u64) -> PeerState {
+        self.state.peer_table.get(id).unwrap_or_default()
     }
 
     /// What a node last said of itself, and how long ago.
-    pub(crate) fn last_report(&self, id: u64) -> (Server, Option<Duration>) {
+    pub(crate) fn last_report(&self, id: u64) -> (NodeInfo, Option<Duration>) {
         if id == self.me.id {
             return (self.me.clone(), Some(Duration::ZERO));
         }
-        let met = self.neighbour(id).met;
-        met.map_or_else(Default::default, |(server, at)| (server, Some(at.elapsed())))
+        let gossip = self.peer(id).gossip;
+        gossip.map_or_else(Default::default, |(info, at)| (info, Some(at.elapsed())))
     }
 
     /// The most important problem of a node. `clock_ms` is how far its clock is ahead.
     pub(crate) fn of_node(&self, node: &peers::Member, clock_ms: Option<i64>) -> Option<String> {
-        let (neighbour, (server, silence)) = (self.neighbour(node.id), self.last_report(node.id));
+        let (peer, (info, silence)) = (self.peer(node.id), self.last_report(node.id));
         let is_back = |other: &peers::Member| other.name == node.name && !other.is_voter;
         if node.is_voter
-            && self.standing.members.iter().any(is_back)
+            && self.status.members.iter().any(is_back)
             && !is_available(self.member, node.id)
         {
             return Some(format!(
@@ -70,31 +70,29 @@ impl<'a> Diagnosis<'a> {
                 node.name
             ));
         }
-        if let Some(reason) = neighbour.distrust() {
+        if let Some(reason) = peer.fence_reason() {
             return Some(format!("{reason}; {}", self.replacement(node)));
         }
-        self.unreachable(node, &neighbour, silence)
-            .or_else(|| self.own_problem(node, &server))
-            .or_else(|| neighbour.refusal().map(str::to_owned))
-            .or_else(|| {
-                slow_round_trip(neighbour.round_trip()?, self.shared.config.timing.heartbeat)
-            })
+        self.unreachable(node, &peer, silence)
+            .or_else(|| self.own_problem(node, &info))
+            .or_else(|| peer.block_reason().map(str::to_owned))
+            .or_else(|| slow_round_trip(peer.round_trip()?, self.state.config.timing.heartbeat))
             .or_else(|| wrong_clock(clock_ms?, &self.me.name))
             .or_else(|| self.reported_by_leader(node))
     }
 
     /// What a node says is wrong with itself.
-    fn own_problem(&self, node: &peers::Member, server: &Server) -> Option<String> {
-        if server.disk_percent > 0 {
-            let percent = server.disk_percent;
+    fn own_problem(&self, node: &peers::Member, info: &NodeInfo) -> Option<String> {
+        if info.disk_percent > 0 {
+            let percent = info.disk_percent;
             return Some(format!(
                 "its disk is {percent} % full, so it takes no more records: free some space"
             ));
         }
-        if !server.refusal.is_empty() {
-            return Some(format!("it is unavailable: {}", server.refusal));
+        if !info.unavailable_reason.is_empty() {
+            return Some(format!("it is unavailable: {}", info.unavailable_reason));
         }
-        let damage = Some(&server.damage).filter(|damage| !damage.is_empty())?;
+        let damage = Some(&info.damage).filter(|damage| !damage.is_empty())?;
         Some(format!("{damage}; {}", self.replacement(node)))
     }
 
@@ -107,13 +105,13 @@ impl<'a> Diagnosis<'a> {
                 && self.last_report(other.id).0.damage.is_empty()
         };
         let name = &node.name;
-        match self.standing.members.iter().filter(is_intact).count() >= self.voters.quorum() {
+        match self.status.members.iter().filter(is_intact).count() >= self.voters.quorum() {
             true => format!(
                 "replace it: stop it, move its directory aside, start it with --join, and unless it has --vote, run \
                  `proglog cluster replace {name}`"
             ),
             // A fenced node is cut off, so it can't tell.
-            false if self.shared.neighbours.is_distrusted(self.me.id) => {
+            false if self.state.peer_table.is_fenced(self.me.id) => {
                 "`proglog cluster status` at another node says whether to replace it".to_owned()
             }
             false => "keep its directory, since too few other voters are intact to do without it"
@@ -124,11 +122,11 @@ impl<'a> Diagnosis<'a> {
     fn unreachable(
         &self,
         node: &peers::Member,
-        neighbour: &Neighbour,
+        peer: &PeerState,
         silence: Option<Duration>,
     ) -> Option<String> {
         let is_heard = silence.is_some_and(|silence| silence <= MAX_SILENCE);
-        let problem = match neighbour.outage() {
+        let problem = match peer.outage() {
             Some((failure, _)) if failure.is_other_cluster => return Some(failure.error.clone()),
             // Its last call has to be well after the first failure, or it may just have stopped.
             Some((failure, lasted))
@@ -149,7 +147,7 @@ impl<'a> Diagnosis<'a> {
         };
         let problem = format!("{problem}: see whether it runs and can be reached");
         // Only a quorum can remove a node.
-        Some(match self.standing.leader.is_some() && silence.is_some() {
+        Some(match self.status.leader.is_some() && silence.is_some() {
             true => {
                 format!("{problem}; if it never comes back, `proglog cluster remove {}`", node.name)
             }
@@ -159,10 +157,9 @@ impl<'a> Diagnosis<'a> {
 
     /// A node that the leader can't reach gets no records, although this one may reach it.
     fn reported_by_leader(&self, node: &peers::Member) -> Option<String> {
-        let servers = self.shared.neighbours.met(MAX_SILENCE);
-        let leader = servers
-            .iter()
-            .find(|server| server.cluster == self.me.cluster && server.leader == server.id)?;
+        let nodes = self.state.peer_table.recent_gossip(MAX_SILENCE);
+        let leader =
+            nodes.iter().find(|info| info.cluster == self.me.cluster && info.leader == info.id)?;
         let report = leader
             .reports
             .iter()
@@ -174,28 +171,28 @@ impl<'a> Diagnosis<'a> {
     pub(crate) fn of_cluster(&self) -> Vec<String> {
         let name = &self.me.name;
         // What such a node knows of the others is out of date.
-        if self.shared.is_removed() {
+        if self.state.is_removed() {
             return vec![format!(
                 "{name} was removed from this cluster: ask another node; to bring it back, start it with an empty directory"
             )];
         }
-        if self.shared.neighbours.is_distrusted(self.me.id) {
+        if self.state.peer_table.is_fenced(self.me.id) {
             return vec![format!("{name} is fenced, and gets no more records: ask another node")];
         }
-        if let Some(found) = other_cluster(self.member, self.standing) {
+        if let Some(found) = other_cluster(self.member, self.status) {
             return vec![format!(
                 "{found}. If that one was recovered from this one, stop {name}, move its directory aside, and start it \
                  with --join; otherwise correct the address"
             )];
         }
-        let election_time = ELECTION_TIMEOUTS * self.shared.config.timing.election;
-        let leader = match self.standing.leader {
+        let election_time = ELECTION_TIMEOUTS * self.state.config.timing.election;
+        let leader = match self.status.leader {
             Some(_) if self.member.is_leader_stalled() => Leader::Stalled,
             Some(_) => Leader::Working,
-            None if self.shared.leaderless_for() < election_time => Leader::BeingElected,
-            None => Leader::Missing(self.shared.leaderless_for()),
+            None if self.state.leaderless_for() < election_time => Leader::BeingElected,
+            None => Leader::Missing(self.state.leaderless_for()),
         };
-        let half_done = self.member.consensus.half_done_change().map(|_| HALF_DONE.to_owned());
+        let half_done = self.member.consensus.joint_config_index().map(|_| HALF_DONE.to_owned());
         [availability(self.voters, leader), half_done, self.different_retention()]
             .into_iter()
             .flatten()
@@ -205,7 +202,7 @@ impl<'a> Diagnosis<'a> {
     /// The leader's limits count, so a failover could remove records that were meant to stay.
     fn different_retention(&self) -> Option<String> {
         let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for node in &self.standing.members {
+        for node in &self.status.members {
             if let Some(retention) = self.last_report(node.id).0.retention {
                 names.entry(retention_flags(retention)).or_default().push(&node.name);
             }

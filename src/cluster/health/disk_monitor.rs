@@ -6,16 +6,16 @@ use crate::service::DiskWatch;
 /// Measures the disk of a member once. While it is too full, another member is to lead.
 pub(crate) fn check(member: &Member, watch: &DiskWatch, runtime: &tokio::runtime::Handle) {
     member.disk.measure(watch);
-    if member.disk.refusal().is_some() {
-        runtime.block_on(member.hand_over_to_fit());
+    if member.disk.rejection().is_some() {
+        runtime.block_on(member.transfer_to_eligible());
     }
 }
 
 /// Looks whether a majority of the voters has room for records, if this member leads.
-pub(crate) fn check_majority(member: &Member) {
+pub(crate) fn check_quorum_disks(member: &Member) {
     let is_leader = member.consensus.leader() == Some(member.id());
-    let members = member.consensus.standing().members.into_iter();
+    let members = member.consensus.status().members.into_iter();
     let voters = members.filter(|other| other.is_voter && is_leader);
-    let refusals: Vec<_> = voters.map(|voter| member.disk_refusal(voter.id)).collect();
-    member.disk.note_voters(&refusals);
+    let rejections: Vec<_> = voters.map(|voter| member.disk_rejection(voter.id)).collect();
+    member.disk.note_voters(&rejections);
 }

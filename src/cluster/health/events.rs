@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::status;
-use crate::cluster::member::node_state::Shared;
+use crate::cluster::member::node_state::NodeState;
 
 /// How long something has to be wrong before it is worth a line. An election takes less.
 const MIN_AGE: Duration = Duration::from_secs(3);
@@ -26,20 +26,20 @@ struct Finding {
 /// What is wrong with the cluster and with the other servers, and the subjects of which something could be wrong. What is
 /// wrong with this one is logged where it happens. So is the loss of trust in another one, unless that was before this one
 /// was started.
-fn find_problems(shared: &Shared, is_first: bool) -> (Vec<Finding>, Vec<String>) {
-    let cluster = status::describe(shared);
+fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String>) {
+    let cluster = status::describe(state);
     let names = cluster.servers.iter().map(|server| server.name.clone());
     let subjects = names.chain([WHOLE.to_owned()]).collect();
-    let members = shared.member().map(|member| member.consensus.standing().members);
+    let members = state.member().map(|member| member.consensus.status().members);
     let members = members.unwrap_or_default();
-    let has_lost_trust = |name: &str| {
+    let is_fenced = |name: &str| {
         let mut namesakes = members.iter().filter(|member| member.name == name);
-        namesakes.any(|member| shared.neighbours.is_distrusted(member.id))
+        namesakes.any(|member| state.peer_table.is_fenced(member.id))
     };
     let others = cluster.servers.into_iter().filter(|server| server.name != cluster.seen_by);
     let others = others.filter_map(|server| {
         let text = format!("{}: {}", server.name, server.problem?);
-        let is_logged = !is_first && has_lost_trust(&server.name);
+        let is_logged = !is_first && is_fenced(&server.name);
         Some(Finding { subject: server.name, text, is_logged })
     });
     let whole = cluster.problems.into_iter().map(|text| Finding {
@@ -56,8 +56,8 @@ fn find_problems(shared: &Shared, is_first: bool) -> (Vec<Finding>, Vec<String>)
 /// A line for the log.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
-    Wrong(String),
-    Over(String),
+    Problem(String),
+    Resolved(String),
 }
 
 /// What was wrong at the last check, by its subject.
@@ -77,13 +77,13 @@ struct Incident {
 
 impl Incidents {
     /// Logs what has begun or ended since the last check.
-    pub(crate) fn check(&mut self, shared: &Shared) {
-        let (found, subjects) = find_problems(shared, !self.has_checked);
+    pub(crate) fn check(&mut self, state: &NodeState) {
+        let (found, subjects) = find_problems(state, !self.has_checked);
         self.has_checked = true;
         for line in self.update(found, &subjects, Instant::now()) {
             match line {
-                Line::Wrong(text) => tracing::warn!("{text}"),
-                Line::Over(text) => tracing::info!("{text}"),
+                Line::Problem(text) => tracing::warn!("{text}"),
+                Line::Resolved(text) => tracing::info!("{text}"),
             }
         }
     }
@@ -95,7 +95,7 @@ impl Incidents {
         self.open.retain(|subject, incident| {
             let lasts = found.iter().any(|finding| finding.subject == *subject);
             if !lasts && incident.is_logged && subjects.contains(subject) {
-                lines.push(Line::Over(format!("{subject} is well again")));
+                lines.push(Line::Resolved(format!("{subject} is well again")));
             }
             lasts
         });
@@ -113,7 +113,7 @@ impl Incidents {
             }
             if !incident.is_logged && now - incident.since >= MIN_AGE {
                 incident.is_logged = true;
-                lines.push(Line::Wrong(text));
+                lines.push(Line::Problem(text));
             }
         }
         lines
@@ -139,7 +139,7 @@ mod tests {
             let subjects: Vec<String> = subjects.iter().map(ToString::to_string).collect();
             incidents.update(found, &subjects, begun + Duration::from_secs(second))
         };
-        let wrong = |text: &str| vec![Line::Wrong(text.to_owned())];
+        let wrong = |text: &str| vec![Line::Problem(text.to_owned())];
         let nothing: Vec<Line> = Vec::new();
         // An election.
         assert_eq!(lines(0, &[("the cluster", "no leader")]), nothing);
@@ -149,7 +149,7 @@ mod tests {
         assert_eq!(lines(6, &[("c", "silent for 9 s")]), nothing);
         assert_eq!(lines(7, &[("c", "its disk is full")]), wrong("its disk is full"));
         assert_eq!(lines(8, &[("c", "shut out")]), nothing);
-        assert_eq!(lines(9, &[]), [Line::Over("c is well again".to_owned())]);
+        assert_eq!(lines(9, &[]), [Line::Resolved("c is well again".to_owned())]);
         assert_eq!(lines(10, &[]), nothing);
         // It is silent for good, and is removed.
         assert_eq!(lines(11, &[("c", "silent for 5 s")]), nothing);

@@ -9,65 +9,68 @@ use tokio::time::{Instant, sleep};
 
 use super::disk_monitor;
 use crate::cluster::member::local_member::Member;
-use crate::cluster::member::node_state::{MEET_INTERVAL, Shared};
-use crate::cluster::peers::peer_table::{CallFailure, JUST_MET};
+use crate::cluster::member::node_state::{GOSSIP_INTERVAL, NodeState};
+use crate::cluster::peers::peer_table::{CallFailure, GOSSIP_MAX_AGE};
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::wire::peers::{self, Role, Server};
+use crate::wire::peers::{self, NodeInfo, Role};
 
 /// Never ends. One that hangs doesn't hold up the others.
-pub(crate) async fn keep_in_touch(shared: Arc<Shared>) {
-    let Some(member) = shared.member() else { return };
-    let (mut meetings, mut last) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
+pub(crate) async fn run_gossip(state: Arc<NodeState>) {
+    let Some(member) = state.member() else { return };
+    let (mut calls_in_flight, mut last) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
     let mut saving = None;
     loop {
-        let others = member.consensus.standing().members.into_iter();
+        let others = member.consensus.status().members.into_iter();
         for other in others.filter(|other| other.id != member.id()) {
             if last.get(&other.id).is_none_or(AbortHandle::is_finished) {
                 let id = other.id;
-                last.insert(id, meetings.spawn(meet(Arc::clone(&shared), member.clone(), other)));
+                last.insert(
+                    id,
+                    calls_in_flight.spawn(gossip_with(Arc::clone(&state), member.clone(), other)),
+                );
             }
         }
-        sleep(MEET_INTERVAL).await;
-        while meetings.try_join_next().is_some() {}
+        sleep(GOSSIP_INTERVAL).await;
+        while calls_in_flight.try_join_next().is_some() {}
 
-        disk_monitor::check_majority(member);
+        disk_monitor::check_quorum_disks(member);
         // A disk that hangs doesn't hold up the rest.
         if saving.as_ref().is_none_or(JoinHandle::is_finished) {
-            let (neighbours, file) = (Arc::clone(&shared.neighbours), shared.neighbours_file());
-            saving = Some(spawn_blocking(move || neighbours.save(&file)));
+            let (peer_table, file) = (Arc::clone(&state.peer_table), state.peer_table_file());
+            saving = Some(spawn_blocking(move || peer_table.save(&file)));
         }
     }
 }
 
 /// Gossips with a member at the address that Raft uses, and notes the result. If that fails, looks for it elsewhere.
-async fn meet(shared: Arc<Shared>, member: Member, other: peers::Member) {
+async fn gossip_with(state: Arc<NodeState>, member: Member, other: peers::Member) {
     let (address, begun) = (member.address_of(other.id), Instant::now());
-    let result = match shared.meet(&address).await {
-        Ok(server) if server.id == other.id => Ok(begun.elapsed()),
-        Ok(server) => Err(wrong_node(&address, &server, member.links.cluster)),
+    let result = match state.gossip_with(&address).await {
+        Ok(info) if info.id == other.id => Ok(begun.elapsed()),
+        Ok(info) => Err(wrong_node(&address, &info, member.links.cluster)),
         Err(status) => Err(CallFailure {
-            error: shared.explain(&address, &status).await,
+            error: state.explain(&address, &status).await,
             is_other_cluster: false,
         }),
     };
     let has_failed = result.is_err();
-    shared.neighbours.note_call(other.id, result);
+    state.peer_table.note_call(other.id, result);
     if has_failed {
-        let mut addresses = other_addresses(&shared, &other);
+        let mut addresses = other_addresses(&state, &other);
         addresses.remove(&address);
         // Whoever responds says where it is.
-        join_all(addresses.iter().map(|address| shared.meet(address))).await;
+        join_all(addresses.iter().map(|address| state.gossip_with(address))).await;
     }
-    let mut met = shared.neighbours.met(JUST_MET);
-    met.retain(|server| server.cluster == member.links.cluster);
+    let mut gossip = state.peer_table.recent_gossip(GOSSIP_MAX_AGE);
+    gossip.retain(|info| info.cluster == member.links.cluster);
     // Only a fresh response counts: an older one may be from before this node joined.
-    let leader = newest_leader(&met, member.consensus.standing().term);
+    let leader = newest_leader(&gossip, member.consensus.status().term);
     if let Some(leader) = leader.filter(|leader| leader.id == other.id && !has_failed) {
-        shared.set_removed(leader.members.iter().all(|other| other.id != member.id()));
+        state.set_removed(leader.members.iter().all(|other| other.id != member.id()));
     }
 }
 
-fn wrong_node(address: &str, found: &Server, cluster: u64) -> CallFailure {
+fn wrong_node(address: &str, found: &NodeInfo, cluster: u64) -> CallFailure {
     let is_other_cluster = found.cluster != 0 && found.cluster != cluster;
     let error = match is_other_cluster {
         true => format!(
@@ -81,22 +84,22 @@ fn wrong_node(address: &str, found: &Server, cluster: u64) -> CallFailure {
 
 /// Where else a member may be: where the membership or other nodes have it, and at `--initial-nodes` or `--join`, which are
 /// the only right addresses after all nodes have moved.
-fn other_addresses(shared: &Shared, other: &peers::Member) -> BTreeSet<String> {
-    let met = shared.neighbours.met(JUST_MET);
-    let listed = met.iter().flat_map(|server| &server.members).filter(|found| found.id == other.id);
+fn other_addresses(state: &NodeState, other: &peers::Member) -> BTreeSet<String> {
+    let gossip = state.peer_table.recent_gossip(GOSSIP_MAX_AGE);
+    let listed = gossip.iter().flat_map(|info| &info.members).filter(|found| found.id == other.id);
     let listed = listed.chain([other]).map(|found| found.address.clone());
     let is_taken = |address: &String| {
-        *address == shared.config.peer_address
-            || met.iter().any(|server| server.id != other.id && server.peer_address == *address)
+        *address == state.config.peer_address
+            || gossip.iter().any(|info| info.id != other.id && info.peer_address == *address)
     };
-    let all = listed.chain(shared.config.seeds.addresses());
+    let all = listed.chain(state.config.seeds.addresses());
     all.filter(|address| !address.is_empty() && !is_taken(address)).collect()
 }
 
 /// The server that surely knows the members: the leader of the newest term. One that was suspended may still take itself
 /// for the leader of an earlier one. `term` is that of this server.
-fn newest_leader(servers: &[Server], term: u64) -> Option<&Server> {
-    let leaders = servers.iter().filter(|server| server.role() == Role::Leader);
+fn newest_leader(nodes: &[NodeInfo], term: u64) -> Option<&NodeInfo> {
+    let leaders = nodes.iter().filter(|info| info.role() == Role::Leader);
     leaders.filter(|leader| leader.term >= term).max_by_key(|leader| leader.term)
 }
 
@@ -106,9 +109,9 @@ mod tests {
 
     #[test]
     fn a_leader_of_an_earlier_term_does_not_count() {
-        let says = |role: Role, term| Server { role: role.into(), term, ..Server::default() };
-        let met = [says(Role::Leader, 3), says(Role::Leader, 4), says(Role::Follower, 5)];
-        assert_eq!(newest_leader(&met, 4).map(|leader| leader.term), Some(4));
-        assert_eq!(newest_leader(&met[..1], 4), None);
+        let says = |role: Role, term| NodeInfo { role: role.into(), term, ..NodeInfo::default() };
+        let gossip = [says(Role::Leader, 3), says(Role::Leader, 4), says(Role::Follower, 5)];
+        assert_eq!(newest_leader(&gossip, 4).map(|leader| leader.term), Some(4));
+        assert_eq!(newest_leader(&gossip[..1], 4), None);
     }
 }

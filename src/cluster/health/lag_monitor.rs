@@ -26,10 +26,10 @@ pub(crate) async fn watch(member: Member) {
 }
 
 fn measure(member: &Member) -> BTreeMap<u64, Lag> {
-    let confirmed = member.consensus.confirmed_ends();
-    let members = member.consensus.standing().members.into_iter();
+    let matched = member.consensus.matched_ends();
+    let members = member.consensus.status().members.into_iter();
     let others = members.map(|other| other.id).filter(|id| *id != member.id());
-    let lag = |id| Some((id, lag(member, id, confirmed.get(&id).copied().flatten()).ok()??));
+    let lag = |id| Some((id, lag(member, id, matched.get(&id).copied().flatten()).ok()??));
     others.filter_map(lag).collect()
 }
 
@@ -39,7 +39,7 @@ fn lag(member: &Member, id: u64, end: Option<u64>) -> Result<Option<Lag>, LogErr
     let log = member.consensus.member();
     let next_offset = match end {
         Some(end) => Some(log.start_of(end)?),
-        None => member.links.neighbours.next_offset(id),
+        None => member.links.peer_table.next_offset(id),
     };
     next_offset.map(|next_offset| log.lag_from(next_offset)).transpose()
 }

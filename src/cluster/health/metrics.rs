@@ -8,17 +8,17 @@ use tokio::time::Instant;
 use super::monitor::Health;
 use super::voters::count_voters;
 use crate::cluster::member::local_member::Member;
-use crate::cluster::member::node_state::Shared;
+use crate::cluster::member::node_state::NodeState;
 use crate::telemetry::{LagFigures, LogFigures, Metrics, PeerFigures, RaftFigures};
 use crate::wire::peers;
 
 /// Shows in the metrics how this server sees its cluster.
-pub(crate) fn watch(metrics: &Metrics, shared: &Arc<Shared>, health: watch::Receiver<Health>) {
-    let (shared, started) = (Arc::downgrade(shared), Instant::now());
+pub(crate) fn watch(metrics: &Metrics, state: &Arc<NodeState>, health: watch::Receiver<Health>) {
+    let (state, started) = (Arc::downgrade(state), Instant::now());
     metrics.watch_raft(move || {
-        let shared = shared.upgrade()?;
+        let state = state.upgrade()?;
         let n_leader_changes = health.borrow().n_leader_changes;
-        Some(RaftFigures { n_leader_changes, ..figures(shared.member()?, started) })
+        Some(RaftFigures { n_leader_changes, ..raft_metrics(state.member()?, started) })
     });
 }
 
@@ -33,39 +33,39 @@ pub(crate) fn watch_log(metrics: &Metrics, member: &Member, health: watch::Recei
             next_offset: records.next_offset().0,
             n_segments: segments.len() as u64,
             store_bytes: segments.iter().map(|segment| segment.store_bytes).sum(),
-            is_writable: health.borrow().refusal.is_none(),
+            is_writable: health.borrow().rejection.is_none(),
         })
     });
 }
 
-fn figures(member: &Member, started: Instant) -> RaftFigures {
-    let standing = member.consensus.standing();
-    let is_leader = standing.leader == Some(member.id());
+fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
+    let status = member.consensus.status();
+    let is_leader = status.leader == Some(member.id());
     let peer = |other: &peers::Member| PeerFigures {
         name: other.name.clone(),
         // A server that never answered has been silent for as long as this one can tell.
-        last_contact: member.links.neighbours.silence(other.id).unwrap_or(started.elapsed()),
+        last_contact: member.links.peer_table.silence(other.id).unwrap_or(started.elapsed()),
         lag: member
             .lags
             .get(other.id)
             .filter(|_| is_leader)
             .map(|lag| LagFigures { n_records: lag.n_records, store_bytes: lag.store_bytes }),
-        is_shut_out: member.links.neighbours.is_distrusted(other.id),
+        is_shut_out: member.links.peer_table.is_fenced(other.id),
     };
     let mut others: Vec<&peers::Member> =
-        standing.members.iter().filter(|other| other.id != member.id()).collect();
+        status.members.iter().filter(|other| other.id != member.id()).collect();
     // A server that came back without its disk is there twice until it has its vote back. The lost one counts.
     others.sort_by_key(|other| (&other.name, !other.is_voter));
     others.dedup_by_key(|other| &other.name);
     RaftFigures {
         is_leader,
-        term: standing.term,
+        term: status.term,
         n_leader_changes: 0,
         commit_offset: member.consensus.visible().borrow().next_offset.0,
         proposals_pending_bytes: member.proposals.pending_bytes(),
-        is_quorum_reachable: standing.problem().is_none()
+        is_quorum_reachable: status.problem().is_none()
             && !member.is_leader_stalled()
-            && count_voters(member, &standing.members).have_quorum(),
+            && count_voters(member, &status.members).have_quorum(),
         peers: others.into_iter().map(peer).collect(),
     }
 }

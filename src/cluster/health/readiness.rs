@@ -39,11 +39,11 @@ impl Readiness {
     /// Why the server isn't ready, if it isn't.
     pub(crate) fn check(
         &mut self,
-        refusal: Option<ServiceError>,
+        rejection: Option<ServiceError>,
         progress: Progress,
         now: Instant,
     ) -> Option<ServiceError> {
-        match refusal {
+        match rejection {
             None => {
                 if self.led_at.replace(now).is_none() {
                     // The leader has only just been heard, and what it has committed may not be known yet.
@@ -57,7 +57,7 @@ impl Readiness {
                     return Some(no_leader());
                 }
             }
-            refusal => return refusal,
+            rejection => return rejection,
         }
         self.note(progress, now);
         self.is_behind.then(catching_up)
@@ -96,10 +96,10 @@ mod tests {
         assert_eq!(first.code(), "catching_up");
         let checks = checks.iter().zip(0..);
         let check =
-            |((refusal, has, committed), second): (&(Option<ServiceError>, u64, u64), u64)| {
+            |((rejection, has, committed), second): (&(Option<ServiceError>, u64, u64), u64)| {
                 let progress = Progress { has: *has, committed: *committed };
                 let now = begun + Duration::from_secs(second);
-                let unready = readiness.check(refusal.clone(), progress, now);
+                let unready = readiness.check(rejection.clone(), progress, now);
                 unready.map_or("ready", |reason| reason.code())
             };
         checks.map(check).collect()

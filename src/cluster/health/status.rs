@@ -4,39 +4,39 @@ use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
 use crate::cluster::member::lags;
-use crate::cluster::member::node_state::Shared;
-use crate::cluster::raft::Standing;
+use crate::cluster::member::node_state::NodeState;
+use crate::cluster::raft::RaftStatus;
 use crate::log::Offset;
 use crate::service::{ClusterInfo, ServerInfo, ServerRole};
-use crate::wire::peers::{self, Server};
+use crate::wire::peers::{self, NodeInfo};
 
 /// Describes the cluster of this node.
-pub(crate) fn describe(shared: &Shared) -> ClusterInfo {
-    let me = shared.describe();
+pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
+    let me = state.describe();
     let mut cluster =
         ClusterInfo { id: me.cluster, seen_by: me.name.clone(), ..ClusterInfo::default() };
-    let Some(member) = shared.member() else { return cluster };
-    let standing = member.consensus.standing();
-    let Standing { leader, ref members, .. } = standing;
-    let diagnosis = Diagnosis::new(shared, member, &standing, &me);
+    let Some(member) = state.member() else { return cluster };
+    let status = member.consensus.status();
+    let RaftStatus { leader, ref members, .. } = status;
+    let diagnosis = Diagnosis::new(state, member, &status, &me);
     for other in members {
         let role = match (leader == Some(other.id), other.is_voter) {
             (true, _) => ServerRole::Leader,
             (false, true) => ServerRole::Follower,
             (false, false) => ServerRole::Learner,
         };
-        let (lag_records, lag_ms) = lag(other.id, leader, shared, &me);
-        let (server, silence) = diagnosis.last_report(other.id);
-        let clock_ms = silence.map(|silence| clock_ms(&server, silence, &me));
+        let (lag_records, lag_ms) = lag(other.id, leader, state, &me);
+        let (info, silence) = diagnosis.last_report(other.id);
+        let clock_ms = silence.map(|silence| clock_ms(&info, silence, &me));
         let problem = diagnosis.of_node(other, clock_ms);
-        let server = info(other, role, &server);
+        let info = server_info(other, role, &info);
         cluster.servers.push(ServerInfo {
             silence,
             lag_records,
             lag_ms,
             clock_ms,
             problem,
-            ..server
+            ..info
         });
     }
     cluster.servers.sort_by(|one, other| one.name.cmp(&other.name));
@@ -45,18 +45,18 @@ pub(crate) fn describe(shared: &Shared) -> ClusterInfo {
 }
 
 /// What a server said of itself.
-fn info(member: &peers::Member, role: ServerRole, server: &Server) -> ServerInfo {
+fn server_info(member: &peers::Member, role: ServerRole, info: &NodeInfo) -> ServerInfo {
     ServerInfo {
         id: member.id,
         name: member.name.clone(),
         role,
-        http_address: text(&server.http_address),
-        grpc_address: text(&server.grpc_address),
-        external_grpc_address: text(&server.external_grpc_address),
-        peer_address: text(&server.peer_address).unwrap_or_else(|| member.address.clone()),
-        version: server.version.clone(),
-        next_offset: Offset(server.next_offset),
-        disk_percent: server.disk_used_percent.and_then(|percent| u8::try_from(percent).ok()),
+        http_address: text(&info.http_address),
+        grpc_address: text(&info.grpc_address),
+        external_grpc_address: text(&info.external_grpc_address),
+        peer_address: text(&info.peer_address).unwrap_or_else(|| member.address.clone()),
+        version: info.version.clone(),
+        next_offset: Offset(info.next_offset),
+        disk_percent: info.disk_used_percent.and_then(|percent| u8::try_from(percent).ok()),
         ..ServerInfo::default()
     }
 }
@@ -66,22 +66,27 @@ fn text(text: &str) -> Option<String> {
 }
 
 /// How far the clock of another server is ahead of this one's, in milliseconds. Negative if it is behind.
-fn clock_ms(server: &Server, silence: Duration, me: &Server) -> i64 {
+fn clock_ms(info: &NodeInfo, silence: Duration, me: &NodeInfo) -> i64 {
     let ms = |time_us: u64| (time_us / 1000).cast_signed();
-    ms(server.time_us) + silence.as_millis() as i64 - ms(me.time_us)
+    ms(info.time_us) + silence.as_millis() as i64 - ms(me.time_us)
 }
 
 /// How many records of the leader's log a server lacks, and for how long it has, in milliseconds. This server knows more of
 /// the others than their last words if it leads.
-fn lag(id: u64, leader: Option<u64>, shared: &Shared, me: &Server) -> (Option<u64>, Option<u64>) {
-    let measured = shared.member().and_then(|member| member.lags.get(id));
+fn lag(
+    id: u64,
+    leader: Option<u64>,
+    state: &NodeState,
+    me: &NodeInfo,
+) -> (Option<u64>, Option<u64>) {
+    let measured = state.member().and_then(|member| member.lags.get(id));
     let end = |id: u64| match id == me.id {
         true => Some(me.next_offset),
-        false => shared.neighbours.next_offset(id).map(|offset| offset.0),
+        false => state.peer_table.next_offset(id).map(|offset| offset.0),
     };
-    let told = || Some(end(leader?)?.saturating_sub(end(id)?));
-    let confirmed = measured.filter(|_| leader == Some(me.id)).map(|lag| lag.n_records);
-    let n_records = confirmed.or_else(told);
+    let gossiped = || Some(end(leader?)?.saturating_sub(end(id)?));
+    let matched = measured.filter(|_| leader == Some(me.id)).map(|lag| lag.n_records);
+    let n_records = matched.or_else(gossiped);
     let age_ms = match n_records {
         Some(0) => Some(0),
         _ => measured.and_then(lags::age_ms),
@@ -95,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_clock_is_compared_with_the_time_of_the_answer() {
-        let at = |seconds: u64| Server { time_us: seconds * 1_000_000, ..Server::default() };
+        let at = |seconds: u64| NodeInfo { time_us: seconds * 1_000_000, ..NodeInfo::default() };
         let silence = Duration::from_secs(60);
         assert_eq!(clock_ms(&at(1000), silence, &at(1060)), 0);
         assert_eq!(clock_ms(&at(1000), silence, &at(1040)), 20_000);

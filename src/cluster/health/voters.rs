@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::cluster::member::local_member::Member;
-use crate::cluster::raft::Standing;
+use crate::cluster::raft::RaftStatus;
 use crate::wire::peers;
 
 /// How long a node may be silent before it counts as unavailable.
@@ -28,8 +28,8 @@ impl Voters {
 
 pub(crate) fn is_available(member: &Member, id: u64) -> bool {
     match id == member.id() {
-        true => member.consensus.standing().problem().is_none(),
-        false => member.links.neighbours.takes_part(id, MAX_SILENCE),
+        true => member.consensus.status().problem().is_none(),
+        false => member.links.peer_table.is_available(id, MAX_SILENCE),
     }
 }
 
@@ -40,13 +40,13 @@ pub(crate) fn count_voters(member: &Member, members: &[peers::Member]) -> Voters
 }
 
 /// If this node has no quorum, and finds a node of another cluster in place of a member: says which.
-pub(crate) fn other_cluster(member: &Member, standing: &Standing) -> Option<String> {
-    if count_voters(member, &standing.members).have_quorum() {
+pub(crate) fn other_cluster(member: &Member, status: &RaftStatus) -> Option<String> {
+    if count_voters(member, &status.members).have_quorum() {
         return None;
     }
-    standing.members.iter().find_map(|other| {
-        let neighbour = member.links.neighbours.get(other.id)?;
-        let (failure, _) = neighbour.outage()?;
+    status.members.iter().find_map(|other| {
+        let peer = member.links.peer_table.get(other.id)?;
+        let (failure, _) = peer.outage()?;
         failure.is_other_cluster.then(|| failure.error.clone())
     })
 }

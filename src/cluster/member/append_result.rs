@@ -1,53 +1,55 @@
 //! The result of an append, and how it travels from the leader to the node that forwarded it.
 
-use crate::cluster::raft::Undecided;
+use crate::cluster::raft::ProposeError;
 use crate::log::{LogError, Offset};
 use crate::service::ServiceError;
-use crate::wire::peers::{self, Done, appended};
+use crate::wire::peers::{self, Done, append_response};
 
 /// What became of a batch.
 #[derive(Clone, Debug)]
-pub(crate) enum Verdict {
+pub(crate) enum AppendResult {
     /// A majority has it on its devices. Its first record got this offset.
     Appended(Offset),
     /// The log doesn't take it, whoever leads.
-    Refused(ServiceError),
+    Rejected(ServiceError),
     /// It is in no log. Another server may take it.
-    NotTaken,
+    NotLeader,
     /// It may have been appended, or may still be.
     Unknown,
 }
 
-pub(crate) fn mismatch(expected: Offset, next: Offset) -> Verdict {
-    Verdict::Refused(ServiceError::OffsetMismatch { expected, next })
+pub(crate) fn mismatch(expected: Offset, next: Offset) -> AppendResult {
+    AppendResult::Rejected(ServiceError::OffsetMismatch { expected, next })
 }
 
-impl From<Undecided> for Verdict {
-    fn from(undecided: Undecided) -> Verdict {
-        match undecided {
-            Undecided::NotLeading => Verdict::NotTaken,
-            Undecided::Unknown => Verdict::Unknown,
+impl From<ProposeError> for AppendResult {
+    fn from(error: ProposeError) -> AppendResult {
+        match error {
+            ProposeError::NotLeader => AppendResult::NotLeader,
+            ProposeError::Unknown => AppendResult::Unknown,
         }
     }
 }
 
-impl From<Verdict> for peers::Appended {
-    fn from(verdict: Verdict) -> peers::Appended {
-        let outcome = match verdict {
-            Verdict::Appended(first) => appended::Outcome::FirstOffset(first.0),
-            Verdict::NotTaken => appended::Outcome::NotLeading(Done {}),
-            Verdict::Unknown => appended::Outcome::Unknown(Done {}),
-            Verdict::Refused(ServiceError::OffsetMismatch { next, .. }) => {
-                appended::Outcome::NextOffset(next.0)
+impl From<AppendResult> for peers::AppendResponse {
+    fn from(result: AppendResult) -> peers::AppendResponse {
+        let outcome = match result {
+            AppendResult::Appended(first) => append_response::Outcome::FirstOffset(first.0),
+            AppendResult::NotLeader => append_response::Outcome::NotLeader(Done {}),
+            AppendResult::Unknown => append_response::Outcome::Unknown(Done {}),
+            AppendResult::Rejected(ServiceError::OffsetMismatch { next, .. }) => {
+                append_response::Outcome::NextOffset(next.0)
             }
-            Verdict::Refused(refusal) => appended::Outcome::Refusal(to_message(&refusal)),
+            AppendResult::Rejected(rejection) => {
+                append_response::Outcome::Rejection(to_message(&rejection))
+            }
         };
-        peers::Appended { outcome: Some(outcome) }
+        peers::AppendResponse { outcome: Some(outcome) }
     }
 }
 
-fn to_message(refusal: &ServiceError) -> peers::Refusal {
-    let (number, max) = match *refusal {
+fn to_message(rejection: &ServiceError) -> peers::Rejection {
+    let (number, max) = match *rejection {
         ServiceError::RecordTooLarge { bytes, max }
         | ServiceError::BatchTooLarge { bytes, max } => (bytes, max),
         ServiceError::ReservedType { record_type } => (u64::from(record_type), 0),
@@ -56,25 +58,30 @@ fn to_message(refusal: &ServiceError) -> peers::Refusal {
         }
         _ => (0, 0),
     };
-    let (code, message) = (refusal.code().to_owned(), refusal.to_string());
-    peers::Refusal { code, message, number, max }
+    let (code, message) = (rejection.code().to_owned(), rejection.to_string());
+    peers::Rejection { code, message, number, max }
 }
 
 /// The verdict in a leader's answer to a batch that expects an offset, or none.
-pub(crate) fn verdict(appended: peers::Appended, expected: Option<Offset>) -> Verdict {
-    match appended.outcome {
-        Some(appended::Outcome::FirstOffset(first)) => Verdict::Appended(Offset(first)),
-        Some(appended::Outcome::NotLeading(Done {})) => Verdict::NotTaken,
-        Some(appended::Outcome::NextOffset(next)) => {
+pub(crate) fn from_response(
+    response: peers::AppendResponse,
+    expected: Option<Offset>,
+) -> AppendResult {
+    match response.outcome {
+        Some(append_response::Outcome::FirstOffset(first)) => AppendResult::Appended(Offset(first)),
+        Some(append_response::Outcome::NotLeader(Done {})) => AppendResult::NotLeader,
+        Some(append_response::Outcome::NextOffset(next)) => {
             mismatch(expected.unwrap_or_default(), Offset(next))
         }
-        Some(appended::Outcome::Refusal(refusal)) => Verdict::Refused(refused(refusal)),
-        Some(appended::Outcome::Unknown(Done {})) | None => Verdict::Unknown,
+        Some(append_response::Outcome::Rejection(rejection)) => {
+            AppendResult::Rejected(from_rejection(rejection))
+        }
+        Some(append_response::Outcome::Unknown(Done {})) | None => AppendResult::Unknown,
     }
 }
 
-fn refused(refusal: peers::Refusal) -> ServiceError {
-    let peers::Refusal { code, message, number, max } = refusal;
+fn from_rejection(rejection: peers::Rejection) -> ServiceError {
+    let peers::Rejection { code, message, number, max } = rejection;
     match &code[..] {
         "record_too_large" => ServiceError::RecordTooLarge { bytes: number, max },
         "batch_too_large" => ServiceError::BatchTooLarge { bytes: number, max },
@@ -105,19 +112,22 @@ mod tests {
     #[test]
     fn every_verdict_comes_through_whole() {
         let expected = Some(Offset(3));
-        for verdict in [
-            Verdict::Appended(Offset(7)),
-            Verdict::NotTaken,
-            Verdict::Unknown,
+        for result in [
+            AppendResult::Appended(Offset(7)),
+            AppendResult::NotLeader,
+            AppendResult::Unknown,
             mismatch(Offset(3), Offset(9)),
-            Verdict::Refused(ServiceError::RecordTooLarge { bytes: 7, max: 5 }),
-            Verdict::Refused(ServiceError::BatchTooLarge { bytes: 7, max: 5 }),
-            Verdict::Refused(ServiceError::ReservedType { record_type: 9 }),
-            Verdict::Refused(ServiceError::EmptyBatch),
-            Verdict::Refused(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 }),
+            AppendResult::Rejected(ServiceError::RecordTooLarge { bytes: 7, max: 5 }),
+            AppendResult::Rejected(ServiceError::BatchTooLarge { bytes: 7, max: 5 }),
+            AppendResult::Rejected(ServiceError::ReservedType { record_type: 9 }),
+            AppendResult::Rejected(ServiceError::EmptyBatch),
+            AppendResult::Rejected(ServiceError::DiskNearlyFull {
+                used_percent: 96,
+                low_percent: 90,
+            }),
         ] {
-            let answer = super::verdict(peers::Appended::from(verdict.clone()), expected);
-            assert_eq!(format!("{answer:?}"), format!("{verdict:?}"));
+            let response = from_response(peers::AppendResponse::from(result.clone()), expected);
+            assert_eq!(format!("{response:?}"), format!("{result:?}"));
         }
     }
 }

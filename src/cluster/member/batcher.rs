@@ -16,13 +16,13 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::append_result::{Verdict, mismatch};
+use super::append_result::{AppendResult, mismatch};
 use crate::cluster::raft::{Consensus, Outcome};
 use crate::log::Offset;
 use crate::service::Batch;
 
 /// How many entries are under way before batches wait for each other. A full one never waits.
-const MAX_UNDER_WAY: usize = 2;
+const MAX_IN_FLIGHT: usize = 2;
 
 /// How long batches wait for each other. After that there may be no majority, and only openraft knows whether this member
 /// still takes anything.
@@ -39,7 +39,7 @@ const END_WAIT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(crate) struct Proposal {
     pub(crate) batch: Arc<Batch>,
-    pub(crate) verdict: oneshot::Sender<Verdict>,
+    pub(crate) result: oneshot::Sender<AppendResult>,
     pub(crate) _pending: PendingBytes,
 }
 
@@ -65,7 +65,7 @@ impl Drop for PendingBytes {
 }
 
 /// Makes entries of batches, in their order.
-pub(crate) struct Entries {
+pub(crate) struct Batcher {
     consensus: Consensus,
     /// Those of the next entry.
     gathered: Vec<Proposal>,
@@ -73,14 +73,14 @@ pub(crate) struct Entries {
     /// When an entry was last proposed or agreed on.
     progress: Instant,
     /// Each gives its verdicts, and ends.
-    under_way: FuturesUnordered<Pin<Box<dyn Future<Output = ()> + Send>>>,
+    in_flight: FuturesUnordered<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
-impl Entries {
-    pub(crate) fn new(consensus: Consensus) -> Entries {
-        let under_way = FuturesUnordered::new();
+impl Batcher {
+    pub(crate) fn new(consensus: Consensus) -> Batcher {
+        let in_flight = FuturesUnordered::new();
         let progress = Instant::now();
-        Entries { consensus, gathered: Vec::new(), gathered_bytes: 0, progress, under_way }
+        Batcher { consensus, gathered: Vec::new(), gathered_bytes: 0, progress, in_flight }
     }
 
     /// Runs until nobody proposes anything any more.
@@ -90,14 +90,14 @@ impl Entries {
         loop {
             let waits = !self.gathered.is_empty();
             let is_due = waits
-                && (self.under_way.len() < MAX_UNDER_WAY || self.progress.elapsed() >= MAX_WAIT);
+                && (self.in_flight.len() < MAX_IN_FLIGHT || self.progress.elapsed() >= MAX_WAIT);
             tokio::select! {
                 biased;
                 proposal = waiting.recv() => match proposal {
                     Some(proposal) => self.gather(proposal).await,
                     None => return,
                 },
-                Some(()) = self.under_way.next() => self.progress = Instant::now(),
+                Some(()) = self.in_flight.next() => self.progress = Instant::now(),
                 () = ready(()), if is_due => self.propose().await,
                 _ = checks.tick(), if waits => {}
             }
@@ -122,29 +122,29 @@ impl Entries {
         self.gathered_bytes = 0;
         let mut proposals = mem::take(&mut self.gathered);
         // Who has given up may have sent the batch again.
-        proposals.retain(|proposal| !proposal.verdict.is_closed());
+        proposals.retain(|proposal| !proposal.result.is_closed());
         if proposals.is_empty() {
             return;
         }
         self.progress = Instant::now();
         let expected = proposals.iter().find_map(|proposal| proposal.batch.expected_offset);
-        if let Some(expected) = expected.filter(|_| self.under_way.is_empty()) {
-            let foreseen = timeout(END_WAIT, foresee(&self.consensus, expected)).await;
-            if let Some(verdict) = foreseen.unwrap_or(Some(Verdict::NotTaken)) {
-                return give(proposals, verdict);
+        if let Some(expected) = expected.filter(|_| self.in_flight.is_empty()) {
+            let checked = timeout(END_WAIT, precheck_offset(&self.consensus, expected)).await;
+            if let Some(result) = checked.unwrap_or(Some(AppendResult::NotLeader)) {
+                return deliver(proposals, result);
             }
         }
         let batches = proposals.iter().map(|proposal| Arc::clone(&proposal.batch)).collect();
         match self.consensus.propose(batches).await {
-            Err(undecided) => give(proposals, undecided.into()),
-            Ok(outcome) => self.under_way.push(Box::pin(async move {
-                let verdict = match outcome.await {
-                    Ok(Outcome::Appended(first)) => Verdict::Appended(first),
+            Err(error) => deliver(proposals, error.into()),
+            Ok(outcome) => self.in_flight.push(Box::pin(async move {
+                let result = match outcome.await {
+                    Ok(Outcome::Appended(first)) => AppendResult::Appended(first),
                     Ok(Outcome::Mismatch(next)) => mismatch(expected.unwrap_or_default(), next),
-                    Ok(Outcome::Noted) => Verdict::Unknown,
-                    Err(undecided) => undecided.into(),
+                    Ok(Outcome::Noted) => AppendResult::Unknown,
+                    Err(error) => error.into(),
                 };
-                give(proposals, verdict);
+                deliver(proposals, result);
             })),
         }
     }
@@ -152,7 +152,7 @@ impl Entries {
 
 /// The verdict on a batch that expects an offset which it can't get, if that is sure already. The log would store an entry
 /// for it, and a client that tries again and again would fill the log with them. No entry may be under way.
-async fn foresee(consensus: &Consensus, expected: Offset) -> Option<Verdict> {
+async fn precheck_offset(consensus: &Consensus, expected: Offset) -> Option<AppendResult> {
     let mut visible = consensus.visible();
     if expected == visible.borrow().next_offset {
         return None;
@@ -160,7 +160,7 @@ async fn foresee(consensus: &Consensus, expected: Offset) -> Option<Verdict> {
     // Another server may lead by now, and have a longer log.
     let index = match consensus.read_index().await {
         Ok(index) => index,
-        Err(undecided) => return Some(undecided.into()),
+        Err(error) => return Some(error.into()),
     };
     visible.wait_for(|visible| visible.next_index > index).await.ok()?;
     let next = visible.borrow().next_offset;
@@ -168,11 +168,11 @@ async fn foresee(consensus: &Consensus, expected: Offset) -> Option<Verdict> {
 }
 
 /// Tells those who proposed the batches of an entry what became of it.
-fn give(proposals: Vec<Proposal>, mut verdict: Verdict) {
-    for Proposal { batch, verdict: waiting, .. } in proposals {
+fn deliver(proposals: Vec<Proposal>, mut result: AppendResult) {
+    for Proposal { batch, result: waiting, .. } in proposals {
         // The caller may have given up.
-        let _ = waiting.send(verdict.clone());
-        if let Verdict::Appended(first_offset) = &mut verdict {
+        let _ = waiting.send(result.clone());
+        if let AppendResult::Appended(first_offset) = &mut result {
             *first_offset = first_offset.plus(batch.records.len() as u64);
         }
     }
@@ -189,35 +189,35 @@ mod tests {
     #[tokio::test]
     async fn entries_that_nobody_agrees_on_do_not_hold_up_a_refusal() {
         let dir = tempfile::tempdir().expect("a directory");
-        let entries = Entries::new(leaderless(dir.path()).await.consensus);
-        for _ in 0..MAX_UNDER_WAY {
-            entries.under_way.push(Box::pin(pending()));
+        let batcher = Batcher::new(leaderless(dir.path()).await.consensus);
+        for _ in 0..MAX_IN_FLIGHT {
+            batcher.in_flight.push(Box::pin(pending()));
         }
         let (proposals, waiting) = mpsc::unbounded_channel();
-        let running = tokio::spawn(entries.run(waiting));
-        let (verdict, decided) = oneshot::channel();
+        let running = tokio::spawn(batcher.run(waiting));
+        let (result, decided) = oneshot::channel();
         let batch = Arc::new(Batch::of(NewRecord::new("a record")));
-        let proposal = Proposal { batch, verdict, _pending: PendingBytes::default() };
+        let proposal = Proposal { batch, result, _pending: PendingBytes::default() };
         proposals.send(proposal).expect("somebody who takes it");
-        let verdict = timeout(Duration::from_secs(10), decided).await.expect("it is in time");
-        assert!(matches!(verdict, Ok(Verdict::NotTaken)), "{verdict:?}");
+        let result = timeout(Duration::from_secs(10), decided).await.expect("it is in time");
+        assert!(matches!(result, Ok(AppendResult::NotLeader)), "{result:?}");
         running.abort();
     }
 
     #[tokio::test]
     async fn each_batch_of_an_entry_has_offsets_of_its_own() {
-        let (mut proposals, mut verdicts) = (Vec::new(), Vec::new());
+        let (mut proposals, mut results) = (Vec::new(), Vec::new());
         for n_records in [1, 2, 1] {
             let records = vec![NewRecord::new("a record"); n_records];
             let batch = Arc::new(Batch { records, expected_offset: None });
-            let (verdict, decided) = oneshot::channel();
-            proposals.push(Proposal { batch, verdict, _pending: PendingBytes::default() });
-            verdicts.push(decided);
+            let (result, decided) = oneshot::channel();
+            proposals.push(Proposal { batch, result, _pending: PendingBytes::default() });
+            results.push(decided);
         }
-        give(proposals, Verdict::Appended(Offset(5)));
+        deliver(proposals, AppendResult::Appended(Offset(5)));
         let mut offsets = Vec::new();
-        for verdict in verdicts {
-            offsets.push(format!("{:?}", verdict.await.expect("a verdict")));
+        for result in results {
+            offsets.push(format!("{:?}", result.await.expect("a verdict")));
         }
         assert_eq!(offsets, ["Appended(Offset(5))", "Appended(Offset(6))", "Appended(Offset(8))"]);
     }

@@ -27,7 +27,7 @@ impl ClockCheck {
             tracing::warn!("the clock differs from those of the other nodes: this one won't lead");
         }
         self.was_wrong = is_wrong;
-        member.consensus.stand_for_election(!is_wrong || leaderless_for > ELECTION_WAIT);
+        member.consensus.allow_candidacy(!is_wrong || leaderless_for > ELECTION_WAIT);
         is_wrong
     }
 }
@@ -35,10 +35,10 @@ impl ClockCheck {
 impl Member {
     /// Whether the clock of a member differs from most others, as far as they have just told their time.
     pub(crate) fn has_wrong_clock(&self, id: u64) -> bool {
-        let members = self.consensus.standing().members.into_iter();
+        let members = self.consensus.status().members.into_iter();
         let clocks = members.filter_map(|other| match other.id == self.id() {
             true => Some((other.id, now_us())),
-            false => Some((other.id, self.links.neighbours.time_us(other.id)?)),
+            false => Some((other.id, self.links.peer_table.time_us(other.id)?)),
         });
         is_wrong(id, &clocks.collect::<Vec<_>>())
     }

@@ -64,12 +64,12 @@ pub enum Seeds {
 
 impl Seeds {
     /// The servers of a founding list, by name; none of a server that joins.
-    pub(crate) fn founders(&self) -> Vec<Peer> {
+    pub(crate) fn initial_voters(&self) -> Vec<Peer> {
         match self {
-            Seeds::Found(founders) => {
-                let mut founders = founders.clone();
-                founders.sort();
-                founders
+            Seeds::Found(initial_voters) => {
+                let mut initial_voters = initial_voters.clone();
+                initial_voters.sort();
+                initial_voters
             }
             Seeds::Join(_) => Vec::new(),
         }
@@ -77,7 +77,9 @@ impl Seeds {
 
     pub(crate) fn addresses(&self) -> Vec<String> {
         match self {
-            Seeds::Found(founders) => founders.iter().map(|peer| peer.address.clone()).collect(),
+            Seeds::Found(initial_voters) => {
+                initial_voters.iter().map(|peer| peer.address.clone()).collect()
+            }
             Seeds::Join(addresses) => addresses.clone(),
         }
     }

@@ -16,11 +16,11 @@ pub(crate) struct Disk(Mutex<DiskState>);
 struct DiskState {
     usage: Option<DiskUse>,
     /// Why this server isn't to take records, if it isn't.
-    refusal: Option<ServiceError>,
+    rejection: Option<ServiceError>,
     /// How many bytes of the leader's records it takes all the same, until the disk is measured again.
     spare_bytes: u64,
     /// Why a majority isn't to take records, if it isn't.
-    majority_refusal: Option<ServiceError>,
+    quorum_rejection: Option<ServiceError>,
 }
 
 impl Disk {
@@ -32,34 +32,35 @@ impl Disk {
         self.state().usage
     }
 
-    pub(crate) fn refusal(&self) -> Option<ServiceError> {
-        self.state().refusal.clone()
+    pub(crate) fn rejection(&self) -> Option<ServiceError> {
+        self.state().rejection.clone()
     }
 
     /// Why this server would take no records as the leader.
-    pub(crate) fn refusal_as_leader(&self) -> Option<ServiceError> {
+    pub(crate) fn rejection_as_leader(&self) -> Option<ServiceError> {
         let state = self.state();
-        state.refusal.clone().or_else(|| state.majority_refusal.clone())
+        state.rejection.clone().or_else(|| state.quorum_rejection.clone())
     }
 
     /// Takes room for records of the leader.
     ///
     /// # Errors
     /// There is none to spare.
-    pub(crate) fn take_room(&self, bytes: u64) -> Result<(), ServiceError> {
+    pub(crate) fn reserve(&self, bytes: u64) -> Result<(), ServiceError> {
         let mut state = self.state();
-        let Some(refusal) = &state.refusal else { return Ok(()) };
-        let left = state.spare_bytes.checked_sub(bytes).ok_or_else(|| refusal.clone())?;
+        let Some(rejection) = &state.rejection else { return Ok(()) };
+        let left = state.spare_bytes.checked_sub(bytes).ok_or_else(|| rejection.clone())?;
         state.spare_bytes = left;
         Ok(())
     }
 
     /// Takes note of why each voter takes no records, if it doesn't.
-    pub(crate) fn note_voters(&self, refusals: &[Option<ServiceError>]) {
-        let n_with_room = refusals.iter().filter(|refusal| refusal.is_none()).count();
-        let full = refusals.iter().flatten().next().filter(|_| n_with_room <= refusals.len() / 2);
+    pub(crate) fn note_voters(&self, rejections: &[Option<ServiceError>]) {
+        let n_with_space = rejections.iter().filter(|rejection| rejection.is_none()).count();
+        let full =
+            rejections.iter().flatten().next().filter(|_| n_with_space <= rejections.len() / 2);
         let mut state = self.state();
-        match (&state.majority_refusal, full) {
+        match (&state.quorum_rejection, full) {
             (None, Some(_)) => {
                 tracing::warn!("most servers have nearly full disks: no more records are taken");
             }
@@ -68,7 +69,7 @@ impl Disk {
             }
             _ => {}
         }
-        state.majority_refusal = full.cloned();
+        state.quorum_rejection = full.cloned();
     }
 
     /// Measures the disk once.
@@ -82,13 +83,13 @@ impl Disk {
     /// Takes note of a measurement.
     pub(crate) fn note_use(&self, usage: DiskUse, watermarks: Option<Watermarks>) {
         let mut state = self.state();
-        let was_over = state.refusal.is_some();
+        let was_over = state.rejection.is_some();
         let over = watermarks.filter(|watermarks| watermarks.is_over(was_over, usage));
         state.usage = Some(usage);
-        state.refusal = over.map(|watermarks| watermarks.refusal(usage));
+        state.rejection = over.map(|watermarks| watermarks.refusal(usage));
         state.spare_bytes = over.map_or(0, |watermarks| watermarks.spare_bytes(usage));
         let used_percent = usage.used_percent();
-        match (was_over, state.refusal.is_some()) {
+        match (was_over, state.rejection.is_some()) {
             (false, true) => tracing::warn!(
                 used_percent,
                 "the disk is {used_percent} % full: no more records are taken"
@@ -124,10 +125,10 @@ mod tests {
             pause: Duration::from_secs(1),
         };
         let disk = Disk::default();
-        for (used, is_refused) in [(94, false), (95, true), (91, true), (89, false)] {
+        for (used, is_rejected) in [(94, false), (95, true), (91, true), (89, false)] {
             percent.store(used, Ordering::Relaxed);
             disk.measure(&watch);
-            assert_eq!(disk.refusal().is_some(), is_refused, "{used}");
+            assert_eq!(disk.rejection().is_some(), is_rejected, "{used}");
         }
     }
 
@@ -143,28 +144,28 @@ mod tests {
         };
         let disk = Disk::default();
         disk.measure(&watch(500));
-        disk.take_room(10_000).expect("nothing is counted yet");
+        disk.reserve(10_000).expect("nothing is counted yet");
         disk.measure(&watch(900));
-        disk.take_room(30).expect("some room");
-        let refused = disk.take_room(30).expect_err("it is used up");
-        assert_eq!(refused.code(), "disk_nearly_full");
-        disk.take_room(0).expect("entries without records");
+        disk.reserve(30).expect("some room");
+        let rejected = disk.reserve(30).expect_err("it is used up");
+        assert_eq!(rejected.code(), "disk_nearly_full");
+        disk.reserve(0).expect("entries without records");
     }
 
     #[test]
     fn the_leader_needs_a_majority_with_room() {
         let full = Some(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 });
         let disk = Disk::default();
-        for (refusals, is_refused) in [
+        for (rejections, is_rejected) in [
             (vec![None, None, full.clone()], false),
             (vec![None, full.clone(), full.clone()], true),
             (vec![None, None, full.clone(), full.clone()], true),
             (vec![None], false),
             (vec![], false),
         ] {
-            disk.note_voters(&refusals);
-            assert_eq!(disk.refusal_as_leader().is_some(), is_refused, "{refusals:?}");
-            assert!(disk.refusal().is_none());
+            disk.note_voters(&rejections);
+            assert_eq!(disk.rejection_as_leader().is_some(), is_rejected, "{rejections:?}");
+            assert!(disk.rejection().is_none());
         }
     }
 }

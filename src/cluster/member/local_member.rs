@@ -13,7 +13,7 @@ use super::lags::Lags;
 use super::proposals::Proposals;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
-use crate::cluster::raft::{ChangeError, Changed, Consensus, Links, Standing};
+use crate::cluster::raft::{ChangeError, Changed, Consensus, Links, RaftStatus};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::{LogError, Offset};
 use crate::service::{ClusterChange, ServiceError};
@@ -22,7 +22,7 @@ use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, change_request::Change};
 
 /// How long a leader that stops waits until another one leads.
-const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(3);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl From<ClusterChange> for Change {
     fn from(change: ClusterChange) -> Change {
@@ -53,11 +53,11 @@ impl Member {
     /// Where this node calls another member.
     pub(crate) fn address_of(&self, id: u64) -> String {
         let agreed = || self.consensus.peer(id).unwrap_or_default().address;
-        self.links.neighbours.address(id).unwrap_or_else(agreed)
+        self.links.peer_table.address(id).unwrap_or_else(agreed)
     }
 
     /// The methods of another member.
-    pub(crate) fn calls(&self, id: u64, lane: Lane) -> Result<PeersClient<Channel>, Status> {
+    pub(crate) fn client(&self, id: u64, lane: Lane) -> Result<PeersClient<Channel>, Status> {
         let peer = self.consensus.peer(id).unwrap_or_default();
         self.links.to(id, &peer, lane)
     }
@@ -69,24 +69,25 @@ impl Member {
         let lowest = records.lowest_offset();
         let segments = records.segments();
         let kept = segments.iter().rev().find(|segment| segment.base_offset <= offset);
-        let Some(floor) = kept.map(|segment| segment.base_offset).filter(|floor| *floor > lowest)
+        let Some(log_start) =
+            kept.map(|segment| segment.base_offset).filter(|log_start| *log_start > lowest)
         else {
             return Ok(lowest);
         };
-        self.consensus.raise_floor(floor).await.map_err(|_| no_leader())?;
-        Ok(floor)
+        self.consensus.raise_log_start(log_start).await.map_err(|_| no_leader())?;
+        Ok(log_start)
     }
 
     /// Removes segments of which no record is kept any more.
     pub(crate) async fn remove_old_segments(&self) -> Result<(), LogError> {
         let member = Arc::clone(self.consensus.member());
         let last = spawn_blocking(move || {
-            let floor = member.records().lowest_offset();
-            if floor <= member.boundary().next_offset {
+            let log_start = member.records().lowest_offset();
+            if log_start <= member.boundary().next_offset {
                 return Ok(None);
             }
             // A segment begins with a batch, so this is the last record of one.
-            member.entry_of(Offset(floor.0 - 1)).map(Some)
+            member.entry_of(Offset(log_start.0 - 1)).map(Some)
         });
         let Some(last) = last.await.map_err(|_| LogError::Panicked)?? else { return Ok(()) };
         if let Err(error) = self.consensus.purge(last.index).await {
@@ -96,15 +97,15 @@ impl Member {
     }
 
     /// Sends the log to a new server. One of the same name that doesn't vote has lost its disk, and is forgotten.
-    pub(crate) async fn take_in(&self, id: u64, peer: Peer) -> Changed {
-        let turn = self.consensus.begin_change().await?;
-        let members = self.consensus.standing().members.into_iter();
+    pub(crate) async fn add_node(&self, id: u64, peer: Peer) -> Changed {
+        let lock = self.consensus.begin_change().await?;
+        let members = self.consensus.status().members.into_iter();
         let namesakes: Vec<_> =
             members.filter(|other| other.name == peer.name && other.id != id).collect();
-        let runs = |other: &peers::Member| {
-            other.id == self.id() || self.links.neighbours.has_just_met(other.id)
+        let is_live = |other: &peers::Member| {
+            other.id == self.id() || self.links.peer_table.has_recent_gossip(other.id)
         };
-        if namesakes.iter().any(runs) {
+        if namesakes.iter().any(is_live) {
             return Err(format!(
                 "another server called {} runs: each one needs a name of its own",
                 peer.name
@@ -112,9 +113,9 @@ impl Member {
             .into());
         }
         for lost in namesakes.iter().filter(|other| !other.is_voter) {
-            self.consensus.remove_learner(&turn, lost.id).await?;
+            self.consensus.remove_learner(&lock, lost.id).await?;
         }
-        self.consensus.add_learner(&turn, id, peer).await
+        self.consensus.add_learner(&lock, id, peer).await
     }
 
     /// Changes who votes or leads, as this leader.
@@ -124,9 +125,9 @@ impl Member {
             && self.find(name, true).is_some() == matches!(change, Change::Replace(_))
             && let Some(new) = self.find(name, false)
         {
-            self.expect_whole_log(new, name).await?;
+            self.wait_until_caught_up(new, name).await?;
         }
-        let turn = self.consensus.begin_change().await?;
+        let lock = self.consensus.begin_change().await?;
         match change {
             Change::Add(name) if self.find(&name, true).is_some() => {
                 Err(ChangeError::Rejected(match self.find(&name, false) {
@@ -140,11 +141,11 @@ impl Member {
                 let new = self.find(&name, false).ok_or_else(|| {
                     format!("no new server is called {name}: start it with --join first")
                 })?;
-                self.change_voters(&turn, Some(new), None).await
+                self.change_voters(&lock, Some(new), None).await
             }
             Change::Remove(name) => match (self.find(&name, true), self.find(&name, false)) {
-                (Some(voter), _) => self.change_voters(&turn, None, Some(voter)).await,
-                (None, Some(learner)) => self.consensus.remove_learner(&turn, learner).await,
+                (Some(voter), _) => self.change_voters(&lock, None, Some(voter)).await,
+                (None, Some(learner)) => self.consensus.remove_learner(&lock, learner).await,
                 (None, None) => Err(format!("no server is called {name}").into()),
             },
             Change::Replace(name) => {
@@ -153,13 +154,13 @@ impl Member {
                 let new = self.find(&name, false).ok_or_else(|| {
                     format!("{name} hasn't come back with an empty directory: start it first")
                 })?;
-                self.change_voters(&turn, Some(new), Some(old)).await
+                self.change_voters(&lock, Some(new), Some(old)).await
             }
             Change::Lead(name) if name.is_empty() => {
                 let next = self.successor().ok_or("no other voter answers")?;
                 let name = self.consensus.peer(next).unwrap_or_default().name;
-                self.expect_whole_log(next, &name).await?;
-                self.consensus.hand_over(next).await
+                self.wait_until_caught_up(next, &name).await?;
+                self.consensus.transfer_leadership(next).await
             }
             Change::Lead(name) => {
                 let next =
@@ -168,84 +169,84 @@ impl Member {
                     return Ok(());
                 }
                 // Until the others elect one by themselves, nobody would lead.
-                if !self.consensus.is_answered_by(next) {
+                if !self.consensus.is_responsive(next) {
                     return Err(format!("{name} doesn't answer: start it first").into());
                 }
-                self.expect_whole_log(next, &name).await?;
-                self.consensus.hand_over(next).await
+                self.wait_until_caught_up(next, &name).await?;
+                self.consensus.transfer_leadership(next).await
             }
         }
     }
 
     /// The number of the member with this name that has a vote, or of the one that has none.
     fn find(&self, name: &str, is_voter: bool) -> Option<u64> {
-        let members = self.consensus.standing().members;
+        let members = self.consensus.status().members;
         let found = members.iter().find(|other| other.name == name && other.is_voter == is_voter);
         found.map(|member| member.id)
     }
 
     fn successor(&self) -> Option<u64> {
-        let members = self.consensus.standing().members.into_iter().map(|member| member.id);
-        let fit: BTreeSet<u64> = members.filter(|id| self.is_fit(*id)).collect();
-        self.consensus.successor(|id| fit.contains(&id))
+        let members = self.consensus.status().members.into_iter().map(|member| member.id);
+        let eligible: BTreeSet<u64> = members.filter(|id| self.is_eligible(*id)).collect();
+        self.consensus.successor(|id| eligible.contains(&id))
     }
 
     /// Whether a member may lead, as far as its disk and its clock are concerned.
-    fn is_fit(&self, id: u64) -> bool {
-        let met = self.links.neighbours.get(id).and_then(|neighbour| neighbour.met);
-        let takes_part = met.is_none_or(|(server, _)| server.refusal.is_empty());
-        takes_part && self.disk_refusal(id).is_none() && !self.has_wrong_clock(id)
+    fn is_eligible(&self, id: u64) -> bool {
+        let gossip = self.links.peer_table.get(id).and_then(|peer| peer.gossip);
+        let is_available = gossip.is_none_or(|(info, _)| info.unavailable_reason.is_empty());
+        is_available && self.disk_rejection(id).is_none() && !self.has_wrong_clock(id)
     }
 
     /// Whether the leader that this node follows, or is, has no quorum that commits its entries.
     pub(crate) fn is_leader_stalled(&self) -> bool {
-        let Standing { leader, term, .. } = self.consensus.standing();
+        let RaftStatus { leader, term, .. } = self.consensus.status();
         match leader {
             Some(leader) if leader != self.id() => {
-                let met = self.links.neighbours.get(leader).and_then(|neighbour| neighbour.met);
-                met.is_some_and(|(server, _)| server.is_stalled && server.term == term)
+                let gossip = self.links.peer_table.get(leader).and_then(|peer| peer.gossip);
+                gossip.is_some_and(|(info, _)| info.is_stalled && info.term == term)
             }
             _ => self.consensus.is_stalled(),
         }
     }
 
     /// Why a member takes no records because of its disk, as it last said.
-    pub(crate) fn disk_refusal(&self, id: u64) -> Option<ServiceError> {
+    pub(crate) fn disk_rejection(&self, id: u64) -> Option<ServiceError> {
         if id == self.id() {
-            return self.disk.refusal();
+            return self.disk.rejection();
         }
-        let (server, _) = self.links.neighbours.get(id)?.met?;
+        let (info, _) = self.links.peer_table.get(id)?.gossip?;
         let percent = |percent| u8::try_from(percent).unwrap_or(100);
-        (server.disk_percent > 0).then(|| ServiceError::DiskNearlyFull {
-            used_percent: percent(server.disk_percent),
-            low_percent: percent(server.disk_low_percent),
+        (info.disk_percent > 0).then(|| ServiceError::DiskNearlyFull {
+            used_percent: percent(info.disk_percent),
+            low_percent: percent(info.disk_low_percent),
         })
     }
 
     /// Lets another member lead that is fit for it, if this one leads and there is one.
-    pub(crate) async fn hand_over_to_fit(&self) {
-        if self.successor().is_some_and(|successor| self.is_fit(successor)) {
-            self.hand_over().await;
+    pub(crate) async fn transfer_to_eligible(&self) {
+        if self.successor().is_some_and(|successor| self.is_eligible(successor)) {
+            self.transfer_leadership().await;
         }
     }
 
     /// Lets another member lead, if this one does and there is another one.
-    pub(crate) async fn hand_over(&self) {
+    pub(crate) async fn transfer_leadership(&self) {
         if self.consensus.leader() != Some(self.id()) {
             return;
         }
         let Some(successor) = self.successor() else { return };
-        if let Err(error) = self.consensus.hand_over(successor).await {
+        if let Err(error) = self.consensus.transfer_leadership(successor).await {
             tracing::warn!(%error, "leadership wasn't handed on");
             return;
         }
         let mut changes = self.consensus.changes();
-        let handed_over = async {
+        let transferred = async {
             while self.consensus.leader().is_none_or(|leader| leader == self.id()) {
                 changes.next().await;
             }
         };
-        if timeout(HAND_OVER_TIMEOUT, handed_over).await.is_err() {
+        if timeout(TRANSFER_TIMEOUT, transferred).await.is_err() {
             tracing::warn!("no other server has taken over; the others will elect one");
         }
     }

@@ -15,27 +15,27 @@ use super::local_member::Member;
 use super::proposals::Proposals;
 use crate::cluster::peers::channels::{Channels, Lane};
 use crate::cluster::peers::peer::to_members;
-use crate::cluster::peers::peer_table::Neighbours;
+use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;
-use crate::cluster::raft::{Consensus, Links, Standing};
+use crate::cluster::raft::{Consensus, Links, RaftStatus};
 use crate::cluster::runtime::directory::{failed, random_id};
 use crate::cluster::runtime::machine::{files, now_us, resolve, spawn_blocking};
 use crate::cluster::runtime::thread::TaskThread;
 use crate::log::LogError;
 use crate::log::member::{Boundary, MemberLog};
 use crate::service::ServiceError;
-use crate::wire::peers::{self, Server};
+use crate::wire::peers::{self, NodeInfo};
 
 /// How often the members tell each other how they are.
-pub(crate) const MEET_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long another server may take to say how it is.
-const MEET_TIMEOUT: Duration = Duration::from_secs(2);
+const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a node shares with the calls of others.
-pub(crate) struct Shared {
+pub(crate) struct NodeState {
     pub(crate) config: NodeConfig,
-    pub(crate) neighbours: Arc<Neighbours>,
+    pub(crate) peer_table: Arc<PeerTable>,
     pub(crate) channels: Arc<Channels>,
     /// Where consensus runs, and the connections to other servers.
     pub(crate) thread: TaskThread,
@@ -49,16 +49,16 @@ pub(crate) struct Shared {
     pub(crate) led_at: std::sync::Mutex<Instant>,
 }
 
-impl Shared {
-    pub(crate) fn new(config: NodeConfig, thread: TaskThread) -> Shared {
+impl NodeState {
+    pub(crate) fn new(config: NodeConfig, thread: TaskThread) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
         let (member, deciding) = (OnceCell::new(), Mutex::default());
-        let (neighbours, removed) = (Arc::default(), AtomicBool::new(false));
+        let (peer_table, removed) = (Arc::default(), AtomicBool::new(false));
         let (retention, led_at) = (OnceLock::new(), Instant::now().into());
-        Shared {
+        NodeState {
             config,
-            neighbours,
+            peer_table,
             channels,
             thread,
             member,
@@ -86,7 +86,7 @@ impl Shared {
 
     /// Makes the directory that of a new member. Returns when that is on the device. Does nothing if it belongs to this
     /// cluster already.
-    pub(crate) async fn belong_to(&self, cluster: u64) -> Result<&Member, LogError> {
+    pub(crate) async fn create_member(&self, cluster: u64) -> Result<&Member, LogError> {
         let _deciding = self.deciding.lock().await;
         if let Some(member) = self.member() {
             let dir = self.config.dir.clone();
@@ -98,19 +98,19 @@ impl Shared {
         let (files, boundary) = (files(), Boundary::default());
         let create = move || MemberLog::create_on(files, &dir, config, (id, cluster), &boundary);
         let log = spawn_blocking(create).await.map_err(|_| LogError::Panicked)??;
-        self.take_part(log).await
+        self.start_raft(log).await
     }
 
     /// Starts consensus over the log.
-    pub(crate) async fn take_part(&self, log: MemberLog) -> Result<&Member, LogError> {
+    pub(crate) async fn start_raft(&self, log: MemberLog) -> Result<&Member, LogError> {
         let identity = log.identity();
         let id = random_id(&self.config.dir)?;
         let links = Links {
-            start: peers::Start { number: identity.n_starts, id },
+            incarnation: peers::Incarnation { number: identity.n_starts, id },
             cluster: identity.cluster,
             from: identity.node,
             channels: Arc::clone(&self.channels),
-            neighbours: Arc::clone(&self.neighbours),
+            peer_table: Arc::clone(&self.peer_table),
             damage: Arc::default(),
             reads: Default::default(),
             quorum: Default::default(),
@@ -126,7 +126,7 @@ impl Shared {
     }
 
     /// Where this server keeps what it knows of the others.
-    pub(crate) fn neighbours_file(&self) -> PathBuf {
+    pub(crate) fn peer_table_file(&self) -> PathBuf {
         self.config.dir.join("raft").join("neighbours.json")
     }
 
@@ -145,50 +145,50 @@ impl Shared {
     }
 
     /// What this server says of itself.
-    pub(crate) fn describe(&self) -> Server {
+    pub(crate) fn describe(&self) -> NodeInfo {
         let config = &self.config;
-        let server = Server {
+        let info = NodeInfo {
             name: config.name.clone(),
             peer_address: config.peer_address.clone(),
             http_address: config.http_address.clone().unwrap_or_default(),
             grpc_address: config.grpc_address.clone().unwrap_or_default(),
             external_grpc_address: config.external_grpc_address.clone().unwrap_or_default(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            founders: to_members(&config.seeds.founders()),
+            initial_voters: to_members(&config.seeds.initial_voters()),
             time_us: now_us(),
             lowest_protocol: *PROTOCOLS.start(),
             highest_protocol: *PROTOCOLS.end(),
-            ..Server::default()
+            ..NodeInfo::default()
         };
-        let Some(member) = self.member() else { return server };
-        let standing = member.consensus.standing();
-        let refusal = standing.problem().unwrap_or_default();
-        let Standing { role, term, leader, mut members, .. } = standing;
-        let reports = members.iter().filter_map(|other| self.neighbours.report(other)).collect();
+        let Some(member) = self.member() else { return info };
+        let status = member.consensus.status();
+        let unavailable_reason = status.problem().unwrap_or_default();
+        let RaftStatus { role, term, leader, mut members, .. } = status;
+        let reports = members.iter().filter_map(|other| self.peer_table.report(other)).collect();
         // After a move, a node learns the new addresses of all others from any one of them.
         for other in &mut members {
-            if let Some(address) = self.neighbours.address(other.id) {
+            if let Some(address) = self.peer_table.address(other.id) {
                 other.address = address;
             }
         }
         let identity = member.consensus.member().identity();
         let next_offset = member.consensus.member().records().next_offset().0;
-        let (disk_percent, disk_low_percent) = match member.disk.refusal() {
+        let (disk_percent, disk_low_percent) = match member.disk.rejection() {
             Some(ServiceError::DiskNearlyFull { used_percent, low_percent }) => {
                 (used_percent.into(), low_percent.into())
             }
             _ => (0, 0),
         };
-        Server {
+        NodeInfo {
             cluster: identity.cluster,
             id: identity.node,
-            start: Some(member.links.start),
+            incarnation: Some(member.links.incarnation),
             members,
             role: role.into(),
             term,
             leader: leader.unwrap_or_default(),
             next_offset,
-            refusal,
+            unavailable_reason,
             disk_percent,
             disk_low_percent,
             disk_used_percent: member.disk.usage().map(|disk| u32::from(disk.used_percent())),
@@ -196,21 +196,21 @@ impl Shared {
             reports,
             is_stalled: member.consensus.is_stalled(),
             retention: self.retention.get().copied(),
-            ..server
+            ..info
         }
     }
 
     /// Introduces this server to the one at `address`, and returns what that one says of itself.
-    pub(crate) async fn meet(&self, address: &str) -> Result<Server, Status> {
-        let mut calls = self.channels.to(address, Lane::Pulse)?;
-        let met = timeout(MEET_TIMEOUT, calls.meet(self.describe())).await;
-        let late = |_| Status::deadline_exceeded(format!("no response within {MEET_TIMEOUT:?}"));
-        let server = met.map_err(late)??.into_inner();
+    pub(crate) async fn gossip_with(&self, address: &str) -> Result<NodeInfo, Status> {
+        let mut client = self.channels.to(address, Lane::Heartbeat)?;
+        let gossip = timeout(GOSSIP_TIMEOUT, client.meet(self.describe())).await;
+        let late = |_| Status::deadline_exceeded(format!("no response within {GOSSIP_TIMEOUT:?}"));
+        let info = gossip.map_err(late)??.into_inner();
         // A list of addresses may have this node's own.
-        if self.member().is_none_or(|member| member.id() != server.id) {
-            self.neighbours.meet(server.clone());
+        if self.member().is_none_or(|member| member.id() != info.id) {
+            self.peer_table.note_gossip(info.clone());
         }
-        Ok(server)
+        Ok(info)
     }
 
     /// Describes a failed call for people. It names what a host name resolves to, since DNS may be stale.
@@ -224,7 +224,7 @@ impl Shared {
         // A failure to connect begins with the address.
         let reason = cause.strip_prefix(address).and_then(|rest| rest.split_once(": "));
         let cause = reason.map_or(cause.as_str(), |(_, reason)| reason);
-        let resolved = timeout(MEET_TIMEOUT, resolve(address)).await.unwrap_or_default();
+        let resolved = timeout(GOSSIP_TIMEOUT, resolve(address)).await.unwrap_or_default();
         match resolved.is_empty() || resolved == [address] {
             true => format!("{address}: {cause}"),
             false => format!("{address}, resolved to {}: {cause}", resolved.join(" and ")),
@@ -255,7 +255,7 @@ mod tests {
             watermarks: None,
         };
         let thread = TaskThread::start("test").expect("a thread");
-        let server = Shared::new(config, thread).describe();
-        assert_eq!((server.lowest_protocol, server.highest_protocol), (1, 1));
+        let info = NodeState::new(config, thread).describe();
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 1));
     }
 }

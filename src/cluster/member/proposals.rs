@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::{mpsc, oneshot};
 
-use super::append_result::Verdict;
-use super::batcher::{Entries, PendingBytes, Proposal};
+use super::append_result::AppendResult;
+use super::batcher::{Batcher, PendingBytes, Proposal};
 use super::disk::Disk;
 use crate::cluster::raft::Consensus;
 use crate::log::TYPE_LOST;
@@ -35,7 +35,7 @@ pub(crate) struct Proposals {
 impl Proposals {
     pub(crate) fn new(consensus: &Consensus, max_record_bytes: u64, disk: Arc<Disk>) -> Proposals {
         let (waiting, proposals) = mpsc::unbounded_channel();
-        consensus.spawn(Entries::new(consensus.clone()).run(proposals));
+        consensus.spawn(Batcher::new(consensus.clone()).run(proposals));
         Proposals { max_record_bytes, disk, waiting, pending_bytes: Arc::default() }
     }
 
@@ -45,17 +45,20 @@ impl Proposals {
     }
 
     /// Proposes a batch. Batches are appended in the order of the calls. The future of the verdict needs no polling for that.
-    pub(crate) fn submit(&self, batch: Arc<Batch>) -> impl Future<Output = Verdict> + Send + use<> {
-        let (verdict, decided) = oneshot::channel();
+    pub(crate) fn submit(
+        &self,
+        batch: Arc<Batch>,
+    ) -> impl Future<Output = AppendResult> + Send + use<> {
+        let (result, decided) = oneshot::channel();
         let proposed = self.check(&batch).map(|()| {
             let pending = PendingBytes::count(&self.pending_bytes, &batch);
             // If there is nobody who takes it, the verdict is dropped with it.
-            let _ = self.waiting.send(Proposal { batch, verdict, _pending: pending });
+            let _ = self.waiting.send(Proposal { batch, result, _pending: pending });
         });
         async move {
             match proposed {
-                Ok(()) => decided.await.unwrap_or(Verdict::Unknown),
-                Err(refusal) => Verdict::Refused(refusal),
+                Ok(()) => decided.await.unwrap_or(AppendResult::Unknown),
+                Err(rejection) => AppendResult::Rejected(rejection),
             }
         }
     }
@@ -65,8 +68,8 @@ impl Proposals {
         if batch.records.is_empty() {
             return Err(ServiceError::EmptyBatch);
         }
-        if let Some(refusal) = self.disk.refusal_as_leader() {
-            return Err(refusal);
+        if let Some(rejection) = self.disk.rejection_as_leader() {
+            return Err(rejection);
         }
         for record in &batch.records {
             let bytes = record.content_bytes();

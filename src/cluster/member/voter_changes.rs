@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::local_member::Member;
-use crate::cluster::raft::{ChangeError, Changed, Turn};
+use crate::cluster::raft::{ChangeError, ChangeLock, Changed};
 use crate::wire::peers;
 
 /// How long the new voters may take to answer, and to get what was committed before.
@@ -25,7 +25,7 @@ pub(crate) async fn finish_changes(member: Member) {
     let mut half_done = None;
     loop {
         sleep(FINISH_WAIT).await;
-        let before = std::mem::replace(&mut half_done, member.consensus.half_done_change());
+        let before = std::mem::replace(&mut half_done, member.consensus.joint_config_index());
         if half_done.is_some()
             && half_done == before
             && member.consensus.leader() == Some(member.id())
@@ -39,9 +39,9 @@ pub(crate) async fn finish_changes(member: Member) {
 impl Member {
     /// Waits until a member has answered, and has what was committed before. For one that is to lead: openraft takes no
     /// transfer back, and if that one declined, nobody would lead for some seconds.
-    pub(crate) async fn expect_whole_log(&self, id: u64, name: &str) -> Changed {
+    pub(crate) async fn wait_until_caught_up(&self, id: u64, name: &str) -> Changed {
         let (begun, end) = (Instant::now(), self.consensus.committed_end());
-        self.consensus.ask_for_answers().await;
+        self.consensus.trigger_heartbeat().await;
         while !self.consensus.ready_members(begun, end).contains(&id) {
             if self.consensus.leader() != Some(self.id()) {
                 return Err(ChangeError::NotLeader);
@@ -56,7 +56,7 @@ impl Member {
 
     /// Why a member can't vote or lead yet.
     fn unready(&self, id: u64, name: &str) -> String {
-        match self.consensus.is_answered_by(id) {
+        match self.consensus.is_responsive(id) {
             true => format!("{name} doesn't have the whole log yet: try again later"),
             false => format!("{name} doesn't answer: start it first"),
         }
@@ -65,32 +65,32 @@ impl Member {
     /// Lets a member vote, and another one no longer, if a majority is there afterwards, the new voter included.
     pub(crate) async fn change_voters(
         &self,
-        turn: &Turn,
+        lock: &ChangeLock,
         added: Option<u64>,
         removed: Option<u64>,
     ) -> Changed {
-        let members = self.consensus.standing().members.into_iter();
+        let members = self.consensus.status().members.into_iter();
         let votes = |member: &peers::Member| {
             added == Some(member.id) || member.is_voter && removed != Some(member.id)
         };
         let voters: Vec<peers::Member> = members.filter(votes).collect();
         let (begun, end) = (Instant::now(), self.consensus.committed_end());
-        self.consensus.ask_for_answers().await;
+        self.consensus.trigger_heartbeat().await;
         // Without voters, or without leading, there is a better reason to refuse.
         while !voters.is_empty() && self.consensus.leader() == Some(self.id()) {
             let ready = self.consensus.ready_members(begun, end);
             let is_missing = |voter: &&peers::Member| !ready.contains(&voter.id);
             let missing: Vec<&peers::Member> = voters.iter().filter(is_missing).collect();
             let new = missing.iter().find(|voter| added == Some(voter.id));
-            let majority = voters.len() / 2 + 1;
-            if new.is_none() && voters.len() - missing.len() >= majority {
+            let quorum = voters.len() / 2 + 1;
+            if new.is_none() && voters.len() - missing.len() >= quorum {
                 break;
             }
             if begun.elapsed() > WAIT {
                 return Err(ChangeError::Rejected(match new {
                     Some(new) => self.unready(new.id, &new.name),
                     None => format!(
-                        "{majority} of {} would have to run, but {} doesn't answer or lacks a part of the log: mend or \
+                        "{quorum} of {} would have to run, but {} doesn't answer or lacks a part of the log: mend or \
                          remove that first",
                         names(&voters),
                         names(missing.iter().copied())
@@ -102,7 +102,7 @@ impl Member {
         // A leader that has lost its majority meanwhile would write down a change that may never be finished.
         match self.consensus.leader() {
             Some(leader) if leader == self.id() => {
-                self.consensus.change_voters(turn, added, removed).await
+                self.consensus.change_voters(lock, added, removed).await
             }
             _ => Err(ChangeError::NotLeader),
         }

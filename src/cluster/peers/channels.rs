@@ -35,7 +35,7 @@ pub(crate) const MAX_MESSAGE_BYTES: usize = 32 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Lane {
     /// Heartbeats, votes, and what servers tell each other about themselves.
-    Pulse,
+    Heartbeat,
     /// The entries of the log.
     Entries,
     /// Requests of clients for the leader.
@@ -104,7 +104,7 @@ async fn open(peer: Uri, tls: Option<TlsConnector>) -> Result<Box<dyn Transport>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::peers::Server;
+    use crate::wire::peers::NodeInfo;
 
     #[tokio::test]
     async fn an_error_names_the_address_that_was_resolved() {
@@ -114,8 +114,8 @@ mod tests {
         let resolved = closed.local_addr().expect("an address");
         let name = format!("localhost:{}", resolved.port());
         let channels = Channels::new(None, Handle::current());
-        let mut calls = channels.to(&name, Lane::Pulse).expect("an address");
-        let status = calls.meet(Server::default()).await.expect_err("nobody listens");
+        let mut client = channels.to(&name, Lane::Heartbeat).expect("an address");
+        let status = client.meet(NodeInfo::default()).await.expect_err("nobody listens");
         assert_eq!(status.code(), tonic::Code::Unavailable);
         for part in [format!("{name} ("), resolved.to_string(), "Connection refused".to_owned()] {
             assert!(status.message().contains(&part), "{status}");

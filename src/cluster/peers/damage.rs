@@ -33,6 +33,6 @@ impl Damage {
 }
 
 /// Whether another server may be able to read what this one can't.
-pub(crate) const fn is_of_this_server(error: &LogError) -> bool {
+pub(crate) const fn is_local_failure(error: &LogError) -> bool {
     matches!(error, LogError::Corrupt(_) | LogError::Io { .. } | LogError::EntryMissing { .. })
 }

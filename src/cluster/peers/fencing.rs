@@ -16,83 +16,87 @@ use crate::wire::peers::{self, Fence};
 
 /// What is kept of a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct KeptFacts {
-    start: Start,
+pub(crate) struct FencingState {
+    #[serde(rename = "start")]
+    incarnation: Incarnation,
     /// Those before it, the last one first. A server whose disk is old draws a new id, so what has one of these is late, or
     /// comes from a server that runs beside a copy of its disk.
     #[serde(default)]
-    earlier: [Start; 4],
+    earlier: [Incarnation; 4],
     /// The end of the committed entries that it has acknowledged: one more than the last index.
     acknowledged: u64,
-    distrust: Option<Distrust>,
+    #[serde(rename = "distrust")]
+    fence_reason: Option<FenceReason>,
 }
 
 /// A start of a server. Numbers that are equal come from copies of one disk if the ids differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Start {
+pub(crate) struct Incarnation {
     number: u64,
     id: u64,
 }
 
-impl From<Option<peers::Start>> for Start {
-    fn from(start: Option<peers::Start>) -> Start {
-        let peers::Start { number, id } = start.unwrap_or_default();
-        Start { number, id }
+impl From<Option<peers::Incarnation>> for Incarnation {
+    fn from(incarnation: Option<peers::Incarnation>) -> Incarnation {
+        let peers::Incarnation { number, id } = incarnation.unwrap_or_default();
+        Incarnation { number, id }
     }
 }
 
 /// Why a server is distrusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Distrust {
+pub(crate) enum FenceReason {
     OldDisk,
     CopiedDisk,
     LostEntries,
 }
 
-impl Distrust {
+impl FenceReason {
     pub(crate) const fn reason(self) -> &'static str {
         match self {
-            Distrust::OldDisk => "it is fenced, since it was started from an old copy of its disk",
-            Distrust::CopiedDisk => "it is fenced, since two nodes run with copies of its disk",
-            Distrust::LostEntries => {
+            FenceReason::OldDisk => {
+                "it is fenced, since it was started from an old copy of its disk"
+            }
+            FenceReason::CopiedDisk => "it is fenced, since two nodes run with copies of its disk",
+            FenceReason::LostEntries => {
                 "it is fenced, since it has lost entries that it had acknowledged"
             }
         }
     }
 
-    pub(crate) const fn from_message(fence: Fence) -> Option<Distrust> {
+    pub(crate) const fn from_message(fence: Fence) -> Option<FenceReason> {
         match fence {
             Fence::Unspecified => None,
-            Fence::OldDisk => Some(Distrust::OldDisk),
-            Fence::CopiedDisk => Some(Distrust::CopiedDisk),
-            Fence::LostEntries => Some(Distrust::LostEntries),
+            Fence::OldDisk => Some(FenceReason::OldDisk),
+            Fence::CopiedDisk => Some(FenceReason::CopiedDisk),
+            Fence::LostEntries => Some(FenceReason::LostEntries),
         }
     }
 }
 
-impl KeptFacts {
+impl FencingState {
     /// Whether this is its last start, or a new one.
-    pub(crate) fn recognizes(&mut self, start: Start) -> bool {
-        if start.number > self.start.number {
+    pub(crate) fn accepts(&mut self, incarnation: Incarnation) -> bool {
+        if incarnation.number > self.incarnation.number {
             self.earlier.rotate_right(1);
-            self.earlier[0] = std::mem::replace(&mut self.start, start);
+            self.earlier[0] = std::mem::replace(&mut self.incarnation, incarnation);
         }
-        self.start == start
+        self.incarnation == incarnation
     }
 
-    pub(crate) fn is_last(&self, start: Start) -> bool {
-        self.start == start
+    pub(crate) fn is_last(&self, incarnation: Incarnation) -> bool {
+        self.incarnation == incarnation
     }
 
     /// Whether this is a start before the last one.
-    pub(crate) fn is_earlier(&self, start: Start) -> bool {
-        start.number > 0 && self.earlier.contains(&start)
+    pub(crate) fn is_earlier(&self, incarnation: Incarnation) -> bool {
+        incarnation.number > 0 && self.earlier.contains(&incarnation)
     }
 
     /// Whether the last start has the number of this one.
-    pub(crate) fn is_last_number(&self, start: Start) -> bool {
-        self.start.number == start.number
+    pub(crate) fn is_last_number(&self, incarnation: Incarnation) -> bool {
+        self.incarnation.number == incarnation.number
     }
 
     /// Notes that the server has all committed entries below `end`.
@@ -105,35 +109,35 @@ impl KeptFacts {
     }
 
     /// Why the server is distrusted, if it is.
-    pub(crate) fn distrust(&self) -> Option<&'static str> {
-        self.distrust.map(Distrust::reason)
+    pub(crate) fn fence_reason(&self) -> Option<&'static str> {
+        self.fence_reason.map(FenceReason::reason)
     }
 
     pub(crate) const fn fence(&self) -> Fence {
-        match self.distrust {
+        match self.fence_reason {
             None => Fence::Unspecified,
-            Some(Distrust::OldDisk) => Fence::OldDisk,
-            Some(Distrust::CopiedDisk) => Fence::CopiedDisk,
-            Some(Distrust::LostEntries) => Fence::LostEntries,
+            Some(FenceReason::OldDisk) => Fence::OldDisk,
+            Some(FenceReason::CopiedDisk) => Fence::CopiedDisk,
+            Some(FenceReason::LostEntries) => Fence::LostEntries,
         }
     }
 
-    pub(crate) fn lose_trust(&mut self, name: &str, distrust: Distrust) {
-        if self.distrust.is_none() {
-            tracing::error!(server = name, "{name}: {}", distrust.reason());
-            self.distrust = Some(distrust);
+    pub(crate) fn set_fenced(&mut self, name: &str, fence_reason: FenceReason) {
+        if self.fence_reason.is_none() {
+            tracing::error!(server = name, "{name}: {}", fence_reason.reason());
+            self.fence_reason = Some(fence_reason);
         }
     }
 }
 
 /// Reads what an earlier run has kept, by the numbers of the servers.
-pub(crate) fn read(file: &Path) -> BTreeMap<u64, KeptFacts> {
-    let kept = match read_all(file) {
+pub(crate) fn read(file: &Path) -> BTreeMap<u64, FencingState> {
+    let fencing = match read_all(file) {
         Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
         Err(error) => Err(error),
     };
-    kept.unwrap_or_else(|error| {
+    fencing.unwrap_or_else(|error| {
         let file = file.display();
         tracing::warn!(%error, "{file} can't be read: old disks of other servers may go unnoticed");
         BTreeMap::new()
@@ -142,7 +146,7 @@ pub(crate) fn read(file: &Path) -> BTreeMap<u64, KeptFacts> {
 
 /// Writes the file as a whole. It isn't synced, which would hold up appends each second: after a crash of the system it may
 /// be an older one, or empty, and then an old disk may go unnoticed.
-pub(crate) fn replace(file: &Path, facts: &BTreeMap<u64, KeptFacts>) -> io::Result<()> {
+pub(crate) fn replace(file: &Path, facts: &BTreeMap<u64, FencingState>) -> io::Result<()> {
     let (files, new) = (files(), file.with_extension("new"));
     match files.remove_file(&new) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

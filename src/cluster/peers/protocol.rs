@@ -7,11 +7,11 @@ use std::ops::RangeInclusive;
 pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=1;
 
 /// Why nothing goes between two servers whose versions have nothing in common.
-pub(crate) const TOO_DIFFERENT: &str =
+pub(crate) const INCOMPATIBLE: &str =
     "its version of proglog and the one here don't understand each other: upgrade the older one";
 
 /// Whether this server understands a version of those from `lowest` to `highest`. Who names none understands the first.
-pub(crate) fn is_common(lowest: u32, highest: u32) -> bool {
+pub(crate) fn is_compatible(lowest: u32, highest: u32) -> bool {
     lowest <= *PROTOCOLS.end() && highest.max(1) >= *PROTOCOLS.start()
 }
 
@@ -21,7 +21,7 @@ mod tests {
 
     #[test]
     fn two_versions_need_one_protocol_in_common() {
-        assert!(is_common(1, 1) && is_common(1, 7) && is_common(0, 0));
-        assert!(!is_common(2, 7));
+        assert!(is_compatible(1, 1) && is_compatible(1, 7) && is_compatible(0, 0));
+        assert!(!is_compatible(2, 7));
     }
 }

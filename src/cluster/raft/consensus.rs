@@ -23,7 +23,7 @@ use super::storage::shared_log::{SharedLog, Visible};
 use super::storage::state_machine::StateMachine;
 use super::types::{Data, Outcome, Types, cause_of};
 use crate::cluster::peers::peer::Peer;
-use crate::cluster::peers::peer_table::Neighbours;
+use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::cluster::runtime::thread::TaskThread;
 use crate::log::member::{Control, MemberLog};
@@ -31,13 +31,13 @@ use crate::log::{LogError, Offset};
 use crate::service::Batch;
 
 /// How long to wait for a majority to decide about the members or the lowest offset. It may never be there.
-pub(crate) const DECISION_WAIT: Duration = Duration::from_secs(10);
+pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a proposal has no outcome.
 #[derive(Clone, Debug)]
-pub(crate) enum Undecided {
+pub(crate) enum ProposeError {
     /// It is in no log, since this server doesn't lead.
-    NotLeading,
+    NotLeader,
     /// It may be committed, now or later.
     Unknown,
 }
@@ -47,9 +47,9 @@ pub(crate) enum Undecided {
 pub(crate) struct Consensus {
     pub(crate) raft: Raft<Types, StateMachine>,
     pub(crate) log: SharedLog,
-    pub(crate) neighbours: Arc<Neighbours>,
+    pub(crate) peer_table: Arc<PeerTable>,
     /// How long a leader may be without an answer of a majority, and how long it may say nothing to this member.
-    pub(crate) patience: Duration,
+    pub(crate) leader_timeout: Duration,
     thread: TaskThread,
     pub(crate) quorum: CheckQuorum,
     reads: PendingReads,
@@ -69,19 +69,19 @@ impl Consensus {
         let log = SharedLog::new(member);
         let store = LogStore::new(log.clone(), Some(links.clone()))?;
         let machine = StateMachine::new(log.clone());
-        let (neighbours, reads) = (Arc::clone(&links.neighbours), links.reads.clone());
+        let (peer_table, reads) = (Arc::clone(&links.peer_table), links.reads.clone());
         let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
         // openraft starts its tasks where it is started itself.
         let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
-        let (raft, patience) = (raft.map_err(stopped)?, 2 * timing.election);
-        log.follow(raft.server_metrics());
-        quorum.watch(raft.metrics(), patience);
+        let (raft, leader_timeout) = (raft.map_err(stopped)?, 2 * timing.election);
+        log.watch_metrics(raft.server_metrics());
+        quorum.watch(raft.metrics(), leader_timeout);
         let consensus = Consensus {
             raft,
             log,
-            neighbours,
-            patience,
+            peer_table,
+            leader_timeout,
             thread,
             quorum,
             reads,
@@ -111,7 +111,7 @@ impl Consensus {
 
     /// Begins a cluster with these voters. All other members must have promised to belong to it. Does nothing if it has
     /// begun already.
-    pub(crate) async fn found(&self, voters: BTreeMap<u64, Peer>) -> io::Result<()> {
+    pub(crate) async fn bootstrap(&self, voters: BTreeMap<u64, Peer>) -> io::Result<()> {
         match self.raft.initialize(voters).await {
             Ok(()) | Err(RaftError::APIError(_)) => Ok(()),
             Err(RaftError::Fatal(error)) => Err(stopped(error)),
@@ -137,41 +137,43 @@ impl Consensus {
     pub(crate) async fn propose(
         &self,
         batches: Vec<Arc<Batch>>,
-    ) -> Result<impl Future<Output = Result<Outcome, Undecided>> + Send + use<>, Undecided> {
+    ) -> Result<impl Future<Output = Result<Outcome, ProposeError>> + Send + use<>, ProposeError>
+    {
         self.write(Data::Proposal(batches)).await
     }
 
     /// Removes what lies below an offset, on all members.
-    pub(crate) async fn raise_floor(&self, floor: Offset) -> Result<(), Undecided> {
-        let decided = async { self.write(Data::Control(Control::Floor(floor))).await?.await };
-        timeout(DECISION_WAIT, decided).await.map_err(|_| Undecided::Unknown)?.map(drop)
+    pub(crate) async fn raise_log_start(&self, offset: Offset) -> Result<(), ProposeError> {
+        let decided = async { self.write(Data::Control(Control::Floor(offset))).await?.await };
+        timeout(COMMIT_TIMEOUT, decided).await.map_err(|_| ProposeError::Unknown)?.map(drop)
     }
 
     async fn write(
         &self,
         data: Data,
-    ) -> Result<impl Future<Output = Result<Outcome, Undecided>> + Send + use<>, Undecided> {
+    ) -> Result<impl Future<Output = Result<Outcome, ProposeError>> + Send + use<>, ProposeError>
+    {
         let (proposer, outcome) = ProgressResponder::complete_only();
         let taken = self.raft.client_write_ff(data, Some(proposer)).await;
-        taken.map_err(|_| Undecided::NotLeading)?;
+        taken.map_err(|_| ProposeError::NotLeader)?;
         Ok(async move {
             match outcome.await {
                 Ok(Ok(written)) => Ok(written.data),
-                Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(Undecided::NotLeading),
-                Ok(Err(_)) | Err(_) => Err(Undecided::Unknown),
+                Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(ProposeError::NotLeader),
+                Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
             }
         })
     }
 
     /// The index up to which entries were committed when this was called. Only the leader knows it, after a majority has
     /// confirmed that it leads.
-    pub(crate) async fn read_index(&self) -> Result<u64, Undecided> {
-        if let Some(index) = self.log.committed_alone() {
+    pub(crate) async fn read_index(&self) -> Result<u64, ProposeError> {
+        if let Some(index) = self.log.commit_index_if_alone() {
             return Ok(index);
         }
         let _pending = self.reads.begin();
         let asked = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-        asked.map(|read| read.read_log_id().index()).map_err(|_| Undecided::NotLeading)
+        asked.map(|read| read.read_log_id().index()).map_err(|_| ProposeError::NotLeader)
     }
 
     /// Lets the log of this member begin after a committed entry. openraft keeps what it still has to send to others.
@@ -180,7 +182,7 @@ impl Consensus {
             metrics.last_applied.is_some_and(|applied| applied.index >= index)
         };
         let applied =
-            self.raft.wait(Some(DECISION_WAIT)).metrics(is_applied, "the entry is applied").await;
+            self.raft.wait(Some(COMMIT_TIMEOUT)).metrics(is_applied, "the entry is applied").await;
         applied.map_err(io::Error::other)?;
         let trigger = self.raft.trigger();
         trigger.snapshot().await.map_err(stopped)?;
@@ -188,7 +190,7 @@ impl Consensus {
             metrics.snapshot.is_some_and(|boundary| boundary.index >= index)
         };
         let built =
-            self.raft.wait(Some(DECISION_WAIT)).metrics(is_built, "the boundary is known").await;
+            self.raft.wait(Some(COMMIT_TIMEOUT)).metrics(is_built, "the boundary is known").await;
         built.map_err(io::Error::other)?;
         self.log.plan_purge(index);
         trigger.purge_log(index).await.map_err(stopped)
@@ -196,7 +198,7 @@ impl Consensus {
 
     /// Stops to take part, and closes the log.
     pub(crate) async fn close(&self) -> Result<(), LogError> {
-        self.log.room.give_up();
+        self.log.disk_full.abort();
         if let Err(error) = self.raft.shutdown().await {
             tracing::error!(%error, "consensus ended badly");
         }
@@ -209,7 +211,7 @@ impl Consensus {
 
     /// Stops to take part, and leaves the log as it is.
     pub(crate) fn abort(&self) {
-        self.log.room.give_up();
+        self.log.disk_full.abort();
         let raft = self.raft.clone();
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move { raft.shutdown().await });

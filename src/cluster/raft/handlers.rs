@@ -15,7 +15,7 @@ use super::{Consensus, messages};
 use crate::wire::peers;
 
 /// How many answers may wait to be sent.
-const MAX_ANSWERS: usize = 16;
+const MAX_RESPONSES: usize = 16;
 
 impl Consensus {
     pub(crate) async fn append_entries(
@@ -31,35 +31,35 @@ impl Consensus {
         &self,
         requests: impl Stream<Item = Result<peers::AppendEntriesRequest, Status>> + Send + 'static,
     ) -> mpsc::Receiver<Result<peers::AppendEntriesResponse, Status>> {
-        let refusal = Arc::new(OnceLock::new());
-        let refused = Arc::clone(&refusal);
-        let requests = requests.scan(refused, |refused, request| {
+        let rejection = Arc::new(OnceLock::new());
+        let rejected = Arc::clone(&rejection);
+        let requests = requests.scan(rejected, |rejected, request| {
             let request = request.and_then(messages::to_append);
-            ready(request.map_err(|status| refused.set(status)).ok())
+            ready(request.map_err(|status| rejected.set(status)).ok())
         });
-        let ((sender, answers), raft) = (mpsc::channel(MAX_ANSWERS), self.raft.clone());
+        let ((sender, responses), raft) = (mpsc::channel(MAX_RESPONSES), self.raft.clone());
         self.spawn(async move {
             let mut appended = pin!(raft.stream_append(requests));
-            while let Some(answer) = appended.next().await {
-                let answer = answer.map(|answer| messages::from_appended(answer.into()));
-                if sender.send(answer.map_err(stopped)).await.is_err() {
+            while let Some(response) = appended.next().await {
+                let response = response.map(|response| messages::from_appended(response.into()));
+                if sender.send(response.map_err(stopped)).await.is_err() {
                     return;
                 }
             }
-            if let Some(status) = refusal.get() {
+            if let Some(status) = rejection.get() {
                 let _ = sender.send(Err(status.clone())).await;
             }
         });
-        answers
+        responses
     }
 
     pub(crate) async fn vote(
         &self,
         request: peers::VoteRequest,
     ) -> Result<peers::VoteResponse, Status> {
-        let is_trial = request.is_trial;
+        let is_pre_vote = request.is_pre_vote;
         let request = messages::to_vote_request(request)?;
-        let voted = if is_trial {
+        let voted = if is_pre_vote {
             self.raft.pre_vote(request).await
         } else {
             self.raft.vote(request).await
@@ -67,12 +67,12 @@ impl Consensus {
         voted.map(messages::from_vote_response).map_err(stopped)
     }
 
-    pub(crate) async fn install_boundary(
+    pub(crate) async fn install_snapshot(
         &self,
-        request: peers::InstallBoundaryRequest,
-    ) -> Result<peers::Ballot, Status> {
+        request: peers::InstallSnapshotRequest,
+    ) -> Result<peers::RaftVote, Status> {
         let vote = messages::to_vote(request.vote)?;
-        let snapshot = messages::snapshot(messages::to_boundary(request)).map_err(|error| {
+        let snapshot = messages::snapshot(messages::to_snapshot(request)).map_err(|error| {
             Status::invalid_argument(format!("the boundary can't be installed: {error}"))
         })?;
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
@@ -95,13 +95,13 @@ impl Consensus {
         Ok(peers::Entries { entries })
     }
 
-    pub(crate) async fn take_over(
+    pub(crate) async fn handle_leadership_transfer(
         &self,
-        request: peers::TakeOverRequest,
-    ) -> Result<peers::TakeOverResponse, Status> {
-        let request = messages::to_take_over(request)?;
+        request: peers::LeadershipTransferRequest,
+    ) -> Result<peers::LeadershipTransferResponse, Status> {
+        let request = messages::to_transfer(request)?;
         let accepted = self.raft.handle_transfer_leader(request).await.map_err(stopped)?.is_ok();
-        Ok(peers::TakeOverResponse { accepted })
+        Ok(peers::LeadershipTransferResponse { accepted })
     }
 }
 

@@ -11,18 +11,18 @@ use openraft::{ChangeMembers, Instant, RaftMetrics};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 
-use super::consensus::{Consensus, DECISION_WAIT};
+use super::consensus::{COMMIT_TIMEOUT, Consensus};
 use super::types::Types;
 use crate::cluster::peers::peer::Peer;
 
 /// What a person is told whose request reached a server that has failed.
-const TAKES_NO_PART: &str =
+const UNAVAILABLE: &str =
     "this server takes no part any more: look at its log, and ask another one";
 
 /// How long a change waits for another one.
-const TURN_WAIT: Duration = Duration::from_secs(5);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-const UNDER_WAY: &str = "another change is still under way: try again shortly";
+const IN_PROGRESS: &str = "another change is still under way: try again shortly";
 
 /// The result of a membership change or a leadership transfer.
 pub(crate) type Changed = Result<(), ChangeError>;
@@ -52,24 +52,24 @@ impl From<&str> for ChangeError {
 /// The right to change who belongs to the cluster and who votes. One change at a time has it, so that what was found out
 /// about the members still holds when they are changed.
 #[derive(Clone, Debug)]
-pub(crate) struct Turn(
+pub(crate) struct ChangeLock(
     #[expect(dead_code, reason = "it only has to be held")] Arc<OwnedMutexGuard<()>>,
 );
 
 impl Consensus {
     /// Waits until no other change is under way. Finishes one that an earlier leader has left half done: otherwise, a voter
     /// that it removes would stay as a member without a vote.
-    pub(crate) async fn begin_change(&self) -> Result<Turn, ChangeError> {
-        let turn = timeout(TURN_WAIT, Arc::clone(&self.changing).lock_owned()).await;
-        let turn = Turn(Arc::new(turn.map_err(|_| UNDER_WAY.to_owned())?));
+    pub(crate) async fn begin_change(&self) -> Result<ChangeLock, ChangeError> {
+        let lock = timeout(LOCK_TIMEOUT, Arc::clone(&self.changing).lock_owned()).await;
+        let lock = ChangeLock(Arc::new(lock.map_err(|_| IN_PROGRESS.to_owned())?));
         self.wait_for_first_commit().await?;
-        if self.half_done_change().is_some() {
+        if self.joint_config_index().is_some() {
             let nobody_new = ChangeMembers::AddVoterIds(BTreeSet::new());
             let raft = self.raft.clone();
-            self.change(&turn, async move { raft.change_membership(nobody_new, false).await })
+            self.change(&lock, async move { raft.change_membership(nobody_new, false).await })
                 .await?;
         }
-        Ok(turn)
+        Ok(lock)
     }
 
     /// Waits until this leader has committed an entry of its term. Before that, another node may hold a membership change
@@ -79,22 +79,22 @@ impl Consensus {
             let term = metrics.cluster_committed.map(|id| id.leader_id.term);
             !metrics.state.is_leader() || term == Some(metrics.current_term)
         };
-        match self.raft.wait(Some(TURN_WAIT)).metrics(is_decided, "the first commit").await {
+        match self.raft.wait(Some(LOCK_TIMEOUT)).metrics(is_decided, "the first commit").await {
             Ok(metrics) if metrics.state.is_leader() => Ok(()),
             _ => Err(ChangeError::NotLeader),
         }
     }
 
     /// Sends the log to a new member, which doesn't vote.
-    pub(crate) async fn add_learner(&self, turn: &Turn, id: u64, peer: Peer) -> Changed {
+    pub(crate) async fn add_learner(&self, lock: &ChangeLock, id: u64, peer: Peer) -> Changed {
         let raft = self.raft.clone();
-        self.change(turn, async move { raft.add_learner(id, peer, false).await }).await
+        self.change(lock, async move { raft.add_learner(id, peer, false).await }).await
     }
 
     /// Lets learners vote, and removes voters, in one step.
     pub(crate) async fn change_voters(
         &self,
-        turn: &Turn,
+        lock: &ChangeLock,
         added: Option<u64>,
         removed: Option<u64>,
     ) -> Changed {
@@ -102,12 +102,12 @@ impl Consensus {
         let removed = removed.map(|id| ChangeMembers::RemoveVoters(BTreeSet::from([id])));
         let changes = ChangeMembers::Batch(added.into_iter().chain(removed).collect());
         let raft = self.raft.clone();
-        self.change(turn, async move { raft.change_membership(changes, false).await }).await
+        self.change(lock, async move { raft.change_membership(changes, false).await }).await
     }
 
     /// The index of a change of the voters that is only half done. A change has two steps, and between them the cluster needs a
     /// majority of the old voters and one of the new ones.
-    pub(crate) fn half_done_change(&self) -> Option<u64> {
+    pub(crate) fn joint_config_index(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let members = &metrics.membership_config;
@@ -124,70 +124,71 @@ impl Consensus {
     }
 
     /// Removes a member that doesn't vote.
-    pub(crate) async fn remove_learner(&self, turn: &Turn, id: u64) -> Changed {
+    pub(crate) async fn remove_learner(&self, lock: &ChangeLock, id: u64) -> Changed {
         let removed = ChangeMembers::RemoveNodes(BTreeSet::from([id]));
         let raft = self.raft.clone();
-        self.change(turn, async move { raft.change_membership(removed, true).await }).await
+        self.change(lock, async move { raft.change_membership(removed, true).await }).await
     }
 
     /// Waits for a change of the members. It goes on, and keeps its turn, if the caller is gone: half of one would leave a
     /// cluster that needs a majority of the old voters and one of the new ones.
     async fn change<T: Send + 'static>(
         &self,
-        turn: &Turn,
+        lock: &ChangeLock,
         change: impl Future<Output = Result<T, RaftError<Types, ClientWriteError<Types>>>>
         + Send
         + 'static,
     ) -> Changed {
-        let turn = turn.clone();
+        let lock = lock.clone();
         let change = async move {
-            let _turn = turn;
+            let _turn = lock;
             change.await
         };
-        match timeout(DECISION_WAIT, tokio::spawn(change)).await {
+        match timeout(COMMIT_TIMEOUT, tokio::spawn(change)).await {
             Ok(Ok(changed)) => changed.map(drop).map_err(reason),
             Ok(Err(_)) => Err("the change was given up: look at the leader's log".into()),
             Err(_) => Err(format!(
                 "not done after {} s, but it goes on: see `proglog cluster status` for who is missing or behind",
-                DECISION_WAIT.as_secs()
+                COMMIT_TIMEOUT.as_secs()
             ).into()),
         }
     }
 
     /// Whether another member has answered this leader lately.
-    pub(crate) fn is_answered_by(&self, id: u64) -> bool {
+    pub(crate) fn is_responsive(&self, id: u64) -> bool {
         let metrics = self.raft.metrics();
-        self.has_answer_of(id, &metrics.borrow_watched())
+        self.has_response_from(id, &metrics.borrow_watched())
     }
 
-    fn has_answer_of(&self, id: u64, metrics: &RaftMetrics<Types>) -> bool {
-        let answered = metrics.heartbeat.as_ref().and_then(|answers| answers.get(&id)?.as_ref());
-        answered.is_some_and(|answered| answered.elapsed() <= self.patience)
+    fn has_response_from(&self, id: u64, metrics: &RaftMetrics<Types>) -> bool {
+        let responded =
+            metrics.heartbeat.as_ref().and_then(|responses| responses.get(&id)?.as_ref());
+        responded.is_some_and(|responded| responded.elapsed() <= self.leader_timeout)
     }
 
     /// The voter that has most of the log besides this leader, of those that answer. One that is fit comes before all
     /// others.
-    pub(crate) fn successor(&self, is_fit: impl Fn(u64) -> bool) -> Option<u64> {
+    pub(crate) fn successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let others = metrics.replication.as_ref()?.iter();
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
         let others = others.filter(|(id, _)| {
-            **id != metrics.id && voters.contains(id) && self.has_answer_of(**id, &metrics)
+            **id != metrics.id && voters.contains(id) && self.has_response_from(**id, &metrics)
         });
         let successor =
-            others.max_by_key(|(id, matching)| (is_fit(**id), matching.map(|id| id.index)));
+            others.max_by_key(|(id, matching)| (is_eligible(**id), matching.map(|id| id.index)));
         successor.map(|(id, _)| *id)
     }
 
     /// Whether this member may ask for votes when there is no leader. Others still get its vote.
-    pub(crate) fn stand_for_election(&self, may_stand: bool) {
+    pub(crate) fn allow_candidacy(&self, may_stand: bool) {
         self.raft.runtime_config().elect(may_stand);
     }
 
     /// Asks another voter to lead.
-    pub(crate) async fn hand_over(&self, to: u64) -> Changed {
-        self.raft.trigger().transfer_leader(to).await.map_err(|_| TAKES_NO_PART.into())
+    pub(crate) async fn transfer_leadership(&self, to: u64) -> Changed {
+        self.raft.trigger().transfer_leader(to).await.map_err(|_| UNAVAILABLE.into())
     }
 }
 
@@ -199,11 +200,11 @@ fn reason(error: RaftError<Types, ClientWriteError<Types>>) -> ChangeError {
         ) => return ChangeError::NotLeader,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(
             ChangeMembershipError::InProgress(_),
-        )) => UNDER_WAY.to_owned(),
+        )) => IN_PROGRESS.to_owned(),
         RaftError::APIError(ClientWriteError::ChangeMembershipError(
             ChangeMembershipError::EmptyMembership(_),
         )) => "it is the only voter: let another server vote first".to_owned(),
         RaftError::APIError(error) => format!("the members can't be changed like this: {error}"),
-        RaftError::Fatal(_) => TAKES_NO_PART.to_owned(),
+        RaftError::Fatal(_) => UNAVAILABLE.to_owned(),
     })
 }

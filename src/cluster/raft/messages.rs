@@ -31,13 +31,13 @@ pub(crate) fn to_id(id: peers::EntryId) -> LogIdOf<Types> {
     log_id(to_entry_id(id))
 }
 
-pub(crate) fn from_vote(vote: &VoteOf<Types>) -> peers::Ballot {
+pub(crate) fn from_vote(vote: &VoteOf<Types>) -> peers::RaftVote {
     let Vote { term, node, committed } = log_vote(vote);
-    peers::Ballot { term, id: node.unwrap_or_default(), committed }
+    peers::RaftVote { term, id: node.unwrap_or_default(), committed }
 }
 
-pub(crate) fn to_vote(ballot: Option<peers::Ballot>) -> Result<VoteOf<Types>, Status> {
-    let peers::Ballot { term, id, committed } = ballot.ok_or_else(|| missing("vote"))?;
+pub(crate) fn to_vote(vote: Option<peers::RaftVote>) -> Result<VoteOf<Types>, Status> {
+    let peers::RaftVote { term, id, committed } = vote.ok_or_else(|| missing("vote"))?;
     raft_vote(Vote { term, node: Some(id), committed }).ok_or_else(|| missing("vote"))
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn from_entry(entry: EntryOf<Types>) -> Result<peers::Entry, Status> 
         }
         EntryPayload::Normal(Data::Frames(frames)) => Some(entry::Payload::Frames(frames)),
         EntryPayload::Normal(Data::Control(Control::Floor(floor))) => {
-            Some(entry::Payload::Floor(floor.0))
+            Some(entry::Payload::LogStartOffset(floor.0))
         }
         EntryPayload::Normal(Data::Control(Control::Void { expected, next })) => {
             Some(entry::Payload::Void(peers::Void { expected: expected.0, next: next.0 }))
@@ -66,7 +66,7 @@ pub(crate) fn to_entry(entry: peers::Entry) -> Result<EntryOf<Types>, Status> {
         Some(entry::Payload::Frames(frames)) => Err(frames),
         None => Ok(Control::Blank),
         Some(entry::Payload::Membership(members)) => Ok(Control::Membership(members.into())),
-        Some(entry::Payload::Floor(floor)) => Ok(Control::Floor(Offset(floor))),
+        Some(entry::Payload::LogStartOffset(floor)) => Ok(Control::Floor(Offset(floor))),
         Some(entry::Payload::Void(void)) => {
             Ok(Control::Void { expected: Offset(void.expected), next: Offset(void.next) })
         }
@@ -116,7 +116,7 @@ pub(crate) fn from_appended(
         AppendEntriesResponse::Conflict => Some(Outcome::Conflict(Done {})),
         AppendEntriesResponse::HigherVote(vote) => Some(Outcome::HigherVote(from_vote(&vote))),
     };
-    peers::AppendEntriesResponse { outcome, start: None }
+    peers::AppendEntriesResponse { outcome, incarnation: None }
 }
 
 pub(crate) fn to_appended(
@@ -134,21 +134,21 @@ pub(crate) fn to_appended(
 
 pub(crate) fn from_vote_request(
     request: VoteRequest<Types>,
-    is_trial: bool,
+    is_pre_vote: bool,
     route: Route,
 ) -> peers::VoteRequest {
     peers::VoteRequest {
         route: Some(route),
         vote: Some(from_vote(&request.vote)),
         last: request.last_log_id.map(from_id),
-        is_handed_over: request.leadership_transfer,
-        is_trial,
+        is_leadership_transfer: request.leadership_transfer,
+        is_pre_vote,
     }
 }
 
 pub(crate) fn to_vote_request(request: peers::VoteRequest) -> Result<VoteRequest<Types>, Status> {
     let mut vote = VoteRequest::new(to_vote(request.vote)?, request.last.map(to_id));
-    vote.leadership_transfer = request.is_handed_over;
+    vote.leadership_transfer = request.is_leadership_transfer;
     Ok(vote)
 }
 
@@ -157,7 +157,7 @@ pub(crate) fn from_vote_response(response: VoteResponse<Types>) -> peers::VoteRe
         vote: Some(from_vote(&response.vote)),
         granted: response.vote_granted,
         last: response.last_log_id.map(from_id),
-        start: None,
+        incarnation: None,
     }
 }
 
@@ -168,31 +168,31 @@ pub(crate) fn to_vote_response(
     Ok(VoteResponse::new(to_vote(response.vote)?, last, response.granted))
 }
 
-pub(crate) fn from_boundary(
+pub(crate) fn from_snapshot(
     vote: &VoteOf<Types>,
     boundary: Boundary,
     route: Route,
-) -> peers::InstallBoundaryRequest {
+) -> peers::InstallSnapshotRequest {
     let from_entry_id = |EntryId { index, term }| peers::EntryId { index, term };
     let (membership_id, membership) = boundary.membership.unzip();
-    peers::InstallBoundaryRequest {
+    peers::InstallSnapshotRequest {
         route: Some(route),
         vote: Some(from_vote(vote)),
         last: boundary.last.map(from_entry_id),
         next_offset: boundary.next_offset.0,
         membership_id: membership_id.map(from_entry_id),
         membership: membership.unwrap_or_default().into(),
-        floor: boundary.floor.0,
+        log_start_offset: boundary.floor.0,
     }
 }
 
-pub(crate) fn to_boundary(request: peers::InstallBoundaryRequest) -> Boundary {
+pub(crate) fn to_snapshot(request: peers::InstallSnapshotRequest) -> Boundary {
     let membership = request.membership_id.map(|id| (to_entry_id(id), request.membership.to_vec()));
     Boundary {
         last: request.last.map(to_entry_id),
         next_offset: Offset(request.next_offset),
         membership,
-        floor: Offset(request.floor),
+        floor: Offset(request.log_start_offset),
     }
 }
 
@@ -208,11 +208,11 @@ pub(crate) fn snapshot(boundary: Boundary) -> std::io::Result<SnapshotOf<Types, 
     Ok(Snapshot { meta, snapshot: boundary })
 }
 
-pub(crate) fn from_take_over(
+pub(crate) fn from_transfer(
     request: &TransferLeaderRequest<Types>,
     route: Route,
-) -> peers::TakeOverRequest {
-    peers::TakeOverRequest {
+) -> peers::LeadershipTransferRequest {
+    peers::LeadershipTransferRequest {
         route: Some(route),
         vote: Some(from_vote(request.from_leader())),
         last: request.last_log_id().copied().map(from_id),
@@ -220,8 +220,8 @@ pub(crate) fn from_take_over(
     }
 }
 
-pub(crate) fn to_take_over(
-    request: peers::TakeOverRequest,
+pub(crate) fn to_transfer(
+    request: peers::LeadershipTransferRequest,
 ) -> Result<TransferLeaderRequest<Types>, Status> {
     Ok(TransferLeaderRequest::new(
         to_vote(request.vote)?,

@@ -20,12 +20,12 @@ mod storage;
 pub(super) mod tests;
 mod types;
 
-pub(crate) use self::consensus::{Consensus, Undecided};
+pub(crate) use self::consensus::{Consensus, ProposeError};
 pub(crate) use self::member_list::{list_of_one, read_list};
-pub(crate) use self::membership_changes::{ChangeError, Changed, Turn};
+pub(crate) use self::membership_changes::{ChangeError, ChangeLock, Changed};
 pub(crate) use self::network::links::Links;
 pub use self::options::Timing;
 pub(crate) use self::progress::Leadership;
-pub(crate) use self::status::Standing;
+pub(crate) use self::status::RaftStatus;
 pub(crate) use self::storage::shared_log::Visible;
 pub(crate) use self::types::Outcome;

@@ -34,12 +34,12 @@ impl Consensus {
 
     /// One more than the index of the last entry that each other member has confirmed to this leader; `None` if it hasn't
     /// confirmed any. Empty if this member doesn't lead.
-    pub(crate) fn confirmed_ends(&self) -> BTreeMap<u64, Option<u64>> {
+    pub(crate) fn matched_ends(&self) -> BTreeMap<u64, Option<u64>> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let others = metrics.replication.iter().flatten();
         let others = others.filter(|(id, _)| **id != metrics.id);
-        let ends = others.map(|(id, confirmed)| (*id, confirmed.map(|last| last.index + 1)));
+        let ends = others.map(|(id, matched)| (*id, matched.map(|last| last.index + 1)));
         match metrics.state {
             ServerState::Leader => ends.collect(),
             _ => BTreeMap::new(),
@@ -47,7 +47,7 @@ impl Consensus {
     }
 
     /// Asks all members for an answer now. The next heartbeat may be seconds away.
-    pub(crate) async fn ask_for_answers(&self) {
+    pub(crate) async fn trigger_heartbeat(&self) {
         // It fails only if this member takes no part any more, and then it doesn't lead.
         let _ = self.raft.trigger().heartbeat().await;
     }
@@ -55,14 +55,15 @@ impl Consensus {
     /// The members that have answered this leader since `begun`, and have confirmed all entries before `end`; itself
     /// included.
     pub(crate) fn ready_members(&self, begun: Instant, end: u64) -> BTreeSet<u64> {
-        let confirmed = self.confirmed_ends().into_iter().filter(|(_, has)| *has >= Some(end));
+        let matched = self.matched_ends().into_iter().filter(|(_, has)| *has >= Some(end));
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let answers = |id: &u64| {
-            let answered = metrics.heartbeat.as_ref().and_then(|answers| answers.get(id)?.as_ref());
-            answered.is_some_and(|answered| answered.elapsed() < begun.elapsed())
+        let responses = |id: &u64| {
+            let responded =
+                metrics.heartbeat.as_ref().and_then(|responses| responses.get(id)?.as_ref());
+            responded.is_some_and(|responded| responded.elapsed() < begun.elapsed())
         };
-        let others = confirmed.map(|(id, _)| id).filter(answers);
+        let others = matched.map(|(id, _)| id).filter(responses);
         others.chain([metrics.id]).collect()
     }
 }

@@ -21,7 +21,7 @@ use crate::wire::peers::{Member, Role};
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long a write may take at least before the disk is said to hang.
-const MIN_HANG: Duration = Duration::from_secs(3);
+const MIN_DISK_STALL: Duration = Duration::from_secs(3);
 
 /// How long a commit may take at least before the leader is said to have no quorum.
 const MIN_COMMIT_STALL: Duration = Duration::from_secs(5);
@@ -31,7 +31,7 @@ const PANICKED: &str = "it has met a defect of its own, which its log describes:
 
 /// The cluster as a member sees it.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Standing {
+pub(crate) struct RaftStatus {
     pub(crate) role: Role,
     pub(crate) term: u64,
     pub(crate) leader: Option<u64>,
@@ -41,16 +41,16 @@ pub(crate) struct Standing {
     /// For how long its disk has hung, if it does.
     pub(crate) disk_wait: Option<Duration>,
     /// What its disk has no room for.
-    pub(crate) shortage: Option<String>,
+    pub(crate) disk_full: Option<String>,
 }
 
-impl Standing {
+impl RaftStatus {
     /// Why the member takes no part now, if it doesn't.
     pub(crate) fn problem(&self) -> Option<String> {
-        let hangs =
+        let stalled =
             |wait: Duration| format!("its disk hasn't finished a write for {} s", wait.as_secs());
-        let wait = || self.disk_wait.map(hangs);
-        self.failure.clone().or_else(|| self.shortage.clone()).or_else(wait)
+        let wait = || self.disk_wait.map(stalled);
+        self.failure.clone().or_else(|| self.disk_full.clone()).or_else(wait)
     }
 }
 
@@ -67,7 +67,7 @@ impl Changes {
 }
 
 impl Consensus {
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn status(&self) -> RaftStatus {
         let leader = self.leader();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -90,47 +90,48 @@ impl Consensus {
         let ended = metrics.running_state.as_ref().err().map(cause_of);
         let ended = ended.or_else(|| self.has_panicked().then(|| PANICKED.to_owned()));
         let cause = |error| self.member().refusal().map_or(error, |cause| cause.to_string());
-        let fenced = || self.neighbours.refusal(metrics.id).map(str::to_owned);
-        Standing {
+        let fenced = || self.peer_table.block_reason(metrics.id).map(str::to_owned);
+        RaftStatus {
             role,
             term: metrics.current_term,
             leader,
             members: membership.nodes().map(member).collect(),
             failure: ended.map(cause).or_else(fenced),
             disk_wait: self.disk_wait(),
-            shortage: self.log.room.shortage().map(|shortage| shortage.to_string()),
+            disk_full: self.log.disk_full.error().map(|disk_full| disk_full.to_string()),
         }
     }
 
     /// Whether its consensus waits for room on the disk, so that [`Consensus::read_index`] gets no answer.
-    pub(crate) fn waits_for_room(&self) -> bool {
-        self.log.room.is_awaited() && self.log.committed_alone().is_none()
+    pub(crate) fn waits_for_free_space(&self) -> bool {
+        self.log.disk_full.is_awaited() && self.log.commit_index_if_alone().is_none()
     }
 
     /// For how long the disk of this member has hung, if it does.
     fn disk_wait(&self) -> Option<Duration> {
-        self.log.waits.longest().filter(|wait| *wait > self.patience.max(MIN_HANG))
+        self.log.waits.longest().filter(|wait| *wait > self.leader_timeout.max(MIN_DISK_STALL))
     }
 
-    /// [`Standing::disk_wait`], if another member can do what this one doesn't, or if the disk is full, which can last. Otherwise
+    /// [`RaftStatus::disk_wait`], if another member can do what this one doesn't, or if the disk is full, which can last. Otherwise
     /// a sole voter has clients wait, as a server without a cluster does.
-    pub(crate) fn useless_for(&self) -> Option<Duration> {
-        let sends_away = |_: &_| !self.log.is_sole_voter() || self.log.room.shortage().is_some();
-        self.disk_wait().filter(sends_away)
+    pub(crate) fn disk_stall(&self) -> Option<Duration> {
+        let should_fail_over =
+            |_: &_| !self.log.is_sole_voter() || self.log.disk_full.error().is_some();
+        self.disk_wait().filter(should_fail_over)
     }
 
     /// Looks whether a full disk has room again.
-    pub(crate) async fn look_for_room(&self) {
-        if self.log.look_for_room().await.is_err() {
+    pub(crate) async fn probe_free_space(&self) {
+        if self.log.probe_free_space().await.is_err() {
             // The log has failed for good. openraft learns that from an entry that would change nothing, and stops.
-            let floor = Control::Floor(self.member().records().lowest_offset());
-            let _ = self.raft.client_write_ff(Data::Control(floor), None).await;
+            let no_op = Control::Floor(self.member().records().lowest_offset());
+            let _ = self.raft.client_write_ff(Data::Control(no_op), None).await;
         }
     }
 
     /// What this member lacks room for, if it's the only voter: no other member takes that either.
-    pub(crate) fn shortage_of_sole_voter(&self) -> Option<LogError> {
-        self.log.room.shortage().filter(|_| self.log.is_sole_voter())
+    pub(crate) fn disk_full_as_sole_voter(&self) -> Option<LogError> {
+        self.log.disk_full.error().filter(|_| self.log.is_sole_voter())
     }
 
     /// Whether openraft has ended without a word.
@@ -149,7 +150,7 @@ impl Consensus {
         let leader = metrics.current_leader.filter(|leader| match metrics.state {
             ServerState::Leader => self.quorum.overdue(&metrics).is_none(),
             ServerState::Shutdown => false,
-            _ => self.neighbours.has_led(*leader, self.patience),
+            _ => self.peer_table.has_led(*leader, self.leader_timeout),
         });
         leader.filter(|_| !self.has_panicked())
     }
@@ -157,7 +158,7 @@ impl Consensus {
     /// Whether this node was elected, but has no quorum that commits its entries.
     pub(crate) fn is_stalled(&self) -> bool {
         let is_elected = self.raft.metrics().borrow_watched().state.is_leader();
-        let is_stuck = self.quorum.commit_stall() > self.patience.max(MIN_COMMIT_STALL);
+        let is_stuck = self.quorum.commit_stall() > self.leader_timeout.max(MIN_COMMIT_STALL);
         is_elected && (is_stuck || self.leader().is_none())
     }
 

@@ -14,8 +14,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::Span;
 
 use super::forward::Forward;
-use super::in_flight::{DueVerdict, DueVerdicts};
-use crate::cluster::member::append_result::{Verdict, no_leader};
+use super::in_flight::{InFlight, ResultFuture};
+use crate::cluster::member::append_result::{AppendResult, no_leader};
 use crate::cluster::member::local_member::Member;
 use crate::log::{Appended, Durability};
 use crate::service::{AppendSpan, AppendStats, Batch, Job, Meter, ServiceError};
@@ -34,10 +34,10 @@ const CLOSE_WAIT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The most batches that are under way at a time.
-const MAX_UNDER_WAY: usize = 4096;
+const MAX_IN_FLIGHT: usize = 4096;
 
 /// A batch that a client waits for.
-struct Letter {
+struct RoutedAppend {
     /// Its place in the order of all batches.
     number: u64,
     batch: Arc<Batch>,
@@ -48,20 +48,20 @@ struct Letter {
 }
 
 /// Brings batches to the leader.
-pub(crate) struct Courier {
+pub(crate) struct AppendRouter {
     member: Member,
     meter: Meter,
-    n_letters: u64,
-    under_way: DueVerdicts<Letter>,
+    n_appends: u64,
+    in_flight: InFlight<RoutedAppend>,
     /// Those that came back, by number. As long as there are some, no others are sent.
-    returned: BTreeMap<u64, Letter>,
+    to_retry: BTreeMap<u64, RoutedAppend>,
     forward: Option<Forward>,
 }
 
-impl Courier {
-    pub(crate) fn new(member: Member, meter: Meter) -> Courier {
-        let (under_way, returned) = (DueVerdicts::new(), BTreeMap::new());
-        Courier { member, meter, n_letters: 0, under_way, returned, forward: None }
+impl AppendRouter {
+    pub(crate) fn new(member: Member, meter: Meter) -> AppendRouter {
+        let (in_flight, to_retry) = (InFlight::new(), BTreeMap::new());
+        AppendRouter { member, meter, n_appends: 0, in_flight, to_retry, forward: None }
     }
 
     /// Runs until the queue is closed and everything in it has its answer.
@@ -70,65 +70,65 @@ impl Courier {
         let (mut end, mut is_drained) = (None, false);
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while !is_drained || !self.under_way.is_empty() || !self.returned.is_empty() {
+        while !is_drained || !self.in_flight.is_empty() || !self.to_retry.is_empty() {
             if queue.is_closed()
                 && *end.get_or_insert_with(|| Instant::now() + CLOSE_WAIT) <= Instant::now()
             {
                 break;
             }
-            self.refuse_late();
-            let is_full = self.under_way.len() >= MAX_UNDER_WAY;
-            let takes_more = !is_drained && self.returned.is_empty() && !is_full;
+            self.reject_expired();
+            let is_full = self.in_flight.len() >= MAX_IN_FLIGHT;
+            let takes_more = !is_drained && self.to_retry.is_empty() && !is_full;
             tokio::select! {
                 biased;
-                (letter, verdict) = self.under_way.next(), if !self.under_way.is_empty() => {
-                    self.settle(letter, verdict);
+                (append, result) = self.in_flight.next(), if !self.in_flight.is_empty() => {
+                    self.complete(append, result);
                 }
-                _ = checks.tick(), if !self.under_way.is_empty() => {
-                    self.under_way.give_up_late(&self.member.consensus);
+                _ = checks.tick(), if !self.in_flight.is_empty() => {
+                    self.in_flight.time_out_late(&self.member.consensus);
                 }
                 job = queue.recv(), if takes_more => match job {
                     Some(job) => {
-                        let letter = self.letter(job);
-                        self.send(letter).await;
+                        let append = self.admit(job);
+                        self.send(append).await;
                     }
                     None => is_drained = true,
                 },
-                else => self.send_again().await,
+                else => self.retry().await,
             }
         }
         // Those under way learn that nobody knows.
-        for letter in mem::take(&mut self.returned).into_values() {
-            letter.job.answer.give(Err(no_leader()));
+        for append in mem::take(&mut self.to_retry).into_values() {
+            append.job.answer.give(Err(no_leader()));
         }
         while let Ok(job) = queue.try_recv() {
             job.answer.give(Err(no_leader()));
         }
     }
 
-    fn letter(&mut self, mut job: Job) -> Letter {
-        let (number, batch) = (self.n_letters, Arc::new(mem::take(&mut job.batch)));
-        self.n_letters += 1;
-        Letter { number, batch, job, span: Span::none() }
+    fn admit(&mut self, mut job: Job) -> RoutedAppend {
+        let (number, batch) = (self.n_appends, Arc::new(mem::take(&mut job.batch)));
+        self.n_appends += 1;
+        RoutedAppend { number, batch, job, span: Span::none() }
     }
 
     /// Sends a batch to the leader, unless there is none or earlier ones came back.
-    async fn send(&mut self, mut letter: Letter) {
-        letter.begin_commit();
-        let leader = self.member.consensus.leader().filter(|_| self.returned.is_empty());
-        let verdict = match leader {
+    async fn send(&mut self, mut append: RoutedAppend) {
+        append.begin_commit();
+        let leader = self.member.consensus.leader().filter(|_| self.to_retry.is_empty());
+        let result = match leader {
             Some(leader) if leader == self.member.id() => {
-                let verdict = self.member.proposals.submit(Arc::clone(&letter.batch));
-                Some(Box::pin(verdict) as DueVerdict)
+                let result = self.member.proposals.submit(Arc::clone(&append.batch));
+                Some(Box::pin(result) as ResultFuture)
             }
-            Some(leader) => self.forward(leader, &letter).await,
+            Some(leader) => self.forward(leader, &append).await,
             None => None,
         };
-        if let (Some(leader), Some(verdict)) = (leader, verdict) {
-            self.under_way.add(letter, leader, verdict);
+        if let (Some(leader), Some(result)) = (leader, result) {
+            self.in_flight.add(append, leader, result);
         } else {
             self.forward = None;
-            self.returned.insert(letter.number, letter);
+            self.to_retry.insert(append.number, append);
         }
     }
 
@@ -136,41 +136,41 @@ impl Courier {
     async fn forward(
         &mut self,
         leader: u64,
-        Letter { batch, span, .. }: &Letter,
-    ) -> Option<DueVerdict> {
+        RoutedAppend { batch, span, .. }: &RoutedAppend,
+    ) -> Option<ResultFuture> {
         if self.forward.as_ref().is_none_or(|forward| forward.leader != leader) {
             self.forward = Forward::open(&self.member, leader).await;
         }
-        let verdict = self.forward.as_mut()?.send(batch, TraceContext::of(span)).await?;
-        Some(Box::pin(verdict))
+        let result = self.forward.as_mut()?.send(batch, TraceContext::of(span)).await?;
+        Some(Box::pin(result))
     }
 
     /// Answers the client of a batch, unless it can be sent again.
-    fn settle(&mut self, letter: Letter, verdict: Verdict) {
-        if let Verdict::NotTaken = verdict {
+    fn complete(&mut self, append: RoutedAppend, result: AppendResult) {
+        if let AppendResult::NotLeader = result {
             self.forward = None;
-            self.returned.insert(letter.number, letter);
+            self.to_retry.insert(append.number, append);
             return;
         }
         // One that was refused has overtaken nothing.
-        if !matches!(verdict, Verdict::Refused(_)) {
-            let later = self.returned.split_off(&letter.number);
-            for earlier in mem::replace(&mut self.returned, later).into_values() {
+        if !matches!(result, AppendResult::Rejected(_)) {
+            let later = self.to_retry.split_off(&append.number);
+            for earlier in mem::replace(&mut self.to_retry, later).into_values() {
                 earlier.job.answer.give(Err(no_leader()));
             }
         }
-        letter.answer(verdict, &self.meter);
+        append.respond(result, &self.meter);
     }
 
     /// Tells the clients of batches that came back, and have waited too long for a leader, that they are in no log. While the
     /// disk of this server hangs, it may not learn of a leader at all, so they needn't wait.
-    fn refuse_late(&mut self) {
-        if self.returned.is_empty() {
+    fn reject_expired(&mut self) {
+        if self.to_retry.is_empty() {
             return;
         }
-        let hangs = self.member.consensus.useless_for().is_some();
-        while let Some(first) = self.returned.first_entry()
-            && (hangs
+        let stalled = self.member.consensus.disk_stall().is_some();
+        while let Some(first) = self.to_retry.first_entry()
+            && (stalled
                 || first.get().job.deadline.is_some_and(|deadline| deadline <= Instant::now()))
         {
             first.remove().job.answer.give(Err(no_leader()));
@@ -178,22 +178,22 @@ impl Courier {
     }
 
     /// Sends all that came back to the leader, once there is one. Returns soon if there is none.
-    async fn send_again(&mut self) {
+    async fn retry(&mut self) {
         sleep(RETRY_PAUSE).await;
         if timeout(CHECK_INTERVAL, self.member.consensus.wait_for_leader()).await.is_err() {
             return;
         }
-        for letter in mem::take(&mut self.returned).into_values() {
-            if self.returned.is_empty() {
-                self.send(letter).await;
+        for append in mem::take(&mut self.to_retry).into_values() {
+            if self.to_retry.is_empty() {
+                self.send(append).await;
             } else {
-                self.returned.insert(letter.number, letter);
+                self.to_retry.insert(append.number, append);
             }
         }
     }
 }
 
-impl Letter {
+impl RoutedAppend {
     /// Ends the span in which the batch has waited, and begins the one in which it is written. One that was sent before keeps
     /// that span.
     fn begin_commit(&mut self) {
@@ -203,21 +203,21 @@ impl Letter {
         }
     }
 
-    fn answer(self, verdict: Verdict, meter: &Meter) {
+    fn respond(self, result: AppendResult, meter: &Meter) {
         let n_records = self.batch.records.len() as u64;
-        let answer = match verdict {
-            Verdict::Appended(first_offset) => {
+        let response = match result {
+            AppendResult::Appended(first_offset) => {
                 let content_bytes = self.job.size.content_bytes;
                 let started = self.job.started;
                 meter.appended([AppendStats { n_records, content_bytes, started }].into_iter());
                 let last_offset = crate::log::Offset(first_offset.0 + n_records - 1);
                 Ok(Appended { first_offset, last_offset, durability: Durability::Fsync })
             }
-            Verdict::Refused(refusal) => Err(refusal),
-            Verdict::NotTaken => Err(no_leader()),
-            Verdict::Unknown => Err(ServiceError::AnswerLost),
+            AppendResult::Rejected(rejection) => Err(rejection),
+            AppendResult::NotLeader => Err(no_leader()),
+            AppendResult::Unknown => Err(ServiceError::AnswerLost),
         };
-        self.job.answer.give(answer);
+        self.job.answer.give(response);
     }
 }
 
@@ -229,8 +229,8 @@ mod tests {
     use crate::service::{NewRecord, PendingAppend, Queue, QueueLimits};
 
     /// A courier of a server that knows no leader.
-    async fn courier(dir: &std::path::Path) -> Courier {
-        Courier::new(leaderless(dir).await, Meter::new(None))
+    async fn router(dir: &std::path::Path) -> AppendRouter {
+        AppendRouter::new(leaderless(dir).await, Meter::new(None))
     }
 
     fn queue(max_waiting_batches: usize) -> (Queue, mpsc::Receiver<Job>) {
@@ -244,57 +244,58 @@ mod tests {
 
     /// Appends batches with the numbers from 0 as values.
     async fn push_all(queue: &Queue, n_batches: usize) -> Vec<PendingAppend> {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for number in 0..n_batches {
             let batch = Batch::of(NewRecord::new(number.to_string()));
-            answers.push(queue.push(batch, None).await.expect("room"));
+            responses.push(queue.push(batch, None).await.expect("room"));
         }
-        answers
+        responses
     }
 
-    async fn letters<const N: usize>(courier: &mut Courier) -> ([Letter; N], Vec<PendingAppend>) {
+    async fn appends<const N: usize>(
+        router: &mut AppendRouter,
+    ) -> ([RoutedAppend; N], Vec<PendingAppend>) {
         let (queue, mut jobs) = queue(N);
-        let (answers, mut letters) = (push_all(&queue, N).await, Vec::new());
+        let (responses, mut appends) = (push_all(&queue, N).await, Vec::new());
         for _ in 0..N {
-            letters.push(courier.letter(jobs.recv().await.expect("a batch")));
+            appends.push(router.admit(jobs.recv().await.expect("a batch")));
         }
-        (letters.try_into().ok().expect("all of them"), answers)
+        (appends.try_into().ok().expect("all of them"), responses)
     }
 
     #[tokio::test]
     async fn batches_that_come_back_late_are_sent_again_in_order() {
         let dir = tempfile::tempdir().expect("a directory");
-        let mut courier = courier(dir.path()).await;
-        let ([first, second, third], mut answers) = letters(&mut courier).await;
+        let mut router = router(dir.path()).await;
+        let ([first, second, third], mut responses) = appends(&mut router).await;
         // The leader is gone when the last batch is to be sent, and only then returns the others.
-        courier.send(third).await;
-        courier.settle(first, Verdict::Appended(Offset(0)));
-        courier.settle(second, Verdict::NotTaken);
-        let returned =
-            courier.returned.values().map(|letter| letter.batch.records[0].value.clone());
-        assert_eq!(returned.collect::<Vec<_>>(), ["1", "2"]);
-        answers.remove(0).await.expect("the first one was appended");
+        router.send(third).await;
+        router.complete(first, AppendResult::Appended(Offset(0)));
+        router.complete(second, AppendResult::NotLeader);
+        let to_retry = router.to_retry.values().map(|append| append.batch.records[0].value.clone());
+        assert_eq!(to_retry.collect::<Vec<_>>(), ["1", "2"]);
+        responses.remove(0).await.expect("the first one was appended");
     }
 
     #[tokio::test]
     async fn a_refused_batch_leaves_earlier_ones_waiting_for_a_leader() {
         let dir = tempfile::tempdir().expect("a directory");
-        let mut courier = courier(dir.path()).await;
-        let ([first, second], mut answers) = letters(&mut courier).await;
-        courier.settle(first, Verdict::NotTaken);
-        courier.settle(second, Verdict::Refused(ServiceError::EmptyBatch));
-        assert_eq!(courier.returned.len(), 1);
-        answers.remove(1).await.expect_err("it is refused");
+        let mut router = router(dir.path()).await;
+        let ([first, second], mut responses) = appends(&mut router).await;
+        router.complete(first, AppendResult::NotLeader);
+        router.complete(second, AppendResult::Rejected(ServiceError::EmptyBatch));
+        assert_eq!(router.to_retry.len(), 1);
+        responses.remove(1).await.expect_err("it is refused");
     }
 
     #[tokio::test]
     async fn clients_wait_for_a_leader_at_the_same_time() {
         let dir = tempfile::tempdir().expect("a directory");
-        let courier = courier(dir.path()).await;
+        let router = router(dir.path()).await;
         tokio::time::pause();
         let (queue, jobs) = queue(10);
         let begun = Instant::now();
-        let running = tokio::spawn(courier.run(jobs));
+        let running = tokio::spawn(router.run(jobs));
         for pending in push_all(&queue, 10).await {
             assert_eq!(pending.await.expect_err("there is no leader").code(), "no_leader");
         }
@@ -305,13 +306,13 @@ mod tests {
     #[tokio::test]
     async fn a_batch_without_a_verdict_holds_up_neither_the_others_nor_the_end() {
         let dir = tempfile::tempdir().expect("a directory");
-        let mut courier = courier(dir.path()).await;
-        let ([letter], mut answers) = letters(&mut courier).await;
+        let mut router = router(dir.path()).await;
+        let ([append], mut responses) = appends(&mut router).await;
         tokio::time::pause();
-        courier.under_way.add(letter, 1, Box::pin(std::future::pending()));
+        router.in_flight.add(append, 1, Box::pin(std::future::pending()));
         let (queue, jobs) = queue(3);
         let begun = Instant::now();
-        let running = tokio::spawn(courier.run(jobs));
+        let running = tokio::spawn(router.run(jobs));
         for pending in push_all(&queue, 2).await {
             assert_eq!(pending.await.expect_err("there is no leader").code(), "no_leader");
         }
@@ -322,6 +323,6 @@ mod tests {
         running.await.expect("an end");
         assert!(closed.elapsed() < CLOSE_WAIT + Duration::from_secs(1), "{:?}", closed.elapsed());
         assert_eq!(last.await.expect_err("there is no leader").code(), "no_leader");
-        assert_eq!(answers.remove(0).await.expect_err("nobody knows").code(), "answer_lost");
+        assert_eq!(responses.remove(0).await.expect_err("nobody knows").code(), "answer_lost");
     }
 }

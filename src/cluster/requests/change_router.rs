@@ -7,10 +7,10 @@ use tonic::Code;
 
 use super::append_router::LEADER_WAIT;
 use crate::cluster::member::local_member::Member;
-use crate::cluster::member::node_state::Shared;
+use crate::cluster::member::node_state::NodeState;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::raft::{ChangeError, Changed};
-use crate::wire::peers::{self, ChangeRequest, Server, change_request::Change};
+use crate::wire::peers::{self, ChangeRequest, NodeInfo, change_request::Change};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -18,17 +18,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 ///
 /// # Errors
 /// Why it was rejected, or that there is no leader, for people.
-pub(crate) async fn route(shared: &Shared, member: &Member, change: Change) -> Result<(), String> {
+pub(crate) async fn route(
+    state: &NodeState,
+    member: &Member,
+    change: Change,
+) -> Result<(), String> {
     let deadline = Instant::now() + LEADER_WAIT;
     // The leader of the first attempt whose result is unknown.
-    let mut in_doubt: Option<Server> = None;
+    let mut in_doubt: Option<NodeInfo> = None;
     loop {
-        let Ok(leader) = timeout_at(deadline, describe_leader(shared, member)).await else {
+        let Ok(leader) = timeout_at(deadline, describe_leader(state, member)).await else {
             let result = if in_doubt.is_some() { "may still be made" } else { "wasn't made" };
             return Err(format!("the cluster has no leader, so the change {result}"));
         };
         let is_done =
-            |now: &Server| in_doubt.as_ref().is_some_and(|then| is_done(&change, then, now));
+            |now: &NodeInfo| in_doubt.as_ref().is_some_and(|then| is_done(&change, then, now));
         if is_done(&leader) {
             return Ok(());
         }
@@ -36,7 +40,7 @@ pub(crate) async fn route(shared: &Shared, member: &Member, change: Change) -> R
             Ok(()) => return wait_for_transfer(member, &change, &leader).await,
             Err(ChangeError::Rejected(reason)) => {
                 // A new leader first finishes a change that is half done, and then rejects the retry.
-                let now = timeout(LEADER_WAIT, describe_leader(shared, member));
+                let now = timeout(LEADER_WAIT, describe_leader(state, member));
                 let was_made = in_doubt.is_some() && now.await.is_ok_and(|now| is_done(&now));
                 return if was_made { Ok(()) } else { Err(reason) };
             }
@@ -50,15 +54,15 @@ pub(crate) async fn route(shared: &Shared, member: &Member, change: Change) -> R
 }
 
 /// Waits for a leader that responds, and returns what it says of itself.
-async fn describe_leader(shared: &Shared, member: &Member) -> Server {
+async fn describe_leader(state: &NodeState, member: &Member) -> NodeInfo {
     loop {
         let leader = member.consensus.wait_for_leader().await;
         let described = match leader == member.id() {
-            true => Some(shared.describe()),
-            false => shared.meet(&member.address_of(leader)).await.ok(),
+            true => Some(state.describe()),
+            false => state.gossip_with(&member.address_of(leader)).await.ok(),
         };
-        match described.filter(|server| server.id == leader && server.leader == leader) {
-            Some(server) => return server,
+        match described.filter(|info| info.id == leader && info.leader == leader) {
+            Some(info) => return info,
             None => sleep(POLL_INTERVAL).await,
         }
     }
@@ -68,7 +72,7 @@ async fn send(member: &Member, leader: u64, change: Change) -> Changed {
     if leader == member.id() {
         return member.change(change).await;
     }
-    let mut calls = member.calls(leader, Lane::Clients).map_err(|_| ChangeError::NotLeader)?;
+    let mut client = member.client(leader, Lane::Clients).map_err(|_| ChangeError::NotLeader)?;
     let request = ChangeRequest { route: Some(member.links.route(leader)), change: Some(change) };
     // A leader that hangs doesn't close its connections.
     let replaced = async {
@@ -78,7 +82,7 @@ async fn send(member: &Member, leader: u64, change: Change) -> Changed {
     };
     tokio::select! {
         biased;
-        changed = calls.change(request) => changed.map(drop).map_err(|status| match status.code() {
+        changed = client.change(request) => changed.map(drop).map_err(|status| match status.code() {
             Code::FailedPrecondition | Code::InvalidArgument => status.message().into(),
             _ => ChangeError::NotLeader,
         }),
@@ -87,15 +91,15 @@ async fn send(member: &Member, leader: u64, change: Change) -> Changed {
 }
 
 /// After a leadership transfer has begun, waits for the winner of its election.
-async fn wait_for_transfer(member: &Member, change: &Change, old: &Server) -> Result<(), String> {
+async fn wait_for_transfer(member: &Member, change: &Change, old: &NodeInfo) -> Result<(), String> {
     let Change::Lead(wanted) = change else { return Ok(()) };
     if *wanted == old.name {
         return Ok(());
     }
     let elected = timeout(LEADER_WAIT, async {
         loop {
-            let standing = member.consensus.standing();
-            match standing.leader.filter(|_| standing.term > old.term) {
+            let status = member.consensus.status();
+            match status.leader.filter(|_| status.term > old.term) {
                 Some(leader) => return member.consensus.peer(leader).unwrap_or_default().name,
                 None => sleep(POLL_INTERVAL).await,
             }
@@ -109,7 +113,7 @@ async fn wait_for_transfer(member: &Member, change: &Change, old: &Server) -> Re
 }
 
 /// Whether a change that was sent to the leader `then` is in effect according to the leader `now`.
-fn is_done(change: &Change, then: &Server, now: &Server) -> bool {
+fn is_done(change: &Change, then: &NodeInfo, now: &NodeInfo) -> bool {
     let find = |name: &str, is_voter: bool| {
         let is_it = |other: &&peers::Member| other.name == name && other.is_voter == is_voter;
         then.members.iter().find(is_it).map(|found| found.id)
@@ -131,14 +135,14 @@ fn is_done(change: &Change, then: &Server, now: &Server) -> bool {
 mod tests {
     use super::*;
 
-    fn leader(members: &[(u64, &str, bool)]) -> Server {
+    fn leader(members: &[(u64, &str, bool)]) -> NodeInfo {
         let member = |&(id, name, is_voter): &(u64, &str, bool)| peers::Member {
             id,
             name: name.to_owned(),
             is_voter,
             ..peers::Member::default()
         };
-        Server { members: members.iter().map(member).collect(), ..Server::default() }
+        NodeInfo { members: members.iter().map(member).collect(), ..NodeInfo::default() }
     }
 
     #[test]

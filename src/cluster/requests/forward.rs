@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tonic::Streaming;
 
-use crate::cluster::member::append_result::{Verdict, verdict};
+use crate::cluster::member::append_result::{AppendResult, from_response};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
@@ -31,22 +31,22 @@ pub(crate) struct Forward {
     route: Option<Route>,
     batches: mpsc::Sender<peers::Batch>,
     /// Those who wait for a verdict, with the offset that their batch expects.
-    waiting: mpsc::UnboundedSender<(Option<Offset>, oneshot::Sender<Verdict>)>,
+    waiting: mpsc::UnboundedSender<(Option<Offset>, oneshot::Sender<AppendResult>)>,
 }
 
 impl Forward {
     /// Calls the leader. `None` if it doesn't answer.
     pub(crate) async fn open(member: &Member, leader: u64) -> Option<Forward> {
-        let mut calls = member.calls(leader, Lane::Clients).ok()?;
+        let mut client = member.client(leader, Lane::Clients).ok()?;
         let (batches, mut unsent) = mpsc::channel(MAX_UNSENT);
         let messages = stream::poll_fn(move |context| unsent.poll_recv(context));
         // The leader answers before the first batch. So whatever fails until then, none was sent.
-        let answered =
-            timeout(LEADER_TIMEOUT, calls.append(keepalive::request(messages))).await.ok()?;
-        let answered =
-            answered.inspect_err(|error| tracing::debug!(%error, "no way to the leader"));
+        let responded =
+            timeout(LEADER_TIMEOUT, client.append(keepalive::request(messages))).await.ok()?;
+        let responded =
+            responded.inspect_err(|error| tracing::debug!(%error, "no way to the leader"));
         let (waiting, senders) = mpsc::unbounded_channel();
-        tokio::spawn(hand_out(answered.ok()?.into_inner(), senders));
+        tokio::spawn(deliver_results(responded.ok()?.into_inner(), senders));
         Some(Forward { leader, route: Some(member.links.route(leader)), batches, waiting })
     }
 
@@ -56,7 +56,7 @@ impl Forward {
         &mut self,
         batch: &Batch,
         trace: TraceContext,
-    ) -> Option<impl Future<Output = Verdict> + Send + use<>> {
+    ) -> Option<impl Future<Output = AppendResult> + Send + use<>> {
         let message = peers::Batch {
             route: self.route.take(),
             records: batch.records.iter().cloned().map(v1::Record::from).collect(),
@@ -64,25 +64,25 @@ impl Forward {
             traceparent: trace.traceparent,
             tracestate: trace.tracestate,
         };
-        let (sender, verdict) = oneshot::channel();
+        let (sender, result) = oneshot::channel();
         // The leader's machine may be gone, with as much under way as the connection holds.
         let slot = timeout(LEADER_TIMEOUT, self.batches.reserve()).await.ok()?.ok()?;
         self.waiting.send((batch.expected_offset, sender)).ok()?;
         slot.send(message);
-        Some(async move { verdict.await.unwrap_or(Verdict::Unknown) })
+        Some(async move { result.await.unwrap_or(AppendResult::Unknown) })
     }
 }
 
 /// Gives each verdict to who waits for it, until the call ends. Those who still wait then learn that nobody knows.
-async fn hand_out(
-    mut answers: Streaming<peers::Appended>,
-    mut waiting: mpsc::UnboundedReceiver<(Option<Offset>, oneshot::Sender<Verdict>)>,
+async fn deliver_results(
+    mut responses: Streaming<peers::AppendResponse>,
+    mut waiting: mpsc::UnboundedReceiver<(Option<Offset>, oneshot::Sender<AppendResult>)>,
 ) {
-    while let Ok(Some(appended)) = answers.message().await {
+    while let Ok(Some(appended)) = responses.message().await {
         if is_keepalive(&appended) {
             continue;
         }
         let Ok((expected, sender)) = waiting.try_recv() else { return };
-        let _ = sender.send(verdict(appended, expected));
+        let _ = sender.send(from_response(appended, expected));
     }
 }

@@ -8,79 +8,86 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::cluster::member::append_result::Verdict;
+use crate::cluster::member::append_result::AppendResult;
 use crate::cluster::raft::Consensus;
 
 /// How long a client waits for a verdict, before it is told that nobody knows.
-const VERDICT_WAIT: Duration = Duration::from_secs(30);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long an old leader may take to give its verdicts, once another one leads.
 const OLD_LEADER_WAIT: Duration = Duration::from_secs(1);
 
 /// A verdict that a leader owes.
-pub(crate) type DueVerdict = Pin<Box<dyn Future<Output = Verdict> + Send>>;
+pub(crate) type ResultFuture = Pin<Box<dyn Future<Output = AppendResult> + Send>>;
 
 /// Verdicts that are due, each with what its client is answered by.
-pub(crate) struct DueVerdicts<T> {
-    due: VecDeque<Due<T>>,
+pub(crate) struct InFlight<T> {
+    appends: VecDeque<SentAppend<T>>,
 }
 
-struct Due<T> {
+struct SentAppend<T> {
     client: T,
-    verdict: DueVerdict,
+    result: ResultFuture,
     leader: u64,
     since: Instant,
     /// Since when another server leads.
     replaced: Option<Instant>,
     /// Whether nobody waits for the leader any longer.
-    is_given_up: bool,
+    has_timed_out: bool,
 }
 
-impl<T> DueVerdicts<T> {
-    pub(crate) fn new() -> DueVerdicts<T> {
-        DueVerdicts { due: VecDeque::new() }
+impl<T> InFlight<T> {
+    pub(crate) fn new() -> InFlight<T> {
+        InFlight { appends: VecDeque::new() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.due.is_empty()
+        self.appends.is_empty()
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.due.len()
+        self.appends.len()
     }
 
-    pub(crate) fn add(&mut self, client: T, leader: u64, verdict: DueVerdict) {
-        let (since, replaced, is_given_up) = (Instant::now(), None, false);
-        self.due.push_back(Due { client, verdict, leader, since, replaced, is_given_up });
+    pub(crate) fn add(&mut self, client: T, leader: u64, result: ResultFuture) {
+        let (since, replaced, has_timed_out) = (Instant::now(), None, false);
+        self.appends.push_back(SentAppend {
+            client,
+            result,
+            leader,
+            since,
+            replaced,
+            has_timed_out,
+        });
     }
 
     /// Waits for the first verdict. Only that one is polled: the log decides in order, and most of the others are there by
     /// then. Nothing is lost if the future is dropped.
-    pub(crate) async fn next(&mut self) -> (T, Verdict) {
+    pub(crate) async fn next(&mut self) -> (T, AppendResult) {
         poll_fn(|context| self.poll_next(context)).await
     }
 
-    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<(T, Verdict)> {
-        let Some(first) = self.due.front_mut() else { return Poll::Pending };
-        let verdict = match first.verdict.as_mut().poll(context) {
-            Poll::Ready(verdict) => verdict,
-            Poll::Pending if first.is_given_up => Verdict::Unknown,
+    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<(T, AppendResult)> {
+        let Some(first) = self.appends.front_mut() else { return Poll::Pending };
+        let result = match first.result.as_mut().poll(context) {
+            Poll::Ready(result) => result,
+            Poll::Pending if first.has_timed_out => AppendResult::Unknown,
             Poll::Pending => return Poll::Pending,
         };
-        let first = self.due.pop_front();
-        first.map_or(Poll::Pending, |first| Poll::Ready((first.client, verdict)))
+        let first = self.appends.pop_front();
+        first.map_or(Poll::Pending, |first| Poll::Ready((first.client, result)))
     }
 
     /// Gives up the verdicts that may never come: openraft keeps a proposal for as long as its leader finds no majority,
-    /// and a leader whose disk hangs says nothing. The next call of [`DueVerdicts::next`] returns them.
-    pub(crate) fn give_up_late(&mut self, consensus: &Consensus) {
-        let (now, hangs) = (consensus.leader(), consensus.useless_for().is_some());
-        for due in &mut self.due {
-            let is_replaced = now.is_some_and(|now| now != due.leader);
-            due.replaced = is_replaced.then(|| due.replaced.unwrap_or_else(Instant::now));
-            due.is_given_up = due.since.elapsed() >= VERDICT_WAIT
-                || due.replaced.is_some_and(|since| since.elapsed() >= OLD_LEADER_WAIT)
-                || hangs && due.leader == consensus.id();
+    /// and a leader whose disk hangs says nothing. The next call of [`InFlight::next`] returns them.
+    pub(crate) fn time_out_late(&mut self, consensus: &Consensus) {
+        let (now, stalled) = (consensus.leader(), consensus.disk_stall().is_some());
+        for append in &mut self.appends {
+            let is_replaced = now.is_some_and(|now| now != append.leader);
+            append.replaced = is_replaced.then(|| append.replaced.unwrap_or_else(Instant::now));
+            append.has_timed_out = append.since.elapsed() >= RESULT_TIMEOUT
+                || append.replaced.is_some_and(|since| since.elapsed() >= OLD_LEADER_WAIT)
+                || stalled && append.leader == consensus.id();
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::service::ServiceError;
 const WAIT: Duration = Duration::from_secs(10);
 
 /// How long the leader may take to answer, before the question is asked again: another one may lead by then.
-const ANSWER_WAIT: Duration = Duration::from_secs(2);
+const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The pause before a question that found no leader is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -30,23 +30,23 @@ struct Reader {
 }
 
 /// The reads that wait.
-pub(crate) struct Reads {
+pub(crate) struct ReadIndex {
     member: Member,
     readers: mpsc::UnboundedSender<Reader>,
 }
 
-impl Reads {
-    pub(crate) fn new(member: Member) -> Reads {
+impl ReadIndex {
+    pub(crate) fn new(member: Member) -> ReadIndex {
         let (sender, readers) = mpsc::unbounded_channel();
-        tokio::spawn(confirm_all(member.clone(), readers));
-        Reads { member, readers: sender }
+        tokio::spawn(serve_readers(member.clone(), readers));
+        ReadIndex { member, readers: sender }
     }
 
     /// Returns once this server has everything that was committed before the call.
     ///
     /// # Errors
     /// There is no leader, or this server doesn't get what was committed in time.
-    pub(crate) async fn confirm(&self) -> Result<(), ServiceError> {
+    pub(crate) async fn wait(&self) -> Result<(), ServiceError> {
         let deadline = Instant::now() + WAIT;
         let (reader, confirmed) = oneshot::channel();
         let reader = Reader { deadline, confirmed: reader };
@@ -61,7 +61,7 @@ impl Reads {
     }
 }
 
-async fn confirm_all(member: Member, mut readers: mpsc::UnboundedReceiver<Reader>) {
+async fn serve_readers(member: Member, mut readers: mpsc::UnboundedReceiver<Reader>) {
     while let Some(first) = readers.recv().await {
         let mut waiting = vec![first];
         while let Ok(reader) = readers.try_recv() {
@@ -79,7 +79,7 @@ async fn confirm_all(member: Member, mut readers: mpsc::UnboundedReceiver<Reader
 /// Asks the leader what is committed, until it answers, and waits until this server has it.
 async fn catch_up(member: &Member) {
     let index = loop {
-        if let Ok(Some(index)) = timeout(ANSWER_WAIT, ask(member)).await {
+        if let Ok(Some(index)) = timeout(RPC_TIMEOUT, request_read_index(member)).await {
             break index;
         }
         sleep(RETRY_PAUSE).await;
@@ -89,14 +89,14 @@ async fn catch_up(member: &Member) {
     let _ = visible.wait_for(|visible| visible.next_index > index).await;
 }
 
-async fn ask(member: &Member) -> Option<u64> {
+async fn request_read_index(member: &Member) -> Option<u64> {
     let leader = member.consensus.wait_for_leader().await;
     if leader == member.id() {
         return member.consensus.read_index().await.ok();
     }
-    let mut calls = member.calls(leader, Lane::Clients).ok()?;
-    let answer = calls.get_read_index(member.links.route(leader)).await;
-    answer.ok().map(|answer| answer.into_inner().index)
+    let mut client = member.client(leader, Lane::Clients).ok()?;
+    let response = client.get_read_index(member.links.route(leader)).await;
+    response.ok().map(|response| response.into_inner().index)
 }
 
 #[cfg(test)]
@@ -107,13 +107,13 @@ mod tests {
     #[tokio::test]
     async fn who_comes_later_waits_no_longer() {
         let dir = tempfile::tempdir().expect("a directory");
-        let reads = Reads::new(leaderless(dir.path()).await);
+        let reads = ReadIndex::new(leaderless(dir.path()).await);
         tokio::time::pause();
         let read = async |after: u64| {
             sleep(Duration::from_secs(after)).await;
             let begun = Instant::now();
-            let refused = reads.confirm().await.expect_err("there is no leader");
-            assert_eq!(refused.code(), "no_leader");
+            let rejected = reads.wait().await.expect_err("there is no leader");
+            assert_eq!(rejected.code(), "no_leader");
             begun.elapsed()
         };
         for waited in <[Duration; 3]>::from(tokio::join!(read(0), read(1), read(9))) {

@@ -11,15 +11,15 @@ use crate::service::Record;
 use crate::wire::peers::RecordRequest;
 
 /// How long another server may take to read a record.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const RPC_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The record at `offset`, as another server has it. `None` if none answers with it.
-pub(crate) async fn read_elsewhere(member: &Member, offset: Offset) -> Option<Record> {
-    let others = member.consensus.standing().members.into_iter();
+pub(crate) async fn read_from_peer(member: &Member, offset: Offset) -> Option<Record> {
+    let others = member.consensus.status().members.into_iter();
     for other in others.filter(|other| other.id != member.id()) {
-        let Ok(mut calls) = member.calls(other.id, Lane::Clients) else { continue };
+        let Ok(mut client) = member.client(other.id, Lane::Clients) else { continue };
         let request = RecordRequest { route: Some(member.links.route(other.id)), offset: offset.0 };
-        if let Ok(Ok(record)) = timeout(ANSWER_TIMEOUT, calls.get_record(request)).await {
+        if let Ok(Ok(record)) = timeout(RPC_TIMEOUT, client.get_record(request)).await {
             return Some(Record::from(record.into_inner()));
         }
     }

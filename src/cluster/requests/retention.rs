@@ -7,18 +7,18 @@ use crate::log::{self, CommittedLog, Ends, LogError, Offset, SegmentInfo};
 use crate::service::RetainedLog;
 
 /// The log of a member for retention: it decides only as long as the member leads.
-pub(crate) struct LedLog {
+pub(crate) struct LeaderLog {
     pub(crate) member: Member,
     pub(crate) runtime: Handle,
 }
 
-impl LedLog {
+impl LeaderLog {
     fn records(&self) -> &CommittedLog {
         self.member.consensus.member().records()
     }
 }
 
-impl RetainedLog for LedLog {
+impl RetainedLog for LeaderLog {
     fn segments(&self) -> Vec<SegmentInfo> {
         if self.member.consensus.leader() != Some(self.member.id()) {
             return Vec::new();

@@ -10,7 +10,7 @@ use openraft::type_config::alias::EntryOf;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::links::{ENTRIES_TIMEOUT, Links, in_time};
+use super::links::{ENTRIES_TIMEOUT, Links, with_timeout};
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::messages;
@@ -22,10 +22,10 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Links {
     /// Entries from the start of the range on, at least one.
-    pub(crate) async fn copies(&self, range: Range<u64>) -> Vec<EntryOf<Types>> {
+    pub(crate) async fn fetch_entries(&self, range: Range<u64>) -> Vec<EntryOf<Types>> {
         loop {
-            for id in self.neighbours.ids() {
-                match self.copies_of(id, &range).await {
+            for id in self.peer_table.ids() {
+                match self.fetch_entries_from(id, &range).await {
                     Ok(entries) if !entries.is_empty() => return entries,
                     Ok(_) => {}
                     Err(error) => tracing::debug!(%error, "no copy of entry {}", range.start),
@@ -35,13 +35,17 @@ impl Links {
         }
     }
 
-    async fn copies_of(&self, id: u64, range: &Range<u64>) -> Result<Vec<EntryOf<Types>>, Status> {
-        let mut calls = self.to(id, &Peer::default(), Lane::Entries)?;
+    async fn fetch_entries_from(
+        &self,
+        id: u64,
+        range: &Range<u64>,
+    ) -> Result<Vec<EntryOf<Types>>, Status> {
+        let mut client = self.to(id, &Peer::default(), Lane::Entries)?;
         let request =
             EntriesRequest { route: Some(self.route(id)), start: range.start, end: range.end };
-        let answer = in_time(ENTRIES_TIMEOUT, calls.get_entries(request)).await?;
+        let response = with_timeout(ENTRIES_TIMEOUT, client.get_entries(request)).await?;
         let entries: Vec<_> =
-            answer.entries.into_iter().map(messages::to_entry).collect::<Result<_, _>>()?;
+            response.entries.into_iter().map(messages::to_entry).collect::<Result<_, _>>()?;
         let indexes = entries.iter().map(|entry| entry.log_id.index);
         match indexes.eq((range.start..range.end).take(entries.len())) {
             true => Ok(entries),

@@ -48,23 +48,23 @@ pub(crate) fn n_bytes(entry: &EntryOf<Types>) -> usize {
 
 /// What was sent and not answered, in order.
 #[derive(Debug)]
-pub(crate) struct Unanswered {
+pub(crate) struct InFlightRequests {
     messages: VecDeque<SentRange>,
     n_bytes: usize,
     /// When the last answer came, or the first message was sent after it.
     since: Instant,
 }
 
-impl Unanswered {
-    pub(crate) fn new() -> Unanswered {
-        Unanswered { messages: VecDeque::new(), n_bytes: 0, since: Instant::now() }
+impl InFlightRequests {
+    pub(crate) fn new() -> InFlightRequests {
+        InFlightRequests { messages: VecDeque::new(), n_bytes: 0, since: Instant::now() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.messages.is_empty()
     }
 
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         self.messages.len() < MAX_MESSAGES && self.n_bytes < MAX_BYTES
     }
 
@@ -113,38 +113,38 @@ mod tests {
 
     #[test]
     fn an_answer_does_not_count_for_a_later_message_with_the_same_end() {
-        let mut unanswered = Unanswered::new();
+        let mut in_flight = InFlightRequests::new();
         // The second one only says what is committed.
         for indexes in [(1, 5), (5, 5), (5, 6)] {
-            unanswered.add(sent(indexes, 0));
+            in_flight.add(sent(indexes, 0));
         }
         let mut is_covered = || {
-            let last = unanswered.take().expect("a message").last;
-            unanswered.ends_with(last)
+            let last = in_flight.take().expect("a message").last;
+            in_flight.ends_with(last)
         };
         assert_eq!([is_covered(), is_covered(), is_covered()], [true, false, false]);
     }
 
     #[test]
     fn there_is_room_for_a_few_messages_of_some_bytes() {
-        let mut unanswered = Unanswered::new();
-        unanswered.add(sent((1, 2), 2 * MAX_BYTES));
-        assert!(!unanswered.has_room());
-        unanswered.take().expect("a message");
-        assert!(unanswered.has_room() && unanswered.silence() == Duration::ZERO);
-        (0..MAX_MESSAGES).for_each(|_| unanswered.add(sent((2, 3), 1)));
-        assert!(!unanswered.has_room());
+        let mut in_flight = InFlightRequests::new();
+        in_flight.add(sent((1, 2), 2 * MAX_BYTES));
+        assert!(!in_flight.has_capacity());
+        in_flight.take().expect("a message");
+        assert!(in_flight.has_capacity() && in_flight.silence() == Duration::ZERO);
+        (0..MAX_MESSAGES).for_each(|_| in_flight.add(sent((2, 3), 1)));
+        assert!(!in_flight.has_capacity());
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_is_late_once_nothing_has_come_for_so_long() {
-        let mut unanswered = Unanswered::new();
+        let mut in_flight = InFlightRequests::new();
         tokio::time::advance(Duration::from_secs(9)).await;
-        unanswered.add(sent((1, 2), 0));
-        unanswered.add(sent((2, 3), 0));
+        in_flight.add(sent((1, 2), 0));
+        in_flight.add(sent((2, 3), 0));
         tokio::time::advance(Duration::from_secs(3)).await;
-        assert_eq!(unanswered.silence(), Duration::from_secs(3));
-        unanswered.take().expect("a message");
-        assert_eq!(unanswered.silence(), Duration::ZERO);
+        assert_eq!(in_flight.silence(), Duration::from_secs(3));
+        in_flight.take().expect("a message");
+        assert_eq!(in_flight.silence(), Duration::ZERO);
     }
 }

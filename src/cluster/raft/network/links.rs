@@ -16,13 +16,13 @@ use super::pending_reads::PendingReads;
 use crate::cluster::peers::channels::{Channels, Lane};
 use crate::cluster::peers::damage::Damage;
 use crate::cluster::peers::peer::Peer;
-use crate::cluster::peers::peer_table::Neighbours;
+use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;
 use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
-use crate::wire::peers::{self, Route, Start};
+use crate::wire::peers::{self, Incarnation, Route};
 
 /// How long another server may take to write a message with entries to its device.
 pub(crate) const ENTRIES_TIMEOUT: Duration = Duration::from_secs(30);
@@ -32,9 +32,9 @@ pub(crate) const ENTRIES_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) struct Links {
     pub(crate) cluster: u64,
     pub(crate) from: u64,
-    pub(crate) start: Start,
+    pub(crate) incarnation: Incarnation,
     pub(crate) channels: Arc<Channels>,
-    pub(crate) neighbours: Arc<Neighbours>,
+    pub(crate) peer_table: Arc<PeerTable>,
     pub(crate) damage: Arc<Damage>,
     pub(crate) reads: PendingReads,
     pub(crate) quorum: CheckQuorum,
@@ -48,10 +48,10 @@ impl Links {
         peer: &Peer,
         lane: Lane,
     ) -> Result<PeersClient<Channel>, Status> {
-        if let Some(reason) = self.neighbours.refusal_between(id, self.from) {
+        if let Some(reason) = self.peer_table.block_reason_between(id, self.from) {
             return Err(Status::failed_precondition(reason));
         }
-        let address = self.neighbours.address(id);
+        let address = self.peer_table.address(id);
         self.channels.to(address.as_ref().unwrap_or(&peer.address), lane)
     }
 
@@ -60,7 +60,7 @@ impl Links {
             cluster: self.cluster,
             from: self.from,
             to,
-            start: Some(self.start),
+            incarnation: Some(self.incarnation),
             lowest_protocol: *PROTOCOLS.start(),
             highest_protocol: *PROTOCOLS.end(),
         }
@@ -78,7 +78,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn calls(&self, lane: Lane) -> Result<PeersClient<Channel>, Unreachable<Types>> {
+    pub(crate) fn client(&self, lane: Lane) -> Result<PeersClient<Channel>, Unreachable<Types>> {
         self.links.to(self.to, &self.peer, lane).map_err(unreachable)
     }
 
@@ -91,17 +91,17 @@ impl Link {
         self.links.route(self.to)
     }
 
-    pub(crate) async fn ask(
+    pub(crate) async fn request_vote(
         &self,
         request: VoteRequest<Types>,
-        is_trial: bool,
+        is_pre_vote: bool,
         option: &RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let mut calls = self.calls(Lane::Pulse)?;
-        let request = messages::from_vote_request(request, is_trial, self.route());
+        let mut client = self.client(Lane::Heartbeat)?;
+        let request = messages::from_vote_request(request, is_pre_vote, self.route());
         let response =
-            in_time(option.hard_ttl(), calls.vote(request)).await.map_err(unreachable)?;
-        self.check_start(response.start)?;
+            with_timeout(option.hard_ttl(), client.vote(request)).await.map_err(unreachable)?;
+        self.check_incarnation(response.incarnation)?;
         Ok(messages::to_vote_response(response).map_err(unreachable)?)
     }
 
@@ -111,16 +111,16 @@ impl Link {
         response: peers::AppendEntriesResponse,
         sent: &SentRange,
     ) -> Result<AppendEntriesResponse<Types>, Unreachable<Types>> {
-        self.check_start(response.start)?;
+        self.check_incarnation(response.incarnation)?;
         let response = messages::to_appended(response).map_err(unreachable)?;
-        let neighbours = &self.links.neighbours;
-        neighbours.hear(self.to);
+        let peer_table = &self.links.peer_table;
+        peer_table.note_response(self.to);
         match (&response, sent.previous, sent.committed()) {
             (AppendEntriesResponse::Success, _, Some(acknowledged)) => {
-                neighbours.acknowledge(self.to, acknowledged + 1);
+                peer_table.acknowledge(self.to, acknowledged + 1);
             }
             (AppendEntriesResponse::Conflict, Some(previous), _)
-                if neighbours.miss(self.to, previous.index) =>
+                if peer_table.note_missing(self.to, previous.index) =>
             {
                 return Err(Unreachable::from_string("it has lost entries"));
             }
@@ -130,8 +130,11 @@ impl Link {
     }
 
     /// Ignores the word of a server whose disk may have forgotten an earlier one.
-    fn check_start(&self, start: Option<Start>) -> Result<(), Unreachable<Types>> {
-        match self.links.neighbours.recognize(self.to, start) {
+    fn check_incarnation(
+        &self,
+        incarnation: Option<Incarnation>,
+    ) -> Result<(), Unreachable<Types>> {
+        match self.links.peer_table.accept_incarnation(self.to, incarnation) {
             true => Ok(()),
             false => Err(Unreachable::from_string("its disk is old, or it was started again")),
         }
@@ -142,11 +145,11 @@ pub(crate) fn unreachable(status: Status) -> Unreachable<Types> {
     Unreachable::from_string(status.message())
 }
 
-pub(crate) async fn in_time<T>(
+pub(crate) async fn with_timeout<T>(
     within: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
 ) -> Result<T, Status> {
-    let answered = timeout(within, call).await;
+    let responded = timeout(within, call).await;
     let late = || Status::deadline_exceeded(format!("no answer within {within:?}"));
-    answered.map_err(|_| late())?.map(Response::into_inner)
+    responded.map_err(|_| late())?.map(Response::into_inner)
 }

@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Duration, Interval, MissedTickBehavior, interval};
 use tonic::{Status, Streaming};
 
-use super::in_flight::{SentRange, Unanswered};
-use super::links::{ENTRIES_TIMEOUT, Link, in_time, unreachable};
+use super::in_flight::{InFlightRequests, SentRange};
+use super::links::{ENTRIES_TIMEOUT, Link, unreachable, with_timeout};
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
 use crate::cluster::raft::messages;
@@ -26,20 +26,20 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A call, as long as it is open. Dropping it drops what was to be sent.
-pub(crate) struct EntriesCall<'a, S> {
+pub(crate) struct ReplicationStream<'a, S> {
     link: &'a Link,
     requests: S,
     /// Whether there will be no more requests.
     is_complete: bool,
     messages: mpsc::UnboundedSender<peers::AppendEntriesRequest>,
-    unanswered: Unanswered,
-    answers: Streaming<peers::AppendEntriesResponse>,
+    in_flight: InFlightRequests,
+    responses: Streaming<peers::AppendEntriesResponse>,
     checks: Interval,
     /// Gone when the call is dropped.
     _open: Arc<()>,
 }
 
-impl<'a, S> EntriesCall<'a, S>
+impl<'a, S> ReplicationStream<'a, S>
 where
     S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
 {
@@ -53,24 +53,24 @@ where
         let (messages, mut unsent) = mpsc::unbounded_channel();
         let open = Arc::new(());
         let is_open = Arc::downgrade(&open);
-        let mut calls = link.calls(Lane::Entries)?;
+        let mut client = link.client(Lane::Entries)?;
         // hyper would go on to send what is in the channel after the call was dropped.
         let unsent = stream::poll_fn(move |context| match is_open.strong_count() {
             0 => Poll::Ready(None),
             _ => unsent.poll_recv(context),
         });
-        let call = calls.replicate(keepalive::request(unsent));
-        let answers = in_time(OPEN_TIMEOUT, call).await.map_err(unreachable)?;
-        let (is_complete, unanswered) = (false, Unanswered::new());
+        let call = client.replicate(keepalive::request(unsent));
+        let responses = with_timeout(OPEN_TIMEOUT, call).await.map_err(unreachable)?;
+        let (is_complete, in_flight) = (false, InFlightRequests::new());
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut call = EntriesCall {
+        let mut call = ReplicationStream {
             link,
             requests,
             is_complete,
             messages,
-            unanswered,
-            answers,
+            in_flight,
+            responses,
             checks,
             _open: open,
         };
@@ -82,15 +82,15 @@ where
     pub(crate) async fn next(
         &mut self,
     ) -> Option<Result<StreamAppendResult<Types>, RPCError<Types>>> {
-        while !self.is_complete || !self.unanswered.is_empty() {
-            let sends_more = !self.is_complete && self.unanswered.has_room();
+        while !self.is_complete || !self.in_flight.is_empty() {
+            let sends_more = !self.is_complete && self.in_flight.has_capacity();
             tokio::select! {
                 biased;
-                answer = self.answers.message() => match answer {
-                    Ok(Some(answer)) if is_keepalive(&answer) => self.unanswered.note_keepalive(),
-                    answer => match self.take(answer) {
+                response = self.responses.message() => match response {
+                    Ok(Some(response)) if is_keepalive(&response) => self.in_flight.note_keepalive(),
+                    response => match self.take(response) {
                         Ok(Ok(last))
-                            if self.unanswered.ends_with(last) && self.link.is_read_pending() => {}
+                            if self.in_flight.ends_with(last) && self.link.is_read_pending() => {}
                         taken => return Some(taken),
                     },
                 },
@@ -101,7 +101,7 @@ where
                     None => self.is_complete = true,
                 },
                 _ = self.checks.tick() => {
-                    if self.unanswered.silence() >= ENTRIES_TIMEOUT {
+                    if self.in_flight.silence() >= ENTRIES_TIMEOUT {
                         let late = format!("no answer within {ENTRIES_TIMEOUT:?}");
                         return Some(Err(unreachable(Status::deadline_exceeded(late)).into()));
                     }
@@ -112,7 +112,7 @@ where
     }
 
     fn send(&mut self, request: AppendEntriesRequest<Types>) -> Result<(), Status> {
-        self.unanswered.add(SentRange::of(&request));
+        self.in_flight.add(SentRange::of(&request));
         let message = messages::from_append(request, self.link.route())?;
         // If the call has ended, the answers say why.
         let _ = self.messages.send(message);
@@ -121,12 +121,13 @@ where
 
     fn take(
         &mut self,
-        answer: Result<Option<peers::AppendEntriesResponse>, Status>,
+        response: Result<Option<peers::AppendEntriesResponse>, Status>,
     ) -> Result<StreamAppendResult<Types>, RPCError<Types>> {
         let ended = || Status::unavailable("the call for entries has ended");
-        let answer = answer.and_then(|answer| answer.ok_or_else(ended)).map_err(unreachable)?;
-        let sent = self.unanswered.take().ok_or_else(|| unreachable(ended()))?;
-        let response = self.link.appended(answer, &sent)?;
+        let response =
+            response.and_then(|response| response.ok_or_else(ended)).map_err(unreachable)?;
+        let sent = self.in_flight.take().ok_or_else(|| unreachable(ended()))?;
+        let response = self.link.appended(response, &sent)?;
         Ok(response.into_stream_result(sent.previous, sent.last))
     }
 }

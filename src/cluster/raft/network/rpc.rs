@@ -13,8 +13,8 @@ use openraft::raft::{
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 
 use super::in_flight::SentRange;
-use super::links::{ENTRIES_TIMEOUT, Link, Links, in_time, unreachable};
-use super::replication_stream::EntriesCall;
+use super::links::{ENTRIES_TIMEOUT, Link, Links, unreachable, with_timeout};
+use super::replication_stream::ReplicationStream;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::messages;
@@ -31,7 +31,7 @@ impl RaftNetworkFactory<Types> for Links {
     }
 
     async fn new_heartbeat_client(&mut self, to: u64, peer: &Peer) -> Link {
-        Link { lane: Lane::Pulse, ..self.new_client(to, peer).await }
+        Link { lane: Lane::Heartbeat, ..self.new_client(to, peer).await }
     }
 }
 
@@ -47,10 +47,10 @@ impl RaftNetworkV2<Types> for Link {
         if !self.links.quorum.sends_heartbeats() {
             return Err(Unreachable::from_string("no quorum responds, so heartbeats pause").into());
         }
-        let (mut calls, sent) = (self.calls(Lane::Pulse)?, SentRange::of(&request));
+        let (mut client, sent) = (self.client(Lane::Heartbeat)?, SentRange::of(&request));
         let request = messages::from_append(request, self.route()).map_err(unreachable)?;
-        let answered = in_time(option.hard_ttl(), calls.append_entries(request)).await;
-        Ok(self.appended(answered.map_err(unreachable)?, &sent)?)
+        let responded = with_timeout(option.hard_ttl(), client.append_entries(request)).await;
+        Ok(self.appended(responded.map_err(unreachable)?, &sent)?)
     }
 
     fn stream_append<'s, S>(
@@ -61,20 +61,20 @@ impl RaftNetworkV2<Types> for Link {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        if self.lane == Lane::Pulse {
+        if self.lane == Lane::Heartbeat {
             return stream_append_sequential(self, requests, option);
         }
         Box::pin(async {
-            let call = EntriesCall::open(self, requests).await?;
-            let answers = stream::unfold(call, async |call| {
+            let call = ReplicationStream::open(self, requests).await?;
+            let responses = stream::unfold(call, async |call| {
                 let mut call = call?;
-                let answer = call.next().await?;
+                let response = call.next().await?;
                 // Nothing that was sent after a refused message counts.
-                let goes_on = matches!(answer, Ok(Ok(_)));
-                Some((answer, Some(call).filter(|_| goes_on)))
+                let continues = matches!(response, Ok(Ok(_)));
+                Some((response, Some(call).filter(|_| continues)))
             });
-            let answers: BoxStream<'s, Appended> = Box::pin(answers);
-            Ok(answers)
+            let responses: BoxStream<'s, Appended> = Box::pin(responses);
+            Ok(responses)
         })
     }
 
@@ -83,7 +83,7 @@ impl RaftNetworkV2<Types> for Link {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask(request, false, &option).await
+        self.request_vote(request, false, &option).await
     }
 
     async fn pre_vote(
@@ -91,7 +91,7 @@ impl RaftNetworkV2<Types> for Link {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        self.ask(request, true, &option).await
+        self.request_vote(request, true, &option).await
     }
 
     async fn full_snapshot(
@@ -101,10 +101,10 @@ impl RaftNetworkV2<Types> for Link {
         _: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let mut calls = self.calls(Lane::Entries)?;
-        let request = messages::from_boundary(&vote, snapshot.snapshot, self.route());
-        let ballot = in_time(ENTRIES_TIMEOUT, calls.install_boundary(request)).await;
-        let vote = ballot.and_then(|ballot| messages::to_vote(Some(ballot)));
+        let mut client = self.client(Lane::Entries)?;
+        let request = messages::from_snapshot(&vote, snapshot.snapshot, self.route());
+        let vote = with_timeout(ENTRIES_TIMEOUT, client.install_boundary(request)).await;
+        let vote = vote.and_then(|vote| messages::to_vote(Some(vote)));
         Ok(SnapshotResponse::new(vote.map_err(unreachable)?))
     }
 
@@ -113,10 +113,10 @@ impl RaftNetworkV2<Types> for Link {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let mut calls = self.calls(Lane::Pulse)?;
-        let message = messages::from_take_over(&request, self.route());
-        let answer = in_time(option.hard_ttl(), calls.take_over(message)).await;
-        if answer.map_err(unreachable)?.accepted {
+        let mut client = self.client(Lane::Heartbeat)?;
+        let message = messages::from_transfer(&request, self.route());
+        let response = with_timeout(option.hard_ttl(), client.take_over(message)).await;
+        if response.map_err(unreachable)?.accepted {
             return Ok(Ok(()));
         }
         Err(Unreachable::from_string("the server can't take over now").into())

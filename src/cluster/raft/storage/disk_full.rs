@@ -11,25 +11,25 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the disk of a member has no room for.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Room(Arc<(Mutex<State>, Condvar)>);
+pub(crate) struct DiskFull(Arc<(Mutex<State>, Condvar)>);
 
 #[derive(Debug, Default)]
 struct State {
     /// The first error for want of room. It stays until a write or a look at the disk finds some, while no other write waits.
-    shortage: Option<LogError>,
+    error: Option<LogError>,
     n_waiting: usize,
     /// Whether the member stops, and nothing is tried again.
-    is_given_up: bool,
+    is_aborted: bool,
 }
 
-impl Room {
+impl DiskFull {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What there was no room for, if there hasn't been any since.
-    pub(crate) fn shortage(&self) -> Option<LogError> {
-        self.state().shortage.clone()
+    pub(crate) fn error(&self) -> Option<LogError> {
+        self.state().error.clone()
     }
 
     /// Whether a write waits for room. openraft answers nothing then.
@@ -44,13 +44,13 @@ impl Room {
             // What others wait for may be more.
             Ok(_) if state.n_waiting > 0 => {}
             Ok(_) => {
-                if state.shortage.take().is_some() {
+                if state.error.take().is_some() {
                     tracing::info!("there is room on the disk again");
                 }
             }
-            Err(error) if error.is_full_disk() && state.shortage.is_none() => {
+            Err(error) if error.is_full_disk() && state.error.is_none() => {
                 tracing::error!("{error}; nothing is written until there is room");
-                state.shortage = Some(error.clone());
+                state.error = Some(error.clone());
             }
             Err(_) => {}
         }
@@ -65,20 +65,20 @@ impl Room {
     }
 
     pub(crate) fn clear(&self) {
-        self.state().shortage = None;
+        self.state().error = None;
     }
 
     /// Ends all waits: their writes fail.
-    pub(crate) fn give_up(&self) {
-        self.state().is_given_up = true;
+    pub(crate) fn abort(&self) {
+        self.state().is_aborted = true;
         self.0.1.notify_all();
     }
 
     /// Waits until it's time to try again. Returns whether to do so.
     pub(crate) fn wait(&self) -> bool {
-        let goes_on = |state: &mut State| !state.is_given_up;
-        let waited = self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, goes_on);
+        let keeps_waiting = |state: &mut State| !state.is_aborted;
+        let waited = self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, keeps_waiting);
         let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        !state.is_given_up
+        !state.is_aborted
     }
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 /// The calls of a member that wait for its disk now.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DiskWaits(Arc<Mutex<Waits>>);
+pub(crate) struct DiskStalls(Arc<Mutex<Waits>>);
 
 #[derive(Debug, Default)]
 struct Waits {
@@ -14,7 +14,7 @@ struct Waits {
     calls: Vec<(u64, Instant)>,
 }
 
-impl DiskWaits {
+impl DiskStalls {
     fn waits(&self) -> MutexGuard<'_, Waits> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -40,7 +40,7 @@ impl DiskWaits {
 
 /// Ends a call, also if it panics.
 struct End<'a> {
-    waits: &'a DiskWaits,
+    waits: &'a DiskStalls,
     number: u64,
 }
 
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn only_calls_that_have_not_returned_count() {
-        let waits = DiskWaits::default();
+        let waits = DiskStalls::default();
         assert_eq!(waits.longest(), None);
         let longest = waits.during(|| {
             waits.during(|| ());

@@ -15,51 +15,51 @@ const MAX_BYTES: usize = 4 << 20;
 
 /// Entries without a gap, as they are sent to other members. Whoever removes entries from the end of the log clears this first.
 #[derive(Debug, Default)]
-pub(crate) struct Newest(Mutex<Entries>);
+pub(crate) struct EntryCache(Mutex<Cached>);
 
 #[derive(Debug, Default)]
-struct Entries {
+struct Cached {
     entries: VecDeque<EntryOf<Types>>,
     n_bytes: usize,
 }
 
-impl Newest {
-    fn locked(&self) -> MutexGuard<'_, Entries> {
+impl EntryCache {
+    fn locked(&self) -> MutexGuard<'_, Cached> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn clear(&self) {
-        *self.locked() = Entries::default();
+        *self.locked() = Cached::default();
     }
 
     /// Takes entries that the log has now.
     pub(crate) fn add(&self, entries: Vec<EntryOf<Types>>) {
-        let mut newest = self.locked();
+        let mut cache = self.locked();
         for entry in entries {
-            if newest.entries.back().is_some_and(|last| last.log_id.index + 1 != entry.log_id.index)
+            if cache.entries.back().is_some_and(|last| last.log_id.index + 1 != entry.log_id.index)
             {
-                *newest = Entries::default();
+                *cache = Cached::default();
             }
-            newest.n_bytes += n_bytes(&entry);
-            newest.entries.push_back(entry);
+            cache.n_bytes += n_bytes(&entry);
+            cache.entries.push_back(entry);
         }
-        while newest.n_bytes > MAX_BYTES
-            && let Some(oldest) = newest.entries.pop_front()
+        while cache.n_bytes > MAX_BYTES
+            && let Some(oldest) = cache.entries.pop_front()
         {
-            newest.n_bytes -= n_bytes(&oldest);
+            cache.n_bytes -= n_bytes(&oldest);
         }
     }
 
     /// The entries of a range, as long as they take no more than `max_bytes` together, and at least the first one. `None` if
     /// that isn't here.
     pub(crate) fn get(&self, range: &Range<u64>, max_bytes: usize) -> Option<Vec<EntryOf<Types>>> {
-        let newest = self.locked();
-        let n_older = range.start.checked_sub(newest.entries.front()?.log_id.index)?;
-        let first = usize::try_from(n_older).ok().filter(|first| *first < newest.entries.len())?;
-        let mut room = max_bytes;
-        let entries = newest.entries.range(first..).enumerate().take_while(|(number, entry)| {
-            let fits = room.checked_sub(n_bytes(entry));
-            room = fits.unwrap_or(0);
+        let cache = self.locked();
+        let n_older = range.start.checked_sub(cache.entries.front()?.log_id.index)?;
+        let first = usize::try_from(n_older).ok().filter(|first| *first < cache.entries.len())?;
+        let mut budget = max_bytes;
+        let entries = cache.entries.range(first..).enumerate().take_while(|(number, entry)| {
+            let fits = budget.checked_sub(n_bytes(entry));
+            budget = fits.unwrap_or(0);
             entry.log_id.index < range.end && (fits.is_some() || *number == 0)
         });
         Some(entries.map(|(_, entry)| entry.clone()).collect())
@@ -83,41 +83,41 @@ mod tests {
         indexes.map(entry).collect()
     }
 
-    fn found(newest: &Newest, range: Range<u64>, max_bytes: usize) -> Option<Vec<u64>> {
-        let found = newest.get(&range, max_bytes)?;
+    fn found(cache: &EntryCache, range: Range<u64>, max_bytes: usize) -> Option<Vec<u64>> {
+        let found = cache.get(&range, max_bytes)?;
         Some(found.iter().map(|entry| entry.log_id.index).collect())
     }
 
     #[test]
     fn a_range_is_found_from_its_first_entry_on() {
-        let newest = Newest::default();
-        assert_eq!(found(&newest, 0..9, 100), None);
-        newest.add(entries(5..8, 10));
-        newest.add(entries(8..9, 10));
-        assert_eq!(found(&newest, 4..9, 100), None);
-        assert_eq!(found(&newest, 5..20, 100), Some(vec![5, 6, 7, 8]));
-        assert_eq!(found(&newest, 6..8, 100), Some(vec![6, 7]));
-        assert_eq!(found(&newest, 9..10, 100), None);
-        newest.clear();
-        assert_eq!(found(&newest, 6..8, 100), None);
+        let cache = EntryCache::default();
+        assert_eq!(found(&cache, 0..9, 100), None);
+        cache.add(entries(5..8, 10));
+        cache.add(entries(8..9, 10));
+        assert_eq!(found(&cache, 4..9, 100), None);
+        assert_eq!(found(&cache, 5..20, 100), Some(vec![5, 6, 7, 8]));
+        assert_eq!(found(&cache, 6..8, 100), Some(vec![6, 7]));
+        assert_eq!(found(&cache, 9..10, 100), None);
+        cache.clear();
+        assert_eq!(found(&cache, 6..8, 100), None);
     }
 
     #[test]
     fn a_message_has_at_least_one_entry_and_no_more_than_fit() {
-        let newest = Newest::default();
-        newest.add(entries(0..9, 10));
-        assert_eq!(found(&newest, 2..9, 25), Some(vec![2, 3]));
-        assert_eq!(found(&newest, 2..9, 5), Some(vec![2]));
+        let cache = EntryCache::default();
+        cache.add(entries(0..9, 10));
+        assert_eq!(found(&cache, 2..9, 25), Some(vec![2, 3]));
+        assert_eq!(found(&cache, 2..9, 5), Some(vec![2]));
     }
 
     #[test]
     fn old_entries_and_those_before_a_gap_are_forgotten() {
-        let newest = Newest::default();
-        newest.add(entries(0..5, MAX_BYTES / 4));
-        assert_eq!(found(&newest, 0..9, usize::MAX), None);
-        assert_eq!(found(&newest, 1..9, usize::MAX), Some(vec![1, 2, 3, 4]));
-        newest.add(entries(7..8, 1));
-        assert_eq!(found(&newest, 4..9, usize::MAX), None);
-        assert_eq!(found(&newest, 7..9, usize::MAX), Some(vec![7]));
+        let cache = EntryCache::default();
+        cache.add(entries(0..5, MAX_BYTES / 4));
+        assert_eq!(found(&cache, 0..9, usize::MAX), None);
+        assert_eq!(found(&cache, 1..9, usize::MAX), Some(vec![1, 2, 3, 4]));
+        cache.add(entries(7..8, 1));
+        assert_eq!(found(&cache, 4..9, usize::MAX), None);
+        assert_eq!(found(&cache, 7..9, usize::MAX), Some(vec![7]));
     }
 }

@@ -10,7 +10,7 @@ use openraft::type_config::alias::{EntryOf, VoteOf};
 use openraft::{Entry, EntryPayload};
 
 use super::shared_log::{SharedLog, blocking, look_up};
-use crate::cluster::peers::damage::is_of_this_server;
+use crate::cluster::peers::damage::is_local_failure;
 use crate::cluster::raft::network::links::Links;
 use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
 use crate::log::LogError;
@@ -32,7 +32,7 @@ impl RaftLogReader<Types> for LogReader {
         let entries = blocking(&self.log.member, move |member| {
             let range = existing(member, range);
             match read_all(member, range.clone()) {
-                Err(error) if range.end - range.start == 1 && is_of_this_server(&error) => {
+                Err(error) if range.end - range.start == 1 && is_local_failure(&error) => {
                     let id = member.id_at(range.start)?.ok_or(error)?;
                     let payload = EntryPayload::Normal(Data::Damaged);
                     Ok(Ok(vec![Entry { log_id: log_id(id), payload }]))
@@ -54,9 +54,9 @@ impl RaftLogReader<Types> for LogReader {
         end: u64,
     ) -> io::Result<Vec<EntryOf<Types>>> {
         match (self.log.read(start..end).await, &self.links) {
-            (Err(error), Some(links)) if is_of_this_server(&error) => {
+            (Err(error), Some(links)) if is_local_failure(&error) => {
                 links.damage.note(&error);
-                Ok(links.copies(start..end).await)
+                Ok(links.fetch_entries(start..end).await)
             }
             (read, _) => read.map_err(io::Error::other),
         }

@@ -68,7 +68,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {
-        self.log.undo_after(last.map(|last| last.index)).await
+        self.log.truncate_after(last.map(|last| last.index)).await
     }
 
     async fn purge(&mut self, last: LogIdOf<Types>) -> io::Result<()> {

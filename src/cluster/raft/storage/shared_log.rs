@@ -15,9 +15,9 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::{EntryOf, WatchReceiverOf};
 use tokio::sync::watch;
 
-use super::disk_full::Room;
-use super::disk_stalls::DiskWaits;
-use super::entry_cache::Newest;
+use super::disk_full::DiskFull;
+use super::disk_stalls::DiskStalls;
+use super::entry_cache::EntryCache;
 use crate::cluster::raft::types::{Types, raft_entry};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::member::{Boundary, EntryId, MemberLog};
@@ -67,58 +67,59 @@ pub(crate) struct Visible {
 #[derive(Clone)]
 pub(crate) struct SharedLog {
     pub(crate) member: Arc<MemberLog>,
-    newest: Arc<Newest>,
+    cache: Arc<EntryCache>,
     /// The calls that hold up all appends while they wait for the disk.
-    pub(crate) waits: DiskWaits,
-    pub(crate) room: Room,
+    pub(crate) waits: DiskStalls,
+    pub(crate) disk_full: DiskFull,
     visible: Arc<watch::Sender<Visible>>,
     /// The first entry that openraft still sends to new members. Older ones may be in the log until nobody needs them any more.
     planned_start: Arc<AtomicU64>,
     /// Who belongs to the cluster, once openraft has started.
-    standing: Arc<OnceLock<WatchReceiverOf<Types, RaftServerMetrics<Types>>>>,
+    metrics: Arc<OnceLock<WatchReceiverOf<Types, RaftServerMetrics<Types>>>>,
 }
 
 impl SharedLog {
     pub(crate) fn new(member: Arc<MemberLog>) -> SharedLog {
-        let (waits, visible, standing) = (DiskWaits::default(), Arc::default(), Arc::default());
-        let (newest, room, planned_start) = (Arc::default(), Room::default(), Arc::default());
-        let log = SharedLog { member, newest, waits, room, visible, planned_start, standing };
+        let (waits, visible, metrics) = (DiskStalls::default(), Arc::default(), Arc::default());
+        let (cache, disk_full, planned_start) =
+            (Arc::default(), DiskFull::default(), Arc::default());
+        let log = SharedLog { member, cache, waits, disk_full, visible, planned_start, metrics };
         log.publish();
         log
     }
 
     /// Lets the log know who belongs to the cluster.
-    pub(crate) fn follow(&self, standing: WatchReceiverOf<Types, RaftServerMetrics<Types>>) {
-        let _ = self.standing.set(standing);
+    pub(crate) fn watch_metrics(&self, metrics: WatchReceiverOf<Types, RaftServerMetrics<Types>>) {
+        let _ = self.metrics.set(metrics);
     }
 
     /// Whether no other member votes.
     pub(crate) fn is_sole_voter(&self) -> bool {
-        self.standing.get().is_some_and(|standing| {
-            let standing = standing.borrow_watched();
-            standing.membership_config.membership().voter_ids().eq([standing.id])
+        self.metrics.get().is_some_and(|metrics| {
+            let metrics = metrics.borrow_watched();
+            metrics.membership_config.membership().voter_ids().eq([metrics.id])
         })
     }
 
     /// Whether the cluster has no other member. A new one begins without a vote, so it can't lead before this is known.
     fn is_sole_member(&self) -> bool {
-        self.standing.get().is_some_and(|standing| {
-            let standing = standing.borrow_watched();
-            standing.membership_config.nodes().map(|(id, _)| *id).eq([standing.id])
+        self.metrics.get().is_some_and(|metrics| {
+            let metrics = metrics.borrow_watched();
+            metrics.membership_config.nodes().map(|(id, _)| *id).eq([metrics.id])
         })
     }
 
     /// The index up to which entries are committed, if this is the only member: then nobody has to be asked, and
     /// reads work while openraft waits for free space.
-    pub(crate) fn committed_alone(&self) -> Option<u64> {
+    pub(crate) fn commit_index_if_alone(&self) -> Option<u64> {
         if !self.is_sole_member() {
             return None;
         }
         let committed = self.member.committed()?;
-        let standing = self.standing.get()?.borrow_watched();
+        let metrics = self.metrics.get()?.borrow_watched();
         // After a start it may have committed more than it knows, until it has committed an entry of the new term.
         let knows_all =
-            standing.state == ServerState::Leader && standing.vote.leader_id.term == committed.term;
+            metrics.state == ServerState::Leader && metrics.vote.leader_id.term == committed.term;
         knows_all.then_some(committed.index)
     }
 
@@ -128,7 +129,7 @@ impl SharedLog {
     }
 
     /// Where the log begins, or will begin soon.
-    pub(crate) async fn planned_boundary(&self) -> io::Result<Boundary> {
+    pub(crate) async fn planned_snapshot(&self) -> io::Result<Boundary> {
         let planned_start = self.planned_start.load(Ordering::Relaxed);
         let boundary = blocking(&self.member, move |member| {
             let boundary = member.boundary();
@@ -150,7 +151,7 @@ impl SharedLog {
 
     /// Begins the log anew after a boundary.
     pub(crate) async fn install(&self, boundary: Boundary) -> io::Result<()> {
-        self.newest.clear();
+        self.cache.clear();
         self.write_blocking(move |member| member.install(&boundary)).await?;
         self.publish();
         Ok(())
@@ -173,8 +174,8 @@ impl SharedLog {
 
     /// Reads what fits into a message for another member, at least one entry.
     pub(crate) async fn read(&self, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
-        if let Some(newest) = self.newest.get(&range, MESSAGE_BYTES) {
-            return Ok(newest);
+        if let Some(cache) = self.cache.get(&range, MESSAGE_BYTES) {
+            return Ok(cache);
         }
         let member = Arc::clone(&self.member);
         let read = spawn_blocking(move || read_message(&member, range));
@@ -185,13 +186,13 @@ impl SharedLog {
     pub(crate) fn remember(&self, range: Range<u64>) {
         // Whoever asks for a damaged entry learns of it.
         if let Ok(entries) = read_message(&self.member, range) {
-            self.newest.add(entries);
+            self.cache.add(entries);
         }
     }
 
     /// Removes all entries after this one.
-    pub(crate) async fn undo_after(&self, last: Option<u64>) -> io::Result<()> {
-        self.newest.clear();
+    pub(crate) async fn truncate_after(&self, last: Option<u64>) -> io::Result<()> {
+        self.cache.clear();
         self.write_blocking(move |member| member.undo_after(last)).await
     }
 

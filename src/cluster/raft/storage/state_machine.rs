@@ -77,7 +77,7 @@ impl RaftStateMachine<Types> for StateMachine {
     /// Where the log begins. A later boundary would cost a new member records that are still there. An earlier one would leave it
     /// without entries that openraft no longer sends.
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Boundary>>> {
-        let boundary = self.log.planned_boundary().await?;
+        let boundary = self.log.planned_snapshot().await?;
         boundary.last.is_some().then(|| snapshot(boundary)).transpose()
     }
 }

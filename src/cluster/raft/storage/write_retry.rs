@@ -14,17 +14,17 @@ impl SharedLog {
         &self,
         mut call: impl FnMut(&MemberLog) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        let lacks_room = |written: &Result<T, LogError>| match written {
+        let is_full = |written: &Result<T, LogError>| match written {
             Err(error) => error.is_full_disk() && self.member.lasting_refusal().is_none(),
             Ok(_) => false,
         };
         let mut written = call(&self.member);
-        if lacks_room(&written) && may_sleep() {
+        if is_full(&written) && may_sleep() {
             // Counted first, so that no other write takes the shortage for over.
-            self.room.begin_wait();
-            self.room.note(&written);
+            self.disk_full.begin_wait();
+            self.disk_full.note(&written);
             self.waits.during(|| {
-                while lacks_room(&written) && self.room.wait() {
+                while is_full(&written) && self.disk_full.wait() {
                     written = match self.member.resume() {
                         Err(error) if !error.is_full_disk() => Err(error),
                         // There may be room for this call, though not for all that was refused.
@@ -32,13 +32,13 @@ impl SharedLog {
                     };
                 }
             });
-            self.room.end_wait();
+            self.disk_full.end_wait();
         }
         // What needs little room may succeed while records are still refused. Without a shortage the log isn't asked: its answer
         // waits for the write that is under way.
-        let is_over = || self.room.shortage().is_some() && self.member.refusal().is_none();
+        let is_over = || self.disk_full.error().is_some() && self.member.refusal().is_none();
         if written.is_ok() && is_over() {
-            self.room.note(&written);
+            self.disk_full.note(&written);
         }
         written
     }
@@ -47,17 +47,17 @@ impl SharedLog {
     ///
     /// # Errors
     /// Room doesn't help any more: the log has to be opened again.
-    pub(crate) async fn look_for_room(&self) -> io::Result<()> {
-        if self.room.is_awaited() || self.room.shortage().is_none() {
+    pub(crate) async fn probe_free_space(&self) -> io::Result<()> {
+        if self.disk_full.is_awaited() || self.disk_full.error().is_none() {
             return Ok(());
         }
         let log = self.clone();
         let looked = blocking(&self.member, move |member| {
-            log.room.note(&member.resume());
+            log.disk_full.note(&member.resume());
             member.lasting_refusal().map_or(Ok(()), Err)
         });
         // While there is a shortage, appends are refused before openraft could find out that the log has failed.
-        looked.await.inspect_err(|_| self.room.clear())
+        looked.await.inspect_err(|_| self.disk_full.clear())
     }
 
     /// Like [`SharedLog::write`], on a thread that may wait for a device.

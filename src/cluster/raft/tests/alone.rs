@@ -16,7 +16,7 @@ use crate::cluster::runtime::thread::TaskThread;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::member::{Boundary, MemberLog};
 use crate::log::{LogConfig, Offset};
-use crate::wire::peers::{Ballot, EntryId, Start, VoteRequest};
+use crate::wire::peers::{EntryId, Incarnation, RaftVote, VoteRequest};
 
 /// Starts a member of a cluster that hasn't begun.
 pub(crate) async fn start(dir: &Path) -> (Consensus, Links) {
@@ -29,9 +29,9 @@ async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
     let links = Links {
         cluster: 1,
         from: 7,
-        start: Start::default(),
+        incarnation: Incarnation::default(),
         channels: Arc::new(Channels::new(None, thread.runtime().clone())),
-        neighbours: Arc::default(),
+        peer_table: Arc::default(),
         damage: Arc::default(),
         reads: Default::default(),
         quorum: Default::default(),
@@ -44,9 +44,9 @@ async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
 /// Starts the only member of a cluster.
 async fn found_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Consensus {
     let (consensus, _) = start_on(fs, dir).await;
-    consensus.found(BTreeMap::from([(7, Peer::default())])).await.expect("a cluster of one");
+    consensus.bootstrap(BTreeMap::from([(7, Peer::default())])).await.expect("a cluster of one");
     // The list of members is an entry, too, and can't be changed before that is committed.
-    until("it leads", || consensus.log.committed_alone().map(drop)).await;
+    until("it leads", || consensus.log.commit_index_if_alone().map(drop)).await;
     consensus
 }
 
@@ -64,10 +64,10 @@ async fn append(consensus: &Consensus, offsets: Range<u64>) {
 async fn a_panic_of_openraft_is_a_failure_of_the_member() {
     let dir = tempfile::tempdir().expect("a directory");
     let (consensus, _) = start(dir.path()).await;
-    assert_eq!(consensus.standing().failure, None);
+    assert_eq!(consensus.status().failure, None);
     let defect = consensus.raft.with_raft_state(|_| panic!("a defect")).await;
     defect.map(|(): ()| ()).expect_err("it has ended");
-    let failure = consensus.standing().failure.expect("a failure");
+    let failure = consensus.status().failure.expect("a failure");
     assert!(failure.contains("defect"), "{failure}");
 }
 
@@ -95,13 +95,13 @@ async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_sp
         let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
         device.fill(full_for);
         let proposed = consensus.propose(vec![Arc::new(batch("x", 10_000, None))]).await;
-        let shortage = until("it says so", || consensus.shortage_of_sole_voter()).await;
-        assert!(shortage.to_string().contains(file), "{shortage}");
+        let error = until("it says so", || consensus.disk_full_as_sole_voter()).await;
+        assert!(error.to_string().contains(file), "{error}");
         consensus.read_index().await.expect("reads still work");
         device.go_on();
         assert_eq!(proposed.expect("a leader").await.expect("space"), Outcome::Appended(Offset(0)));
-        assert!(consensus.shortage_of_sole_voter().is_none());
-        assert_eq!(consensus.standing().failure, None);
+        assert!(consensus.disk_full_as_sole_voter().is_none());
+        assert_eq!(consensus.status().failure, None);
     }
 }
 
@@ -112,7 +112,7 @@ async fn a_sole_member_stops_if_its_disk_turns_out_to_be_full_at_a_sync() {
     device.fill(FullFor::Syncs);
     let proposed = consensus.propose(vec![Arc::new(batch("x", 1, None))]).await;
     proposed.expect("a leader").await.expect_err("it isn't durable");
-    until("it says so", || consensus.standing().failure).await;
+    until("it says so", || consensus.status().failure).await;
 }
 
 #[tokio::test]
@@ -121,16 +121,16 @@ async fn a_sole_member_that_another_server_deposes_keeps_what_it_has_written() {
     let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
     let request = VoteRequest {
-        vote: Some(Ballot { term: 99, id: 9, committed: false }),
+        vote: Some(RaftVote { term: 99, id: 9, committed: false }),
         last: Some(EntryId { term: 98, index: 1000 }),
-        is_handed_over: true,
+        is_leadership_transfer: true,
         ..VoteRequest::default()
     };
     consensus.vote(request).await.expect("an answer");
-    let leads = || consensus.standing().term > 99 && consensus.leader() == Some(7);
+    let leads = || consensus.status().term > 99 && consensus.leader() == Some(7);
     until("it leads again", || leads().then_some(())).await;
     append(&consensus, 20..40).await;
-    assert_eq!(consensus.standing().failure, None);
+    assert_eq!(consensus.status().failure, None);
 }
 
 #[tokio::test]
@@ -140,7 +140,7 @@ async fn a_new_member_gets_nothing_that_waits_to_be_removed() {
     append(&consensus, 0..20).await;
     let last = consensus.member().last().expect("an entry");
     consensus.log.plan_purge(last.index);
-    let planned = consensus.log.planned_boundary().await.expect("a boundary");
+    let planned = consensus.log.planned_snapshot().await.expect("a boundary");
     assert_eq!((planned.last, planned.next_offset), (Some(last), Offset(20)));
     assert_eq!(consensus.member().boundary().last, None, "the log still has them");
 }
@@ -165,8 +165,8 @@ async fn a_sole_member_answers_reads_while_old_entries_wait_for_room_to_be_remov
     let last = consensus.member().last().expect("an entry");
     device.fill(FullFor::Everything);
     consensus.purge(last.index).await.expect("openraft takes it");
-    until("it waits", || consensus.log.room.is_awaited().then_some(())).await;
-    assert!(!consensus.waits_for_room());
+    until("it waits", || consensus.log.disk_full.is_awaited().then_some(())).await;
+    assert!(!consensus.waits_for_free_space());
     assert_eq!(consensus.read_index().await.expect("an answer"), last.index);
     device.go_on();
     let is_purged = || consensus.member().boundary().last == Some(last);

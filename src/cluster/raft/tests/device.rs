@@ -87,7 +87,7 @@ impl Device {
     }
 
     /// Fails if there is no room for one of these.
-    fn take_room(&self, needs: &[FullFor]) -> io::Result<()> {
+    fn reserve(&self, needs: &[FullFor]) -> io::Result<()> {
         let mut state = self.state();
         let is_full = state.full_for.is_some_and(|full_for| needs.contains(&full_for));
         state.n_refused += usize::from(is_full);
@@ -186,7 +186,7 @@ impl FileSystem for Device {
 
     fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn StorageFile>> {
         if access == Access::CreateNew {
-            self.take_room(&[FullFor::Everything])?;
+            self.reserve(&[FullFor::Everything])?;
         }
         let _powered = self.powered()?;
         let inner = OsFileSystem.open(path, access)?;
@@ -224,10 +224,10 @@ struct DeviceFile {
 
 impl DeviceFile {
     /// Fails if this file can't grow.
-    fn take_room(&self) -> io::Result<()> {
+    fn reserve(&self) -> io::Result<()> {
         let everything = FullFor::Everything;
         let needs = if self.is_store { &[everything, FullFor::Records][..] } else { &[everything] };
-        self.device.take_room(needs)
+        self.device.reserve(needs)
     }
 
     /// Makes a change, and notes what there was before.
@@ -254,7 +254,7 @@ impl DeviceFile {
     /// Brings the changes to the device that were made before the call.
     fn sync(&self) -> io::Result<()> {
         if self.is_store {
-            self.device.take_room(&[FullFor::Syncs])?;
+            self.device.reserve(&[FullFor::Syncs])?;
         }
         let mut state = self.device.powered()?;
         let n_changes = state.n_changes;
@@ -297,7 +297,7 @@ impl StorageFile for DeviceFile {
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<usize> {
         if position + bytes.len() as u64 > self.inner.len()? {
-            self.take_room()?;
+            self.reserve()?;
         }
         self.change(position, bytes.len(), |file| {
             let n_written = file.write_at(bytes, position)?;
@@ -307,7 +307,7 @@ impl StorageFile for DeviceFile {
 
     fn reserve(&self, len: u64) -> io::Result<()> {
         if len > self.inner.len()? {
-            self.take_room()?;
+            self.reserve()?;
         }
         self.change(len, 0, |file| Ok((file.reserve(len)?, 0)))
     }

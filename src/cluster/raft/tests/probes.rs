@@ -181,7 +181,7 @@ async fn no_entry_is_acknowledged_by_the_next_leaders_vote() {
     for member in [leader, follower] {
         cluster.isolate(member);
     }
-    let unanswered = propose_later(&cluster, leader, "slow");
+    let in_flight = propose_later(&cluster, leader, "slow");
     let index = before.index + 1;
     wait_for_entry(&cluster, leader, index).await;
     let entry = cluster.log(leader).entries(index..index + 1, 0).expect("an entry").remove(0);
@@ -213,7 +213,7 @@ async fn no_entry_is_acknowledged_by_the_next_leaders_vote() {
     cluster.start(follower).await;
     assert_eq!(cluster.log(follower).last(), Some(EntryId { index, ..before }));
     assert_eq!(cluster.log(follower).vote().map(|vote| vote.term), Some(before.term + 1));
-    unanswered.abort();
+    in_flight.abort();
     println!("vote during a sync: 0 lost, 0 wrong");
 }
 
@@ -251,8 +251,7 @@ async fn a_boundary_removes_the_records_of_a_dead_leader() {
     let dead = cluster.leader().await;
     let index = last_index(&cluster, dead);
     cluster.isolate(dead);
-    let unanswered =
-        [1, 2, 3].map(|number| propose_later(&cluster, dead, &format!("dead{number}")));
+    let in_flight = [1, 2, 3].map(|number| propose_later(&cluster, dead, &format!("dead{number}")));
     wait_for_entry(&cluster, dead, index + 3).await;
 
     let leader = until("a new leader", || cluster.current_leader().filter(|l| *l != dead)).await;
@@ -271,8 +270,8 @@ async fn a_boundary_removes_the_records_of_a_dead_leader() {
     until("the boundary arrives", || boundary().then_some(())).await;
     let first = cluster.append(&["after"]).await;
     assert_eq!(first.0, 1);
-    for (number, unanswered) in (1..).zip(unanswered) {
-        history.answered(&format!("dead{number}"), &unanswered.await.expect("an answer"));
+    for (number, in_flight) in (1..).zip(in_flight) {
+        history.answered(&format!("dead{number}"), &in_flight.await.expect("an answer"));
     }
     conclude("boundary over dead records", history, cluster).await;
 }
