@@ -1,4 +1,4 @@
-//! The log of a cluster, for clients of any of its servers.
+//! The replicated log, as a `CommitLog` for the clients of this node.
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -31,11 +31,11 @@ use crate::service::{
 use crate::telemetry::Metrics;
 use crate::wire::peers::{self, TruncateRequest};
 
-/// How often readers in other processes are told what is committed.
+/// How often the commit index is saved for readers in other processes.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The log of a cluster, as one of its servers offers it. Appends go to the leader, wherever they arrive. A record that is
-/// read was committed by a majority, and whoever reads sees everything that was acknowledged before.
+/// The replicated log, as one node offers it. Appends are forwarded to the leader. Reads are linearizable: they return
+/// only records that a quorum has committed, and see everything that was acknowledged before they began.
 pub struct ClusterLog {
     state: Arc<NodeState>,
     member: Member,
@@ -44,10 +44,10 @@ pub struct ClusterLog {
     read_index: ReadIndex,
     meter: Meter,
     health: watch::Sender<Health>,
-    /// Ends when the last batch has its answer.
+    /// Ends when the last batch has its result.
     router: Mutex<Option<JoinHandle<()>>>,
     tasks: [JoinHandle<()>; 3],
-    /// The threads of retention and for the disk.
+    /// The threads for retention and for the disk monitor.
     threads: std::sync::Mutex<Vec<PeriodicThread>>,
 }
 
@@ -93,13 +93,13 @@ impl ClusterLog {
         }
     }
 
-    /// Whether this server leads now, as far as it knows.
+    /// Whether this node is the leader, as far as it knows.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.member.consensus.leader() == Some(self.member.id())
     }
 
-    /// Watches the disk from now on. While it is nearly full, this server takes no records, and another one leads.
+    /// Starts to monitor the disk. While it is nearly full, this node rejects records and transfers its leadership.
     ///
     /// # Errors
     /// The system can't start a thread.
@@ -114,8 +114,8 @@ impl ClusterLog {
         self.threads.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
     }
 
-    /// Removes old segments from now on, as `retention` demands, whenever this server leads. The others follow.
-    /// The status of the cluster warns if nodes were given different limits.
+    /// Starts to remove old segments according to `retention` whenever this node is the leader; the removal is
+    /// replicated. The cluster's status warns if nodes have different limits.
     ///
     /// # Errors
     /// The system can't start a thread.
@@ -136,7 +136,7 @@ impl ClusterLog {
         Ok(())
     }
 
-    /// The committed records that this server has.
+    /// This node's committed records.
     fn records(&self) -> &CommittedLog {
         self.member.consensus.member().records()
     }
@@ -145,7 +145,7 @@ impl ClusterLog {
         *self.member.consensus.visible().borrow()
     }
 
-    /// Runs work that may wait for the device on one of the runtime's blocking threads.
+    /// Runs disk I/O on the runtime's blocking pool.
     async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
@@ -157,7 +157,7 @@ impl ClusterLog {
         }
     }
 
-    /// The record at `offset` from another server, if this one can't read its own.
+    /// Fetches the record at `offset` from a peer, if `error` means that the local copy is unreadable.
     async fn copy_of(&self, offset: Offset, error: &ServiceError) -> Option<Record> {
         match error {
             ServiceError::Corrupt(damage) => {
@@ -169,7 +169,7 @@ impl ClusterLog {
         remote_read::read_from_peer(&self.member, offset).await
     }
 
-    /// Makes sure that this server has all that is committed. One that takes no part any more never gets it.
+    /// Waits until this node has applied the leader's read index. Fails at once if it can't catch up any more.
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
         if self.state.is_removed() {
             return Err(ServiceError::Failed(LogError::Removed));
@@ -186,15 +186,15 @@ impl ClusterLog {
         }
     }
 
-    /// Waits for a read index unless this node has the record: "out of range" names the end of the log, which must not be
-    /// stale.
+    /// Waits for a read index unless this node has the record: "out of range" names the end of the log, which must not
+    /// be stale.
     async fn wait_unless_local(&self, offset: Offset) -> Result<(), ServiceError> {
         let local = self.records().lowest_offset()..self.visible().next_offset;
         if local.contains(&offset) { Ok(()) } else { self.wait_for_read_index().await }
     }
 
-    /// Returns once this server has found no leader for so long that the others may well go on without it. Who waits for
-    /// its next record would wait for ever.
+    /// Returns once this node has been leaderless for so long that a quorum may be committing without it. A tailing
+    /// reader here would wait forever.
     async fn partitioned(&self) {
         let mut health = self.health.subscribe();
         let has_no_leader = |health: &Health| {
@@ -203,7 +203,7 @@ impl ClusterLog {
         loop {
             // This fails only if the sender is dropped, which `self` keeps.
             let _ = health.wait_for(has_no_leader).await;
-            // A server that has just been started may not have heard of the leader yet.
+            // A node that has just started may not have heard from the leader yet.
             if timeout(LEADER_WAIT, self.member.consensus.wait_for_leader()).await.is_err() {
                 return;
             }
@@ -211,7 +211,7 @@ impl ClusterLog {
         }
     }
 
-    /// Answers what was accepted, hands leadership on, and closes the log. A second call returns at once.
+    /// Completes the accepted appends, transfers leadership, and closes the log. A second call returns at once.
     ///
     /// # Errors
     /// The error of closing the log.
@@ -234,7 +234,7 @@ impl ClusterLog {
 }
 
 impl Drop for ClusterLog {
-    /// Ends everything as a crash would, unless the log was closed.
+    /// Stops everything as a crash would, unless the log was closed.
     fn drop(&mut self) {
         self.tasks.iter().for_each(JoinHandle::abort);
         if let Some(router) = self.router.get_mut() {
@@ -247,7 +247,7 @@ impl Drop for ClusterLog {
 impl CommitLog for ClusterLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
         match &self.health.borrow().rejection {
-            // A leader may be elected before the batch has waited too long.
+            // A leader may be elected before the batch's deadline.
             None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
             Some(rejection) => return Err(rejection.clone()),
         }
@@ -318,7 +318,7 @@ impl CommitLog for ClusterLog {
         let (route, offset) = (Some(self.member.links.route(leader)), offset.0);
         let truncated = client.truncate(TruncateRequest { route, offset }).await;
         let lowest = truncated.map_err(|_| no_leader())?.into_inner().lowest_offset;
-        // This server has to have it, too, before a client asks again.
+        // The client's next request to this node must see the truncation.
         self.wait_for_read_index().await?;
         Ok(Offset(lowest))
     }
@@ -378,7 +378,7 @@ impl CommitLog for ClusterLog {
     }
 }
 
-/// Tells readers in other processes what is committed.
+/// Periodically saves the commit index for readers in other processes.
 async fn save_committed(member: Arc<MemberLog>) {
     let mut has_warned = false;
     loop {

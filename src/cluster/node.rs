@@ -1,4 +1,4 @@
-//! A server of a cluster, from its start with an empty directory to its end.
+//! Starts a node and its background tasks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,22 +23,22 @@ use super::runtime::thread::TaskThread;
 use crate::log::LogError;
 use crate::telemetry::Metrics;
 
-/// How often certificates are loaded again if their files have changed.
+/// How often certificate files are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A server that takes part in a cluster. Dropping it ends that as a crash would; [`ClusterLog::close`] ends it in order.
+/// A running node of a cluster. Dropping it stops it as a crash would; [`ClusterLog::close`] shuts it down gracefully.
 pub struct Node {
     log: Arc<ClusterLog>,
-    /// End with the node.
+    /// Aborted when the node is dropped.
     _tasks: JoinSet<()>,
 }
 
 impl Node {
-    /// Starts a server, and returns once it belongs to a cluster. That may take until the others are there, too. Others
-    /// connect to `listener`.
+    /// Starts a node, and returns once it belongs to a cluster, which may have to wait for other nodes. Peers connect
+    /// to `listener`.
     ///
     /// # Errors
-    /// Those of opening a log; `HasRecords`: the directory has a log without a cluster.
+    /// Those of opening a log; `HasRecords`: the directory has a standalone log.
     pub async fn start(
         listener: TcpListener,
         config: NodeConfig,
@@ -59,7 +59,7 @@ impl Node {
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
         let state = Arc::new(NodeState::new(config, thread));
         state.peer_table.load(&state.peer_table_file());
-        // Others must not take this server for a new one while it opens its log. So they get no answer until then.
+        // The peer port is served only afterwards, or peers would take this node for an empty one.
         if let Some(log) = state.open_log().await? {
             state.start_raft(log).await?;
         }
@@ -94,7 +94,7 @@ impl Node {
     }
 }
 
-/// Removes segments once the cluster has agreed to keep none of their records.
+/// Removes segments once a higher log start offset is committed.
 async fn remove_old_segments(member: Member) {
     let mut visible = member.consensus.visible();
     while visible.changed().await.is_ok() {

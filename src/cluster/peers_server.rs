@@ -1,4 +1,4 @@
-//! The port for peers: what other servers of the cluster ask of this one.
+//! The gRPC server on the peer port: Raft RPCs, gossip, and requests that are forwarded to the leader.
 
 use std::fmt::Display;
 use std::pin::Pin;
@@ -41,13 +41,13 @@ use crate::wire::preface_deadline::PrefaceDeadline;
 use crate::wire::read_deadline::ReadDeadline;
 use crate::wire::v1;
 
-/// How long a handshake may take, and then the first bytes.
+/// The timeout of the TLS handshake, and then of the HTTP/2 preface.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The pause after the system has refused to accept a connection, for want of files or memory.
+/// The backoff after `accept` has run out of files or memory.
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(500);
 
-/// The most connections at a time. Each of the others has three.
+/// The connection limit. Each peer opens three.
 const MAX_CONNECTIONS: usize = 256;
 
 /// Serves until the task is aborted, which also ends all connections.
@@ -65,7 +65,7 @@ pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
         let stream = match accepted {
             Ok(stream) => stream,
             Err(error) => {
-                tracing::warn!(%error, "can't take a connection of another server");
+                tracing::warn!(%error, "can't accept a connection on the peer port");
                 sleep(EXHAUSTED_PAUSE).await;
                 continue;
             }
@@ -103,12 +103,11 @@ impl HandshakeWarnings {
     }
 }
 
-/// Answers the calls of one connection.
 async fn serve_connection<S>(stream: S, methods: PeersServer<PeersService>)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    // Until those have come, hyper looks for no sign of life.
+    // hyper sends no keepalive pings before the preface has arrived.
     let stream = ReadDeadline::new(stream, PrefaceDeadline::new(HANDSHAKE_TIMEOUT));
     let coalescer = Coalescer::default();
     let stream = coalescer.server(stream);
@@ -122,11 +121,11 @@ where
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .serve_connection(TokioIo::new(stream), TowerToHyperService::new(methods));
     if let Err(error) = connection.await {
-        tracing::debug!(%error, "a connection of another server ended early");
+        tracing::debug!(%error, "a peer's connection ended early");
     }
 }
 
-/// The method by which other servers forward batches.
+/// The RPC by which peers forward batches.
 const APPEND: &str = "proglog.cluster.v1.Peers/Append";
 
 struct PeersService {
@@ -134,18 +133,18 @@ struct PeersService {
 }
 
 impl PeersService {
-    /// This server as a member, if it is one.
+    /// This node as a member, if it is one.
     fn own_member(&self) -> Result<&Member, Status> {
         let member = self.state.member();
         member.ok_or_else(|| Status::unavailable("it belongs to no cluster yet"))
     }
 
-    /// This server as a member, if a call is meant for it.
+    /// This node as a member, if the request is addressed to it and passes the version and fencing checks.
     fn member(&self, route: Option<Route>) -> Result<&Member, Status> {
         let route = route.ok_or_else(|| Status::invalid_argument("the message has no route"))?;
         let member = self.own_member()?;
         if route.cluster != member.links.cluster || route.to != member.id() {
-            return Err(Status::failed_precondition("the call is meant for another server"));
+            return Err(Status::failed_precondition("the request is addressed to another node"));
         }
         if !is_compatible(route.lowest_protocol, route.highest_protocol) {
             return Err(Status::failed_precondition(INCOMPATIBLE));
@@ -154,19 +153,19 @@ impl PeersService {
             return Err(Status::failed_precondition(reason));
         }
         if !self.state.peer_table.accept_incarnation(route.from, route.incarnation) {
-            return Err(Status::failed_precondition("the caller's disk is old"));
+            return Err(Status::failed_precondition("the caller's incarnation is stale"));
         }
         Ok(member)
     }
 
-    /// This server as a member that has room for a leader's entries.
+    /// Like `member`, and checks that the disk can accept the leader's entries.
     fn receive(&self, request: &peers::AppendEntriesRequest) -> Result<&Member, Status> {
         let member = self.member(request.route)?;
-        // While its disk hangs, what the leader sends again and again would only fill the memory.
+        // While the disk is stalled, the leader's retries would only fill the memory.
         if !request.entries.is_empty()
             && let Some(wait) = member.consensus.disk_stall()
         {
-            return Err(Status::unavailable(format!("it has waited for its disk for {wait:?}")));
+            return Err(Status::unavailable(format!("its disk has been stalled for {wait:?}")));
         }
         let reserved = member.disk.reserve(records_bytes(&request.entries));
         reserved.map_err(|rejection| Status::resource_exhausted(rejection.to_string()))?;
@@ -331,7 +330,7 @@ impl Peers for PeersService {
     ) -> Result<Response<peers::ReadIndex>, Status> {
         let member = self.member(Some(request.into_inner()))?;
         let index = member.consensus.read_index().await;
-        let index = index.map_err(|_| Status::unavailable("it doesn't lead"))?;
+        let index = index.map_err(|_| Status::unavailable("it isn't the leader"))?;
         Ok(Response::new(peers::ReadIndex { index }))
     }
 
@@ -360,7 +359,7 @@ impl Peers for PeersService {
     }
 }
 
-/// The batches that another server forwards.
+/// The batches that a peer forwards.
 struct ForwardedBatches {
     member: Member,
     messages: Streaming<peers::Batch>,
@@ -370,7 +369,7 @@ struct ForwardedBatches {
 
 type Forwarded = (ForwardedBatches, FuturesOrdered<ResultFuture>);
 
-/// The next verdict, in the order of the batches. Meanwhile, further batches are proposed.
+/// The next result, in the order of the batches. Meanwhile, further batches are proposed.
 async fn next_result(
     (mut batches, mut pending): Forwarded,
 ) -> Option<(peers::AppendResponse, Forwarded)> {
@@ -381,7 +380,7 @@ async fn next_result(
             }
             message = batches.messages.message() => match message {
                 Ok(Some(batch)) => pending.push_back(batches.submit(batch)),
-                // Those under way get their verdict all the same.
+                // Batches in flight still get their results.
                 Ok(None) | Err(_) => {
                     let result = pending.next().await?;
                     return Some((result.into(), (batches, pending)));
@@ -392,8 +391,7 @@ async fn next_result(
 }
 
 impl ForwardedBatches {
-    /// Proposes a batch, and returns the future of its verdict. Until then, the trace of the client's request has a span of
-    /// this server.
+    /// Proposes a batch, and returns the future of its result. A span in the client's trace covers the wait.
     fn submit(&mut self, batch: peers::Batch) -> ResultFuture {
         let route = *self.route.get_or_insert(batch.route.unwrap_or_default());
         let is_meant = route.cluster == self.member.links.cluster && route.to == self.member.id();

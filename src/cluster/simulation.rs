@@ -10,7 +10,7 @@ use super::runtime::machine::Listener;
 pub use super::runtime::simulated_machine::Machine;
 use crate::log::LogError;
 
-/// Starts a server on the current machine, as [`Node::start`] does it elsewhere.
+/// Starts a node on the current simulated machine, like [`Node::start`].
 ///
 /// # Errors
 /// Those of [`Node::start`].

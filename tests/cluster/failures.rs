@@ -114,7 +114,7 @@ async fn only_a_server_that_answers_is_asked_to_lead() {
     until("the leader notices that it is gone", async || {
         let refused = log.change_cluster(ClusterChange::Lead(Some(name.clone()))).await;
         let reason = refused.expect_err("it can't lead");
-        (reason == format!("{name} doesn't answer: start it first")).then_some(())
+        (reason == format!("{name} doesn't respond: start it first")).then_some(())
     })
     .await;
     log.change_cluster(ClusterChange::Lead(None)).await.expect("another one leads");

@@ -28,7 +28,7 @@ async fn no_server_is_removed_if_the_others_are_no_majority() {
     nodes.kill(dead);
     let [dead, living] = [dead, living].map(|number| nodes.peers[number].name.clone());
     let reason = refused(&nodes, leader, ClusterChange::Remove(living)).await;
-    assert!(reason.contains(&format!("{dead} doesn't answer")), "{reason}");
+    assert!(reason.contains(&format!("{dead} doesn't respond")), "{reason}");
     let removed = nodes.log(leader).change_cluster(ClusterChange::Remove(dead)).await;
     removed.expect("that is the way on");
     nodes.log(leader).append(batch(&["at last"])).await.expect("both are there");
@@ -67,7 +67,7 @@ async fn a_server_that_is_gone_gets_no_vote() {
     let (address, config) = join_and_die(&nodes, dir.path()).await;
     let add = ClusterChange::Add("d".to_owned());
     let reason = refused(&nodes, 0, add.clone()).await;
-    assert_eq!(reason, "d doesn't answer: start it first");
+    assert_eq!(reason, "d doesn't respond: start it first");
 
     let _new = until("it is back", async || {
         let listener = tokio::net::TcpListener::bind(&address).await.ok()?;
@@ -88,7 +88,7 @@ async fn a_new_server_that_is_waited_for_holds_up_no_other_change() {
     let change = |change: fn(String) -> ClusterChange| log.change_cluster(change("d".to_owned()));
     tokio::select! {
         biased;
-        added = change(ClusterChange::Add) => panic!("it doesn't answer: {added:?}"),
+        added = change(ClusterChange::Add) => panic!("it doesn't respond: {added:?}"),
         removed = change(ClusterChange::Remove) => removed.expect("that needs no answer of it"),
     }
 }

@@ -11,10 +11,10 @@ use crate::cluster::member::node_state::NodeState;
 use crate::cluster::requests::change_router;
 use crate::wire::peers::{self, change_request::Change};
 
-/// The pause between two requests. The log may be long, and others may join at the same time.
+/// Catching up may take long, and other nodes may join at the same time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Asks the leader for a vote until this node has one.
+/// Requests promotion from the leader until this node is a voter.
 pub(crate) async fn run(state: Arc<NodeState>, member: Member) {
     let mut last_reason = String::new();
     loop {
@@ -42,7 +42,8 @@ enum Stage {
     Removed,
 }
 
-/// Replacing is safe even if the old disk comes back: it takes a quorum of the old voters, and removes the old ID for good.
+/// Replacing is safe even if the old disk comes back: it takes a quorum of the old voters, and removes the old ID for
+/// good.
 fn stage(id: u64, name: &str, members: &[peers::Member]) -> Stage {
     let has_old_vote = members.iter().any(|other| other.is_voter && other.name == name);
     match members.iter().find(|other| other.id == id) {

@@ -1,7 +1,7 @@
-//! How a server without a cluster gets one: it joins that of the others, or founds one with them.
+//! Discovery: a node without a cluster joins that of its seeds, or bootstraps one with them.
 //!
-//! Founding has two steps. First all servers write to their devices to which cluster they will belong; only then it begins. So
-//! a server that has promised itself to one never founds another.
+//! Bootstrap has two phases. First every initial voter durably records the new cluster's ID (`Promise`); only then is
+//! Raft initialized. So a node that has promised never bootstraps a second cluster.
 
 use std::time::Duration;
 
@@ -20,18 +20,18 @@ use crate::log::{LogError, Offset};
 use crate::service::{DiskUse, ProgressNote};
 use crate::wire::peers::{self, NodeInfo, PromiseRequest, Role};
 
-/// The pauses between the questions of a server that has no cluster yet: the first one, and the longest.
+/// The backoff between queries of a node that has no cluster yet.
 const MIN_BACKOFF: Duration = Duration::from_millis(20);
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
 
-/// How long the first entries of a cluster may take before it is worth a word.
+/// How long replication may make no progress before that is reported.
 const ENTRIES_WAIT: Duration = Duration::from_secs(5);
 
-/// How often a server says why it still waits.
+/// How often a node logs why it still waits.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(10);
 
 impl NodeState {
-    /// Returns once this server belongs to a cluster.
+    /// Returns once this node belongs to a cluster.
     pub(crate) async fn find_cluster(&self) -> Result<Member, LogError> {
         let knows_members = |member: &Member| !member.consensus.status().members.is_empty();
         let mut discovery = Discovery {
@@ -66,7 +66,7 @@ impl NodeState {
         }
     }
 
-    /// Measures the disk, which the entries of a long log may fill.
+    /// Catching up on a long log may fill the disk.
     async fn measure_disk(&self, member: &Member) {
         let dir = self.config.dir.clone();
         if let Ok(Ok(usage)) = spawn_blocking(move || DiskUse::measure(&dir)).await {
@@ -74,7 +74,7 @@ impl NodeState {
         }
     }
 
-    /// Asks all other servers that this one was told of.
+    /// Gossips with all seeds.
     async fn query_seeds(&self) -> Vec<SeedResponse> {
         let addresses = self.config.seeds.addresses().into_iter();
         let others = addresses.filter(|address| *address != self.config.peer_address);
@@ -85,7 +85,7 @@ impl NodeState {
             };
             SeedResponse { address, info }
         };
-        // A server may find itself among the addresses of others.
+        // The seeds may include this node under another address.
         let responses = join_all(others.map(ask)).await.into_iter();
         let me = self.describe();
         let is_other = |info: &NodeInfo| {
@@ -94,7 +94,7 @@ impl NodeState {
         responses.filter(|response| response.info.as_ref().map_or(true, is_other)).collect()
     }
 
-    /// Whether the cluster has begun, and this server knows whether it is a member. If not, does the next step to that.
+    /// Whether the cluster is bootstrapped, and this node knows whether it is a member. If not, takes the next step.
     async fn is_settled(&self, member: &Member, discovery: &mut Discovery) -> bool {
         let status = member.consensus.status();
         if status.members.iter().any(|other| other.id == member.id()) {
@@ -127,9 +127,9 @@ impl NodeState {
         };
         match stepped {
             Err(reason) => discovery.reporter.report(reason.message()),
-            Ok(()) if member.disk.rejection().is_some() => discovery.reporter.report(
-                "its disk is nearly full: it may get no more of the log until there is room",
-            ),
+            Ok(()) if member.disk.rejection().is_some() => discovery
+                .reporter
+                .report("its disk is nearly full: it may stop catching up until space is freed"),
             Ok(()) => {
                 let next = member.consensus.member().records().next_offset();
                 let error = nodes().find_map(|info| reported_error(info, member.id()));
@@ -139,7 +139,7 @@ impl NodeState {
         false
     }
 
-    /// Whether the leader counts this server among the members.
+    /// Whether the leader's membership includes this node.
     async fn is_listed_by_leader(&self, member: &Member, seed: &NodeInfo) -> Result<bool, Status> {
         let leader = self.gossip_with(&self.leader_address(seed)?).await?;
         match leader.role() {
@@ -154,10 +154,10 @@ impl NodeState {
         Ok(self.peer_table.address(leader.id).unwrap_or_else(|| leader.address.clone()))
     }
 
-    /// Asks the leader to take this server in.
+    /// Asks the leader to add this node as a learner.
     async fn ask_to_join(&self, member: &Member, seed: &NodeInfo) -> Result<(), Status> {
         if seed.members.iter().any(|other| other.id == member.id()) {
-            // Its entries are on their way.
+            // It was added, and only has to catch up.
             return Ok(());
         }
         let address = self.leader_address(seed)?;
@@ -171,14 +171,14 @@ impl NodeState {
         self.channels.to(&address, Lane::Heartbeat)?.join(me).await.map(drop)
     }
 
-    /// Begins the cluster, if this server is its founder and all others have promised to belong to it.
+    /// Initializes Raft, if this node is the first initial voter by name and all others have promised.
     async fn bootstrap(&self, member: &Member, n_present: usize) -> Result<(), Status> {
         let initial_voters = self.config.seeds.initial_voters();
         if initial_voters.first().is_none_or(|first| first.name != self.config.name) {
-            return Err(Status::unavailable("the cluster hasn't begun yet"));
+            return Err(Status::unavailable("the cluster isn't bootstrapped yet"));
         }
         if n_present + 1 < initial_voters.len() {
-            return Err(Status::unavailable("not all servers of the new cluster are there"));
+            return Err(Status::unavailable("not all initial nodes of the new cluster respond"));
         }
         let request = PromiseRequest {
             cluster: member.links.cluster,
@@ -197,13 +197,13 @@ impl NodeState {
         bootstrapped.map_err(|error| Status::internal(error.to_string()))
     }
 
-    /// Promises to belong to a cluster that another server founds.
+    /// Durably adopts the ID of a cluster that another node bootstraps.
     pub(crate) async fn promise(&self, request: PromiseRequest) -> Result<NodeInfo, Status> {
         let (theirs, ours) =
             (to_peers(&request.initial_voters), self.config.seeds.initial_voters());
         if theirs != ours {
             return Err(Status::failed_precondition(format!(
-                "{} was started with another list of servers",
+                "{} was started with another list of nodes",
                 self.config.name
             )));
         }
@@ -215,7 +215,7 @@ impl NodeState {
     }
 }
 
-/// Why `server` can't reach the node `id`, if it says so.
+/// Why the node of `info` can't reach the node `id`, if it reports that.
 fn reported_error(info: &NodeInfo, id: u64) -> Option<String> {
     let report = info.reports.iter().find(|report| report.id == id && !report.error.is_empty())?;
     let advice = match report.error.contains(", resolved to ") {
@@ -225,12 +225,12 @@ fn reported_error(info: &NodeInfo, id: u64) -> Option<String> {
     Some(format!("{} can't reach this node ({}): {advice}", info.name, report.error))
 }
 
-/// What a server knows while it looks for its cluster.
+/// The state of a node's search for its cluster.
 struct Discovery {
-    /// Whether it had the log of its cluster when it was started. If that doesn't list it, it was removed, and only a person
-    /// brings it back.
+    /// Whether its log had a membership at the start. If that doesn't list it, it was removed, and must not rejoin by
+    /// itself.
     was_member: bool,
-    /// By then, members of a cluster that this server has forgotten have called it.
+    /// By then, the nodes of a cluster that this node has forgotten with its disk have gossiped with it.
     may_bootstrap_at: Instant,
     reporter: WaitReporter,
 }
@@ -241,11 +241,11 @@ impl Discovery {
     }
 }
 
-/// Says why a server still waits: at once if the reason is new, and again after a while.
+/// Reports why a node still waits: at once if the reason is new, and then periodically.
 struct WaitReporter {
     progress: ProgressNote,
     last: Option<(String, Instant)>,
-    /// The end of this server's log, and since when it hasn't moved although the cluster knows the server.
+    /// The end of this node's log, and since when it hasn't advanced although the node is a member.
     got: Option<(Offset, Instant)>,
 }
 
@@ -270,7 +270,7 @@ impl WaitReporter {
     }
 
     fn report(&mut self, reason: &str) {
-        // Whatever else holds the server up says nothing of its address.
+        // Another reason to wait says nothing about whether the node is reachable.
         self.got = None;
         self.progress.wait(reason.to_owned());
         let is_known = self

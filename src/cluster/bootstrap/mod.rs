@@ -1,4 +1,9 @@
-//! How a node gets a cluster: it bootstraps one or joins one, and is promoted to a voter. Also offline recovery.
+//! How a node gets a cluster.
+//!
+//! - `discovery`: queries the seeds, then bootstraps a cluster or joins one
+//! - `plan`: decides between bootstrapping, joining and waiting
+//! - `auto_promote`: promotes a learner that was started with `--vote`
+//! - `offline`: inspects and recovers the directory of a stopped node
 
 pub(super) mod auto_promote;
 pub(super) mod discovery;

@@ -1,7 +1,7 @@
-//! Servers that are stopped: what their directories hold, and how one becomes a cluster of its own.
+//! Offline operations on the directory of a stopped node: inspect, create, recover, forget.
 //!
-//! A new cluster always has a new number, and its server, too. So whoever belonged to the old one can't take part in it, and
-//! a copy of a directory is another server than the original.
+//! A new cluster always gets a new cluster ID and a new node ID. So nodes of the old cluster can't talk to it, and a
+//! recovered copy of a directory is a different node from the original.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -17,31 +17,31 @@ use crate::log::{self, LogConfig, LogError, Offset};
 /// The cluster that a directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
-    /// The number of the cluster.
+    /// The cluster ID.
     pub cluster: u64,
-    /// The server of this directory. `None` if it isn't among the members that it knows.
+    /// The node of this directory. `None` if its own membership doesn't list it.
     pub server: Option<Peer>,
-    /// The members as this server knows them, by name. None if the cluster hasn't begun as far as it knows.
+    /// The members as this node knows them, sorted by name. Empty if it hasn't seen the cluster bootstrap.
     pub members: Vec<Peer>,
 }
 
-/// A server that is stopped, as its directory has it.
+/// A stopped node, as its directory describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoppedServer {
-    /// Who it is, and among whom.
+    /// Its identity and its cluster.
     pub membership: Membership,
-    /// The newest entry of its log. Of several servers, the one with the highest term has the newest log; if several have
-    /// that, the one with the highest index of them.
+    /// The last entry of its log. Of several nodes, the one with the highest term, and then the highest index, is the
+    /// most up to date.
     pub last: Option<EntryId>,
     /// The offsets of its records, acknowledged or not.
     pub offsets: Range<Offset>,
 }
 
 impl Membership {
-    /// Looks at a directory, also while its server runs. `None` if it belongs to no cluster.
+    /// Reads a directory, even while its node runs. `None` if it belongs to no cluster.
     ///
     /// # Errors
-    /// `MemberDamaged`, `NodeDamaged`, or a failed call.
+    /// `MemberDamaged`, `NodeDamaged`, or an I/O error.
     pub fn of(dir: &Path) -> Result<Option<Membership>, LogError> {
         MemberLog::seat(dir)?.map(|seat| Membership::read(dir, &seat)).transpose()
     }
@@ -58,10 +58,10 @@ impl Membership {
 }
 
 impl StoppedServer {
-    /// Looks at the directory of a server, and changes nothing.
+    /// Reads the directory of a node without changing it.
     ///
     /// # Errors
-    /// `NotAMember`; `InUse`, if the server runs; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or a failed call.
+    /// `NotAMember`; `InUse`, if the node runs; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or an I/O error.
     pub fn inspect(dir: &Path) -> Result<StoppedServer, LogError> {
         let summary = MemberLog::summary(dir)?;
         Ok(StoppedServer {
@@ -71,16 +71,16 @@ impl StoppedServer {
         })
     }
 
-    /// Makes an empty or missing directory that of a cluster of one, whose first record gets the offset `first`. Others can
-    /// join it.
+    /// Initializes an empty or missing directory as a single-node cluster, whose first record gets the offset `first`.
+    /// Other nodes can join it.
     ///
     /// # Errors
-    /// `HasRecords`, `ClusterMember`: the directory isn't empty. `InUse`, or a failed call.
+    /// `HasRecords`, `ClusterMember`: the directory isn't empty. `InUse`, or an I/O error.
     pub fn create(dir: &Path, name: &str, first: Offset) -> Result<StoppedServer, LogError> {
         let (node, cluster) = new_ids(dir)?;
-        // The server tells its address when it runs.
+        // The node gossips its address once it runs.
         let members = list_of_one(node, Peer { name: name.to_owned(), address: String::new() });
-        // Others get the beginning of the log from here, which has to lie after an entry.
+        // New nodes get the log's start from this snapshot, which needs a last entry.
         let beginning = EntryId { index: 0, term: 0 };
         let boundary = Boundary {
             last: Some(beginning),
@@ -93,18 +93,19 @@ impl StoppedServer {
         StoppedServer::inspect(dir)
     }
 
-    /// Makes the server of this directory a cluster of one, with all records that it has. `name` is for one that doesn't keep
-    /// its name.
+    /// Turns the node of this directory into a single-node cluster, with all records that it has. `name` renames it.
     ///
-    /// A crash leaves the server as it was, or the new one. Then this can be called again.
+    /// This is atomic: a crash leaves the old node or the new one, and the call can be retried.
     ///
     /// # Errors
-    /// Those of [`StoppedServer::inspect`]; `NodeDamaged`, if a check of all records finds damage. Then nothing was changed.
+    /// Those of [`StoppedServer::inspect`]; `NodeDamaged`, if verifying the records finds damage. Then nothing was
+    /// changed.
     pub fn recover(dir: &Path, name: Option<&str>) -> Result<StoppedServer, LogError> {
         StoppedServer::verified(dir, &|_| {})?.into_new_cluster(dir, name)
     }
 
-    /// Like [`StoppedServer::inspect`], but reads every record: no other node could supply a damaged one to a new cluster.
+    /// Like [`StoppedServer::inspect`], but reads every record: no other node could supply a damaged one to a new
+    /// cluster.
     pub(crate) fn verified(
         dir: &Path,
         progress: &(dyn Fn(u64) + Sync),
@@ -133,8 +134,8 @@ impl StoppedServer {
         StoppedServer::inspect(dir)
     }
 
-    /// Lets a server whose cluster hasn't begun find another one: its directory is empty afterwards. Returns `false`, and
-    /// changes nothing, if the cluster has begun.
+    /// Empties the directory of a node whose cluster never finished its bootstrap, so that it can join another one.
+    /// Returns `false`, and changes nothing, if the bootstrap has finished.
     ///
     /// # Errors
     /// Those of [`StoppedServer::inspect`].
@@ -152,7 +153,7 @@ impl StoppedServer {
     }
 }
 
-/// Draws the numbers of a new server and of its cluster.
+/// Generates a node ID and a cluster ID.
 fn new_ids(dir: &Path) -> Result<(u64, u64), LogError> {
     Ok((random_id(dir)?, random_id(dir)?))
 }

@@ -1,4 +1,4 @@
-//! What a server without a cluster does next, after it has asked all others that it was told of.
+//! Decides whether a node without a cluster bootstraps, joins or waits, from the responses of its seeds.
 
 use std::collections::BTreeSet;
 
@@ -10,22 +10,22 @@ use crate::wire::peers::NodeInfo;
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Plan {
-    /// Become a new member of this cluster.
+    /// Join the cluster with this ID.
     Join(u64),
-    /// Found a cluster: all others are ready, and this server is the first one by name.
+    /// All initial voters are ready, and this node is the first one by name.
     Bootstrap,
-    /// Ask again later. The reason is for people.
+    /// Retry later. The reason is human-readable.
     Wait(String),
 }
 
-/// What another server has answered: what it says of itself, or why the call failed.
+/// A seed's gossip, or why the call to it failed.
 pub(crate) struct SeedResponse {
     pub(crate) address: String,
     pub(crate) info: Result<NodeInfo, String>,
 }
 
-/// Decides for the server called `name`. `callers` are those that have introduced themselves: members of a cluster look for
-/// a server that has lost its disk, also if it isn't told of them.
+/// Decides for the node called `name`. `callers` are the nodes that have gossiped with it: a cluster looks for a member
+/// that has lost its disk, even if that member has none of its nodes as a seed.
 pub(crate) fn plan(
     name: &str,
     seeds: &Seeds,
@@ -33,7 +33,7 @@ pub(crate) fn plan(
     callers: &[NodeInfo],
 ) -> Plan {
     let nodes = || responses.iter().filter_map(|response| response.info.as_ref().ok());
-    // A caller from another cluster may look for a server that was at this address before.
+    // A caller from another cluster may be looking for a previous owner of this address.
     let misses_me = |caller: &&NodeInfo| caller.members.iter().any(|member| member.name == name);
     let others = || nodes().chain(callers.iter().filter(misses_me));
     if let Some(reason) = others().find_map(incompatible_version) {
@@ -43,7 +43,7 @@ pub(crate) fn plan(
     let bootstrapped: BTreeSet<u64> = members().map(|info| info.cluster).collect();
     let mut clusters = bootstrapped.iter();
     match (clusters.next(), clusters.next()) {
-        // Without a leader, it may have to be made anew out of one server, with another number.
+        // A leaderless cluster may have to be recovered from one node, which changes its ID.
         (Some(_), None) if members().all(|info| info.leader == 0) => {
             let names = members().map(|info| &info.name[..]).collect::<BTreeSet<_>>();
             let names = names.into_iter().collect::<Vec<_>>().join(", ");
@@ -53,7 +53,7 @@ pub(crate) fn plan(
         (Some(_), Some(_)) => {
             let members = members().map(|info| format!("{} to {:016x}", info.name, info.cluster));
             let members = members.collect::<Vec<_>>().join(", ");
-            return Plan::Wait(format!("the servers belong to different clusters: {members}"));
+            return Plan::Wait(format!("the nodes belong to different clusters: {members}"));
         }
         (None, _) => {}
     }
@@ -65,7 +65,7 @@ pub(crate) fn plan(
     let has_other_list = |info: &&NodeInfo| to_peers(&info.initial_voters) != initial_voters;
     if let Some(info) = nodes().find(has_other_list).filter(|_| !initial_voters.is_empty()) {
         return Plan::Wait(format!(
-            "{} was started with another list of servers: {}, here it is {}",
+            "{} was started with another list of nodes: {}, here it is {}",
             info.name,
             list(&to_peers(&info.initial_voters)),
             list(&initial_voters)
@@ -85,34 +85,34 @@ pub(crate) fn plan(
         return Plan::Wait("the others belong to no cluster yet".to_owned());
     }
     if initial_voters[0].name != name {
-        return Plan::Wait(format!("{} is to found the cluster", initial_voters[0].name));
+        return Plan::Wait(format!("{} is to bootstrap the cluster", initial_voters[0].name));
     }
     match nodes().find(|info| info.cluster != 0) {
         Some(info) => Plan::Wait(format!(
-            "{} has promised to belong to cluster {:016x}, which never began: stop it, and run `proglog cluster forget` \
-             for its directory",
+            "{} has promised to belong to cluster {:016x}, which was never bootstrapped: stop it, and run \
+             `proglog cluster forget` for its directory",
             info.name, info.cluster
         )),
         None => Plan::Bootstrap,
     }
 }
 
-/// Says which version a server runs, if that doesn't understand this one.
+/// Names the version of a node that has no protocol in common with this one.
 fn incompatible_version(info: &NodeInfo) -> Option<String> {
     let is_incompatible = !is_compatible(info.lowest_protocol, info.highest_protocol);
     is_incompatible.then(|| format!("{} runs proglog {}: {INCOMPATIBLE}", info.name, info.version))
 }
 
-/// Makes sure that the server at the address of a founder is that founder. Otherwise, one server might count twice.
+/// Checks that the node at an initial voter's address has that voter's name. Otherwise one node might count twice.
 ///
 /// # Errors
-/// It is another one.
+/// It has another name.
 pub(crate) fn check_name(voter: &Peer, info: &NodeInfo) -> Result<(), String> {
     if info.name == voter.name {
         return Ok(());
     }
     Err(format!(
-        "the server at {} is called {}, but {} in the list of servers",
+        "the node at {} is called {}, but {} in the list of nodes",
         voter.address, info.name, voter.name
     ))
 }
@@ -160,7 +160,7 @@ mod tests {
         let seeds = Seeds::Found(peers("cab"));
         let all = [response("b", "abc", 0, ""), response("c", "abc", 0, "")];
         assert_eq!(plan("a", &seeds, &all, &[]), Plan::Bootstrap);
-        waits_for(&plan("b", &seeds, &all, &[]), "a is to found");
+        waits_for(&plan("b", &seeds, &all, &[]), "a is to bootstrap");
         waits_for(
             &plan("a", &seeds, &[response("b", "abc", 0, ""), silent("c")], &[]),
             "from c:8401",
@@ -171,14 +171,14 @@ mod tests {
         let twice = [response("b", "abc", 0, ""), twice];
         waits_for(
             &plan("a", &seeds, &twice, &[]),
-            "the server at c:8401 is called b, but c in the list",
+            "the node at c:8401 is called b, but c in the list",
         );
     }
 
     #[test]
     fn nobody_founds_a_second_cluster() {
         let seeds = Seeds::Found(peers("abc"));
-        // The founder has lost its disk, before and after the cluster began.
+        // The first node has lost its disk, before and after the bootstrap finished.
         let promised = [response("b", "abc", 7, ""), response("c", "abc", 0, "")];
         waits_for(&plan("a", &seeds, &promised, &[]), "b has promised");
         let bootstrapped = [response("b", "abc", 7, "abc"), silent("c")];

@@ -1,4 +1,4 @@
-//! What is wrong with a node or with the cluster, and what to do about it.
+//! Diagnoses the problems of each node and of the cluster, with advice for the operator.
 //!
 //! Invariant: no advice deletes data or leads to a second cluster.
 
@@ -22,7 +22,7 @@ const HALF_DONE: &str = "a membership change is half done: until the leader fini
 const STALLED: &str = "the leader commits nothing, since no quorum stores its entries: see the problems of the nodes, and \
                        start those that are missing";
 
-/// How many election timeouts may pass before an election is said to fail.
+/// After this many election timeouts without a leader, the election counts as failed.
 const ELECTION_TIMEOUTS: u32 = 6;
 
 /// The cluster at one moment.
@@ -48,7 +48,7 @@ impl<'a> Diagnosis<'a> {
         self.state.peer_table.get(id).unwrap_or_default()
     }
 
-    /// What a node last said of itself, and how long ago.
+    /// A node's last gossip, and its age.
     pub(crate) fn last_report(&self, id: u64) -> (NodeInfo, Option<Duration>) {
         if id == self.me.id {
             return (self.me.clone(), Some(Duration::ZERO));
@@ -81,7 +81,7 @@ impl<'a> Diagnosis<'a> {
             .or_else(|| self.reported_by_leader(node))
     }
 
-    /// What a node says is wrong with itself.
+    /// The problem that a node reports about itself.
     fn own_problem(&self, node: &peers::Member, info: &NodeInfo) -> Option<String> {
         if info.disk_percent > 0 {
             let percent = info.disk_percent;
@@ -170,7 +170,7 @@ impl<'a> Diagnosis<'a> {
     /// The problems of the cluster as a whole.
     pub(crate) fn of_cluster(&self) -> Vec<String> {
         let name = &self.me.name;
-        // What such a node knows of the others is out of date.
+        // Such a node's view of the others is stale.
         if self.state.is_removed() {
             return vec![format!(
                 "{name} was removed from this cluster: ask another node; to bring it back, start it with an empty directory"

@@ -3,7 +3,7 @@
 use crate::cluster::member::local_member::Member;
 use crate::service::DiskWatch;
 
-/// Measures the disk of a member once. While it is too full, another member is to lead.
+/// Measures this node's disk once, and transfers leadership if it is over the high watermark.
 pub(crate) fn check(member: &Member, watch: &DiskWatch, runtime: &tokio::runtime::Handle) {
     member.disk.measure(watch);
     if member.disk.rejection().is_some() {
@@ -11,7 +11,7 @@ pub(crate) fn check(member: &Member, watch: &DiskWatch, runtime: &tokio::runtime
     }
 }
 
-/// Looks whether a majority of the voters has room for records, if this member leads.
+/// On the leader, checks whether a quorum has free space for records.
 pub(crate) fn check_quorum_disks(member: &Member) {
     let is_leader = member.consensus.leader() == Some(member.id());
     let members = member.consensus.status().members.into_iter();

@@ -1,4 +1,4 @@
-//! Writes to the server's log what a person on call has to know of the cluster: each change once.
+//! Logs the cluster's problems for the operator: once when each begins, and once when it is resolved.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,24 +8,23 @@ use tokio::time::Instant;
 use super::status;
 use crate::cluster::member::node_state::NodeState;
 
-/// How long something has to be wrong before it is worth a line. An election takes less.
+/// How long a problem has to last before it is logged. An election takes less.
 const MIN_AGE: Duration = Duration::from_secs(3);
 
-/// The subject of what is wrong with no server alone.
+/// The subject of problems that belong to no single node.
 const WHOLE: &str = "the cluster";
 
-/// Something that is wrong now.
+/// A current problem.
 struct Finding {
-    /// Another server, or the cluster.
+    /// A peer's name, or the cluster.
     subject: String,
     text: String,
-    /// Whether a line was written where it was found.
+    /// Whether it was already logged where it was detected.
     is_logged: bool,
 }
 
-/// What is wrong with the cluster and with the other servers, and the subjects of which something could be wrong. What is
-/// wrong with this one is logged where it happens. So is the loss of trust in another one, unless that was before this one
-/// was started.
+/// The problems of the cluster and of the peers, and all possible subjects. This node's own problems are logged where
+/// they occur. So is the fencing of a peer, unless it happened before this node started.
 fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String>) {
     let cluster = status::describe(state);
     let names = cluster.servers.iter().map(|server| server.name.clone());
@@ -48,7 +47,7 @@ fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String
         is_logged: false,
     });
     let mut findings: Vec<Finding> = others.chain(whole).collect();
-    // A server that came back without its disk is there twice.
+    // A node that rejoined without its disk is listed twice.
     findings.dedup_by(|one, other| one.subject == other.subject);
     (findings, subjects)
 }
@@ -60,7 +59,7 @@ enum Line {
     Resolved(String),
 }
 
-/// What was wrong at the last check, by its subject.
+/// The problems at the last check, by subject.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
     open: BTreeMap<String, Incident>,
@@ -76,7 +75,7 @@ struct Incident {
 }
 
 impl Incidents {
-    /// Logs what has begun or ended since the last check.
+    /// Logs the problems that have begun or ended since the last check.
     pub(crate) fn check(&mut self, state: &NodeState) {
         let (found, subjects) = find_problems(state, !self.has_checked);
         self.has_checked = true;
@@ -88,14 +87,14 @@ impl Incidents {
         }
     }
 
-    /// Takes note of what is wrong now, and returns what is worth a line. A server that isn't among the `subjects` any more was
-    /// removed: it isn't well.
+    /// Records the current problems, and returns the lines to log. A node that is missing from `subjects` was removed,
+    /// so its problem doesn't count as resolved.
     fn update(&mut self, found: Vec<Finding>, subjects: &[String], now: Instant) -> Vec<Line> {
         let mut lines = Vec::new();
         self.open.retain(|subject, incident| {
             let lasts = found.iter().any(|finding| finding.subject == *subject);
             if !lasts && incident.is_logged && subjects.contains(subject) {
-                lines.push(Line::Resolved(format!("{subject} is well again")));
+                lines.push(Line::Resolved(format!("{subject} is healthy again")));
             }
             lasts
         });
@@ -108,7 +107,7 @@ impl Incidents {
             let new = || Incident { kind: kind.clone(), since: now, is_logged };
             let incident = self.open.entry(subject).or_insert_with(new);
             if incident.kind != kind {
-                // It has lasted under another name, so this one needs no time to prove itself.
+                // The subject has had a problem all along, so `since` stays.
                 (incident.kind, incident.is_logged) = (kind, is_logged);
             }
             if !incident.is_logged && now - incident.since >= MIN_AGE {
@@ -132,7 +131,7 @@ mod tests {
             let finding = |(subject, text): &(&str, &str)| Finding {
                 subject: (*subject).to_owned(),
                 text: (*text).to_owned(),
-                is_logged: text.contains("shut out"),
+                is_logged: text.contains("fenced"),
             };
             let found = found.iter().map(finding).collect();
             let subjects = if second < 20 { &["the cluster", "c"][..] } else { &["the cluster"] };
@@ -148,8 +147,8 @@ mod tests {
         assert_eq!(lines(5, &[("c", "silent for 8 s")]), wrong("silent for 8 s"));
         assert_eq!(lines(6, &[("c", "silent for 9 s")]), nothing);
         assert_eq!(lines(7, &[("c", "its disk is full")]), wrong("its disk is full"));
-        assert_eq!(lines(8, &[("c", "shut out")]), nothing);
-        assert_eq!(lines(9, &[]), [Line::Resolved("c is well again".to_owned())]);
+        assert_eq!(lines(8, &[("c", "fenced")]), nothing);
+        assert_eq!(lines(9, &[]), [Line::Resolved("c is healthy again".to_owned())]);
         assert_eq!(lines(10, &[]), nothing);
         // It is silent for good, and is removed.
         assert_eq!(lines(11, &[("c", "silent for 5 s")]), nothing);

@@ -1,4 +1,4 @@
-//! How members keep in touch: each tells all others how it is, and asks how they are.
+//! Gossip: each second, this node exchanges its state with every peer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::cluster::peers::peer_table::{CallFailure, GOSSIP_MAX_AGE};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::wire::peers::{self, NodeInfo, Role};
 
-/// Never ends. One that hangs doesn't hold up the others.
+/// Runs forever. A peer that hangs doesn't delay the others.
 pub(crate) async fn run_gossip(state: Arc<NodeState>) {
     let Some(member) = state.member() else { return };
     let (mut calls_in_flight, mut last) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
@@ -34,7 +34,7 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
         while calls_in_flight.try_join_next().is_some() {}
 
         disk_monitor::check_quorum_disks(member);
-        // A disk that hangs doesn't hold up the rest.
+        // A stalled disk must not block gossip.
         if saving.as_ref().is_none_or(JoinHandle::is_finished) {
             let (peer_table, file) = (Arc::clone(&state.peer_table), state.peer_table_file());
             saving = Some(spawn_blocking(move || peer_table.save(&file)));
@@ -58,7 +58,7 @@ async fn gossip_with(state: Arc<NodeState>, member: Member, other: peers::Member
     if has_failed {
         let mut addresses = other_addresses(&state, &other);
         addresses.remove(&address);
-        // Whoever responds says where it is.
+        // A node that responds reports its current address.
         join_all(addresses.iter().map(|address| state.gossip_with(address))).await;
     }
     let mut gossip = state.peer_table.recent_gossip(GOSSIP_MAX_AGE);
@@ -82,8 +82,8 @@ fn wrong_node(address: &str, found: &NodeInfo, cluster: u64) -> CallFailure {
     CallFailure { error, is_other_cluster }
 }
 
-/// Where else a member may be: where the membership or other nodes have it, and at `--initial-nodes` or `--join`, which are
-/// the only right addresses after all nodes have moved.
+/// Where else a member may be: where the membership or other nodes have it, and at `--initial-nodes` or `--join`, which
+/// are the only right addresses after all nodes have moved.
 fn other_addresses(state: &NodeState, other: &peers::Member) -> BTreeSet<String> {
     let gossip = state.peer_table.recent_gossip(GOSSIP_MAX_AGE);
     let listed = gossip.iter().flat_map(|info| &info.members).filter(|found| found.id == other.id);
@@ -96,8 +96,8 @@ fn other_addresses(state: &NodeState, other: &peers::Member) -> BTreeSet<String>
     all.filter(|address| !address.is_empty() && !is_taken(address)).collect()
 }
 
-/// The server that surely knows the members: the leader of the newest term. One that was suspended may still take itself
-/// for the leader of an earlier one. `term` is that of this server.
+/// The leader of the newest term, whose membership is authoritative. A node that was suspended may still believe that
+/// it leads an earlier term. `term` is this node's.
 fn newest_leader(nodes: &[NodeInfo], term: u64) -> Option<&NodeInfo> {
     let leaders = nodes.iter().filter(|info| info.role() == Role::Leader);
     leaders.filter(|leader| leader.term >= term).max_by_key(|leader| leader.term)

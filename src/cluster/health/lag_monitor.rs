@@ -1,5 +1,5 @@
-//! Measures the replication lag of each peer once a second. That reads the log and may block, so status and metrics use the
-//! last result.
+//! Measures the replication lag of each peer once a second. That reads the log and may block, so status and metrics use
+//! the last result.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::log::member::Lag;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Measures the lags. Never ends.
+/// Runs forever.
 pub(crate) async fn watch(member: Member) {
     loop {
         let measured = member.clone();
@@ -33,8 +33,7 @@ fn measure(member: &Member) -> BTreeMap<u64, Lag> {
     others.filter_map(lag).collect()
 }
 
-/// What a member lacks that has confirmed the entries before `end`. If this one doesn't lead, or the other one has confirmed
-/// none yet, what it says of itself counts.
+/// The lag of a peer whose log matches up to `end`. Without a match index, as on a follower, its gossip is used.
 fn lag(member: &Member, id: u64, end: Option<u64>) -> Result<Option<Lag>, LogError> {
     let log = member.consensus.member();
     let next_offset = match end {

@@ -1,4 +1,4 @@
-//! Logs and counts each change of the leader.
+//! Logs and counts leader changes.
 
 use crate::cluster::raft::{Consensus, Leadership};
 
@@ -9,7 +9,7 @@ pub(crate) struct LeaderChanges {
 }
 
 impl LeaderChanges {
-    /// Logs a new leader, and returns how many have followed another one. One that follows itself in a new term counts.
+    /// Logs a new leader, and returns the number of leader changes. A re-election in a new term counts.
     pub(crate) fn check(&mut self, consensus: &Consensus) -> u64 {
         // After a restart, the last leader from before it is known, but may be gone.
         let is_new =

@@ -1,4 +1,4 @@
-//! What the metrics show of a cluster.
+//! Exports the state of Raft and of the log as metrics.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::cluster::member::node_state::NodeState;
 use crate::telemetry::{LagFigures, LogFigures, Metrics, PeerFigures, RaftFigures};
 use crate::wire::peers;
 
-/// Shows in the metrics how this server sees its cluster.
+/// Registers this node's view of its cluster.
 pub(crate) fn watch(metrics: &Metrics, state: &Arc<NodeState>, health: watch::Receiver<Health>) {
     let (state, started) = (Arc::downgrade(state), Instant::now());
     metrics.watch_raft(move || {
@@ -22,7 +22,7 @@ pub(crate) fn watch(metrics: &Metrics, state: &Arc<NodeState>, health: watch::Re
     });
 }
 
-/// Shows the log's offsets and size in the metrics.
+/// Registers the log's offsets and size.
 pub(crate) fn watch_log(metrics: &Metrics, member: &Member, health: watch::Receiver<Health>) {
     let log = Arc::downgrade(member.consensus.member());
     metrics.watch_log(move || {
@@ -43,7 +43,7 @@ fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
     let is_leader = status.leader == Some(member.id());
     let peer = |other: &peers::Member| PeerFigures {
         name: other.name.clone(),
-        // A server that never answered has been silent for as long as this one can tell.
+        // A peer that never responded counts as silent since this node started.
         last_contact: member.links.peer_table.silence(other.id).unwrap_or(started.elapsed()),
         lag: member
             .lags
@@ -54,7 +54,7 @@ fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
     };
     let mut others: Vec<&peers::Member> =
         status.members.iter().filter(|other| other.id != member.id()).collect();
-    // A server that came back without its disk is there twice until it has its vote back. The lost one counts.
+    // A node that rejoined without its disk is listed twice until it is promoted. The lost voter counts.
     others.sort_by_key(|other| (&other.name, !other.is_voter));
     others.dedup_by_key(|other| &other.name);
     RaftFigures {

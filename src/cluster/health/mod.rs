@@ -1,4 +1,10 @@
-//! Whether this node and its cluster are healthy: gossip, status, readiness, events and metrics.
+//! The health of this node and of its cluster.
+//!
+//! - `gossip`: exchanges state with the peers
+//! - `monitor`: the task that publishes this node's health, from `rejection` (appends) and `readiness` (`/readyz`)
+//! - `status`, `diagnosis`, `voters`: `proglog cluster status`, with problems and advice
+//! - `events`, `leader_changes`: log lines for the operator
+//! - `disk_monitor`, `lag_monitor`, `metrics`: measurements
 
 pub(super) mod diagnosis;
 pub(super) mod disk_monitor;

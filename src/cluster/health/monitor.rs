@@ -36,14 +36,14 @@ impl Health {
         Health { rejection: Some(reason.clone()), unready: Some(reason), n_leader_changes: 0 }
     }
 
-    /// What subscribers are woken for. The numbers in a message change all the time.
+    /// The part whose change wakes subscribers. The numbers in a message change all the time.
     fn kind(&self) -> [Option<(&'static str, &'static str)>; 2] {
         [&self.rejection, &self.unready]
             .map(|error| error.as_ref().map(|error| (error.code(), error.hint())))
     }
 }
 
-/// Never ends.
+/// Runs forever.
 pub(crate) async fn monitor(
     state: Arc<NodeState>,
     member: Member,
@@ -92,8 +92,8 @@ fn lacks_quorum(member: &Member) -> bool {
     }
 }
 
-/// A node that is meant to vote isn't ready before its promotion is complete. Otherwise a rolling update or a disruption
-/// budget would count it, and stop a node that the quorum still needs.
+/// A node that is meant to vote isn't ready before its promotion is complete. Otherwise a rolling update or a
+/// disruption budget would count it, and stop a node that the quorum still needs.
 fn waits_for_vote(state: &NodeState, member: &Member) -> Option<ServiceError> {
     let waits = state.config.wants_vote && !member.consensus.is_full_voter();
     let reason = || "it has caught up, but isn't a voter yet".to_owned();

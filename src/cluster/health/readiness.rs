@@ -1,7 +1,7 @@
-//! Whether clients should ask another server, as `/readyz` and the health service tell load balancers.
+//! Readiness, as `/readyz` and the gRPC health service report it to load balancers.
 //!
-//! A server is ready if it belongs to the cluster, follows a leader, and has what was committed some seconds ago. The few
-//! seconds of an election don't count, since requests wait for longer.
+//! A node is ready if it is a member, knows a leader, and has what was committed a few seconds ago. A short election
+//! doesn't make it unready, since requests wait longer than that.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use crate::cluster::member::append_result::no_leader;
 use crate::log::LogError;
 use crate::service::ServiceError;
 
-/// How long a server may know no leader, and how far it may be behind: half of the time that requests wait.
+/// How long a node may be leaderless, and how far it may lag: half of the time that requests wait.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
-/// How many entries a server has, and how many are committed.
+/// How many entries a node has applied, and how many are committed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Progress {
     pub(crate) has: u64,
@@ -24,10 +24,10 @@ pub(crate) struct Progress {
 /// What is known from earlier checks.
 #[derive(Debug)]
 pub(crate) struct Readiness {
-    /// When there was a leader last. `None` before there was one.
+    /// When a leader was last known. `None` before the first one.
     led_at: Option<Instant>,
     is_behind: bool,
-    /// What was committed at some moment. How long the server takes to get it is how far it is behind.
+    /// The commit index at some moment. The time that the node takes to reach it is its lag.
     goal: (u64, Instant),
 }
 
@@ -36,7 +36,7 @@ impl Readiness {
         Readiness { led_at: None, is_behind: true, goal: (0, now) }
     }
 
-    /// Why the server isn't ready, if it isn't.
+    /// Why the node isn't ready, if it isn't.
     pub(crate) fn check(
         &mut self,
         rejection: Option<ServiceError>,
@@ -46,7 +46,7 @@ impl Readiness {
         match rejection {
             None => {
                 if self.led_at.replace(now).is_none() {
-                    // The leader has only just been heard, and what it has committed may not be known yet.
+                    // The leader is new to this node, which may not know its commit index yet.
                     (self.is_behind, self.goal) = (true, (0, now));
                     return Some(catching_up());
                 }

@@ -1,4 +1,4 @@
-//! Whether a server takes appends, and why not.
+//! Whether this node rejects appends, and why.
 
 use std::time::Duration;
 
@@ -41,8 +41,8 @@ pub(crate) fn find(state: &NodeState, member: &Member) -> Option<ServiceError> {
         .or_else(full_disk)
 }
 
-/// Looks again and again whether a full disk has room. That may wait for the disk, and the health monitor has to report a disk that
-/// hangs.
+/// Periodically checks whether a full disk has free space again. This is a task of its own because it may block on the
+/// disk, while the health monitor has to report that stall.
 pub(crate) async fn probe_free_space(consensus: Consensus) {
     loop {
         consensus.probe_free_space().await;
@@ -50,7 +50,7 @@ pub(crate) async fn probe_free_space(consensus: Consensus) {
     }
 }
 
-/// Whether this server gets no more records either, so that readers should turn to another one.
+/// Whether this node receives no more records either, so that readers should fail over.
 pub(crate) const fn is_final(rejection: &ServiceError) -> bool {
     let passes = matches!(
         rejection,
@@ -61,13 +61,13 @@ pub(crate) const fn is_final(rejection: &ServiceError) -> bool {
     !passes
 }
 
-/// Logs why this server can't take appends any more.
+/// Logs why this node has begun to reject appends.
 pub(crate) fn report(before: Option<&ServiceError>, rejection: Option<&ServiceError>) {
     if let Some(ServiceError::Failed(LogError::DiskHangs { .. })) = before {
-        tracing::info!("the disk has answered");
+        tracing::info!("the disk is no longer stalled");
     }
     match rejection {
-        // `leaders`, `incidents`, `disk` and `room` log these.
+        // `leader_changes`, `events`, `disk` and `disk_full` log these.
         None
         | Some(
             ServiceError::Failed(LogError::NoLeader)

@@ -1,4 +1,4 @@
-//! The cluster as this node sees it.
+//! Builds the cluster's status, as this node sees it.
 
 use std::time::Duration;
 
@@ -44,7 +44,6 @@ pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
     cluster
 }
 
-/// What a server said of itself.
 fn server_info(member: &peers::Member, role: ServerRole, info: &NodeInfo) -> ServerInfo {
     ServerInfo {
         id: member.id,
@@ -65,14 +64,14 @@ fn text(text: &str) -> Option<String> {
     Some(text.to_owned()).filter(|text| !text.is_empty())
 }
 
-/// How far the clock of another server is ahead of this one's, in milliseconds. Negative if it is behind.
+/// How far a peer's clock is ahead of this node's, in milliseconds. Negative if it is behind.
 fn clock_ms(info: &NodeInfo, silence: Duration, me: &NodeInfo) -> i64 {
     let ms = |time_us: u64| (time_us / 1000).cast_signed();
     ms(info.time_us) + silence.as_millis() as i64 - ms(me.time_us)
 }
 
-/// How many records of the leader's log a server lacks, and for how long it has, in milliseconds. This server knows more of
-/// the others than their last words if it leads.
+/// A node's replication lag, in records and in milliseconds. The leader uses match indexes, which are fresher than
+/// gossip.
 fn lag(
     id: u64,
     leader: Option<u64>,

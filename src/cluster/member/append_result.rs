@@ -1,20 +1,19 @@
-//! The result of an append, and how it travels from the leader to the node that forwarded it.
+//! The result of an append, and its encoding between the leader and the node that forwarded it.
 
 use crate::cluster::raft::ProposeError;
 use crate::log::{LogError, Offset};
 use crate::service::ServiceError;
 use crate::wire::peers::{self, Done, append_response};
 
-/// What became of a batch.
 #[derive(Clone, Debug)]
 pub(crate) enum AppendResult {
-    /// A majority has it on its devices. Its first record got this offset.
+    /// It is committed. Its first record has this offset.
     Appended(Offset),
-    /// The log doesn't take it, whoever leads.
+    /// Any leader would reject it.
     Rejected(ServiceError),
-    /// It is in no log. Another server may take it.
+    /// It is in no log, so it can be retried at the next leader.
     NotLeader,
-    /// It may have been appended, or may still be.
+    /// It may be committed, now or later.
     Unknown,
 }
 
@@ -62,7 +61,7 @@ fn to_message(rejection: &ServiceError) -> peers::Rejection {
     peers::Rejection { code, message, number, max }
 }
 
-/// The verdict in a leader's answer to a batch that expects an offset, or none.
+/// Decodes the leader's response. `expected` is the batch's expected offset.
 pub(crate) fn from_response(
     response: peers::AppendResponse,
     expected: Option<Offset>,

@@ -1,8 +1,8 @@
-//! The entries of a leader: batches that wait at the same time share one, since agreeing on an entry costs more than writing
-//! many records.
+//! The leader's batching: concurrent client batches share one Raft entry, since committing an entry costs more than
+//! writing many records.
 //!
-//! While some entries are under way, further batches gather for the next one. So under load entries grow, and a lone batch
-//! never waits for others.
+//! While entries are in flight, further batches accumulate for the next one. So entries grow under load, and a lone
+//! batch never waits.
 
 use std::future::ready;
 use std::mem;
@@ -21,21 +21,21 @@ use crate::cluster::raft::{Consensus, Outcome};
 use crate::log::Offset;
 use crate::service::Batch;
 
-/// How many entries are under way before batches wait for each other. A full one never waits.
+/// With this many entries in flight, batches accumulate. A full entry never waits.
 const MAX_IN_FLIGHT: usize = 2;
 
-/// How long batches wait for each other. After that there may be no majority, and only openraft knows whether this member
-/// still takes anything.
+/// How long batches accumulate without progress. After that the quorum may be lost, and only openraft knows whether
+/// this node still accepts proposals.
 const MAX_WAIT: Duration = Duration::from_millis(250);
 
-/// The most bytes that batches may have together to share an entry. A longer entry would delay those behind it.
+/// The size limit of an entry that batches share. A larger one would delay those behind it.
 const SHARED_BYTES: u64 = 1 << 20;
 
-/// How long the leader may take to learn where its log ends. A server whose disk has failed never does, and all later
-/// batches would wait.
+/// The timeout of the read index for an offset check. On a failed disk it never returns, and would block all later
+/// batches.
 const END_WAIT: Duration = Duration::from_secs(5);
 
-/// A batch that the log takes, and who waits for the verdict.
+/// A validated batch, and the channel for its result.
 #[derive(Debug)]
 pub(crate) struct Proposal {
     pub(crate) batch: Arc<Batch>,
@@ -43,7 +43,7 @@ pub(crate) struct Proposal {
     pub(crate) _pending: PendingBytes,
 }
 
-/// Counts the bytes of a batch until its verdict is known.
+/// Counts the bytes of a batch until its result is known.
 #[derive(Debug, Default)]
 pub(crate) struct PendingBytes {
     sum: Arc<AtomicU64>,
@@ -64,15 +64,15 @@ impl Drop for PendingBytes {
     }
 }
 
-/// Makes entries of batches, in their order.
+/// Combines batches into entries, in order.
 pub(crate) struct Batcher {
     consensus: Consensus,
-    /// Those of the next entry.
+    /// The batches of the next entry.
     gathered: Vec<Proposal>,
     gathered_bytes: u64,
-    /// When an entry was last proposed or agreed on.
+    /// When an entry was last proposed or committed.
     progress: Instant,
-    /// Each gives its verdicts, and ends.
+    /// Each future delivers the results of one entry.
     in_flight: FuturesUnordered<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
@@ -83,7 +83,7 @@ impl Batcher {
         Batcher { consensus, gathered: Vec::new(), gathered_bytes: 0, progress, in_flight }
     }
 
-    /// Runs until nobody proposes anything any more.
+    /// Runs until all senders are dropped.
     pub(crate) async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Proposal>) {
         let mut checks = interval(MAX_WAIT);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -107,7 +107,7 @@ impl Batcher {
     async fn gather(&mut self, proposal: Proposal) {
         let bytes = proposal.batch.size().memory_bytes;
         let expects = |proposal: &Proposal| proposal.batch.expected_offset.is_some();
-        // An entry takes one batch that expects an offset, and no other one.
+        // A batch with an expected offset gets an entry of its own.
         let is_full = self.gathered_bytes + bytes > SHARED_BYTES
             || expects(&proposal)
             || self.gathered.iter().any(expects);
@@ -121,7 +121,7 @@ impl Batcher {
     async fn propose(&mut self) {
         self.gathered_bytes = 0;
         let mut proposals = mem::take(&mut self.gathered);
-        // Who has given up may have sent the batch again.
+        // A caller that timed out may have retried the batch.
         proposals.retain(|proposal| !proposal.result.is_closed());
         if proposals.is_empty() {
             return;
@@ -150,14 +150,14 @@ impl Batcher {
     }
 }
 
-/// The verdict on a batch that expects an offset which it can't get, if that is sure already. The log would store an entry
-/// for it, and a client that tries again and again would fill the log with them. No entry may be under way.
+/// The result of a batch whose expected offset is certain not to match. Each such batch would otherwise leave an entry,
+/// so a retrying client could fill the log. No entry may be in flight.
 async fn precheck_offset(consensus: &Consensus, expected: Offset) -> Option<AppendResult> {
     let mut visible = consensus.visible();
     if expected == visible.borrow().next_offset {
         return None;
     }
-    // Another server may lead by now, and have a longer log.
+    // This node may have been deposed, and the new leader's log may be longer.
     let index = match consensus.read_index().await {
         Ok(index) => index,
         Err(error) => return Some(error.into()),
@@ -167,10 +167,10 @@ async fn precheck_offset(consensus: &Consensus, expected: Offset) -> Option<Appe
     (expected != next).then(|| mismatch(expected, next))
 }
 
-/// Tells those who proposed the batches of an entry what became of it.
+/// Delivers an entry's result to the proposers of its batches.
 fn deliver(proposals: Vec<Proposal>, mut result: AppendResult) {
     for Proposal { batch, result: waiting, .. } in proposals {
-        // The caller may have given up.
+        // The caller may have timed out.
         let _ = waiting.send(result.clone());
         if let AppendResult::Appended(first_offset) = &mut result {
             *first_offset = first_offset.plus(batch.records.len() as u64);

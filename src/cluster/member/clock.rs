@@ -1,16 +1,15 @@
-//! Clocks that are wrong. The leader stamps all records, and none may be older than the one before it: a leader whose clock is
-//! an hour ahead would leave its mark on all records of that hour. So a server whose clock is far from the others' doesn't
-//! lead if another one can.
+//! Detects clock skew. The leader timestamps all records, and timestamps never decrease, so a leader whose clock is an
+//! hour ahead would distort them for that hour. A node with a skewed clock therefore leads only if no other one can.
 
 use std::time::Duration;
 
 use super::local_member::Member;
 use crate::cluster::runtime::machine::now_us;
 
-/// How far a clock may differ from those of the others.
+/// The largest tolerated clock skew.
 pub(crate) const MAX_DIFFERENCE: Duration = Duration::from_secs(10);
 
-/// How long the others may take to elect a leader. After that, this server may be the only one that has the whole log.
+/// How long the others get to elect a leader. After that, this node may be the only one whose log is up to date.
 const ELECTION_WAIT: Duration = Duration::from_secs(10);
 
 /// Keeps this node out of elections while its clock is wrong.
@@ -33,7 +32,7 @@ impl ClockCheck {
 }
 
 impl Member {
-    /// Whether the clock of a member differs from most others, as far as they have just told their time.
+    /// Whether a node's clock is far from the median of the recently gossiped ones.
     pub(crate) fn has_wrong_clock(&self, id: u64) -> bool {
         let members = self.consensus.status().members.into_iter();
         let clocks = members.filter_map(|other| match other.id == self.id() {
@@ -44,7 +43,7 @@ impl Member {
     }
 }
 
-/// Whether the clock of `id` is far from the median. If there are two in the middle, one of them is enough to be right.
+/// Whether the clock of `id` is far from the median. Of two middle values, being near either is enough.
 fn is_wrong(id: u64, clocks: &[(u64, u64)]) -> bool {
     let Some((_, clock)) = clocks.iter().find(|(other, _)| *other == id) else { return false };
     let mut all: Vec<u64> = clocks.iter().map(|(_, clock)| *clock).collect();
@@ -57,7 +56,7 @@ fn is_wrong(id: u64, clocks: &[(u64, u64)]) -> bool {
 mod tests {
     use super::*;
 
-    /// The servers with wrong clocks. Each is named by its place.
+    /// The indexes of the wrong clocks.
     fn wrong(seconds: &[u64]) -> Vec<u64> {
         let clocks: Vec<(u64, u64)> =
             (0..).zip(seconds.iter().map(|second| second * 1_000_000)).collect();

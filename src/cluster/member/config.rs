@@ -1,4 +1,4 @@
-//! How a server takes part in a cluster.
+//! The configuration of a node.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,61 +9,62 @@ use crate::log::LogConfig;
 use crate::security::tls::{ClientTls, ServerTls};
 use crate::service::{ProgressNote, Watermarks};
 
-/// How a server takes part in a cluster.
+/// The configuration of a node.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// Its name, which no other server of the cluster has.
+    /// Its name, unique in the cluster.
     pub name: String,
     /// The directory of its log.
     pub dir: PathBuf,
     /// The log's options. It always syncs before it acknowledges.
     pub log: LogConfig,
-    /// Where it looks for others as long as its directory is empty.
+    /// Where it looks for its cluster while its directory is empty.
     pub seeds: Seeds,
-    /// Whether it promotes itself to a voter once it has caught up, in place of the voter of its name if there is one. It
-    /// isn't ready before.
+    /// Whether it promotes itself to a voter once it has caught up, in place of the voter of its name if there is one.
+    /// It isn't ready before.
     pub wants_vote: bool,
-    /// `HOST:PORT` at which the others reach its port for peers.
+    /// `HOST:PORT` at which other nodes reach its peer port.
     pub peer_address: String,
     /// `HOST:PORT` at which clients reach it over HTTP.
     pub http_address: Option<String>,
     /// `HOST:PORT` at which clients reach it over gRPC.
     pub grpc_address: Option<String>,
-    /// `HOST:PORT` at which clients outside of the servers' network reach it over gRPC.
+    /// `HOST:PORT` at which clients outside the nodes' network reach it over gRPC.
     pub external_grpc_address: Option<String>,
-    /// How fast the members notice that a leader is gone.
+    /// Raft's heartbeat interval and election timeout.
     pub timing: Timing,
-    /// Learns why the server still waits for its cluster.
+    /// Receives the reason why the node still waits for its cluster.
     pub progress: ProgressNote,
-    /// How full the disk may be while this server still gets the log. From then on, [`ClusterLog::watch_disk`] watches it.
+    /// The disk watermarks while the node catches up at its start. Afterwards, those of [`ClusterLog::watch_disk`]
+    /// apply.
     ///
     /// [`ClusterLog::watch_disk`]: crate::cluster::ClusterLog::watch_disk
     pub watermarks: Option<Watermarks>,
-    /// Encryption between the servers. Without it, whoever reaches the port for peers can do everything.
+    /// Mutual TLS between nodes. Without it, anyone who reaches the peer port has full access.
     pub tls: Option<PeerTls>,
 }
 
-/// The certificates for connections between servers: each has to show one.
+/// The certificates for mutual TLS between nodes.
 #[derive(Clone, Debug)]
 pub struct PeerTls {
-    /// For connections from others.
+    /// For incoming connections.
     pub server: Arc<ServerTls>,
-    /// For connections to others.
+    /// For outgoing connections.
     pub client: Arc<ClientTls>,
 }
 
-/// Where a server without a log looks for others.
+/// Where a node without a log looks for its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Seeds {
-    /// These servers found a cluster together, all with the same list. If some of them have one already, the others join
-    /// it.
+    /// Bootstrap: these nodes are the initial voters, and all have the same list. If some of them already have a
+    /// cluster, the others join it.
     Found(Vec<Peer>),
-    /// It joins the cluster of the servers at these addresses.
+    /// Join the cluster of the nodes at these addresses.
     Join(Vec<String>),
 }
 
 impl Seeds {
-    /// The servers of a founding list, by name; none of a server that joins.
+    /// The initial voters, sorted by name. Empty for a node that joins.
     pub(crate) fn initial_voters(&self) -> Vec<Peer> {
         match self {
             Seeds::Found(initial_voters) => {

@@ -1,25 +1,25 @@
-//! A disk that is nearly full: its server doesn't lead, and takes records only as long as there is some room to spare. So
-//! its storage never fails for want of space, votes can still be written, and the others go on.
+//! Disk watermarks. A node whose disk is nearly full doesn't lead, and accepts replicated records only within a
+//! reserve. So its storage never runs out of space, votes can still be written, and the other nodes continue.
 //!
-//! If a majority has such disks, the leader takes no more records. The room to spare then holds those that were under way,
-//! so that all servers learn which old records may be removed.
+//! If no quorum has free space, the leader rejects appends. The reserve then holds the entries in flight, so that all
+//! nodes can still learn which old records to remove.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::service::{DiskUse, DiskWatch, ServiceError, Watermarks};
 
-/// How full the disk of this server was when it was last measured.
+/// This node's disk usage at the last measurement.
 #[derive(Debug, Default)]
 pub(crate) struct Disk(Mutex<DiskState>);
 
 #[derive(Debug, Default)]
 struct DiskState {
     usage: Option<DiskUse>,
-    /// Why this server isn't to take records, if it isn't.
+    /// Why this node rejects records, if it does.
     rejection: Option<ServiceError>,
-    /// How many bytes of the leader's records it takes all the same, until the disk is measured again.
+    /// How many bytes of replicated records it still accepts until the next measurement.
     spare_bytes: u64,
-    /// Why a majority isn't to take records, if it isn't.
+    /// Set if no quorum has free space.
     quorum_rejection: Option<ServiceError>,
 }
 
@@ -36,16 +36,16 @@ impl Disk {
         self.state().rejection.clone()
     }
 
-    /// Why this server would take no records as the leader.
+    /// Why this node would reject appends as the leader.
     pub(crate) fn rejection_as_leader(&self) -> Option<ServiceError> {
         let state = self.state();
         state.rejection.clone().or_else(|| state.quorum_rejection.clone())
     }
 
-    /// Takes room for records of the leader.
+    /// Reserves space for replicated records.
     ///
     /// # Errors
-    /// There is none to spare.
+    /// The reserve is used up.
     pub(crate) fn reserve(&self, bytes: u64) -> Result<(), ServiceError> {
         let mut state = self.state();
         let Some(rejection) = &state.rejection else { return Ok(()) };
@@ -54,7 +54,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Takes note of why each voter takes no records, if it doesn't.
+    /// Records, for each voter, whether its disk makes it reject records.
     pub(crate) fn note_voters(&self, rejections: &[Option<ServiceError>]) {
         let n_with_space = rejections.iter().filter(|rejection| rejection.is_none()).count();
         let full =
@@ -62,10 +62,10 @@ impl Disk {
         let mut state = self.state();
         match (&state.quorum_rejection, full) {
             (None, Some(_)) => {
-                tracing::warn!("most servers have nearly full disks: no more records are taken");
+                tracing::warn!("no quorum has free disk space: appends are rejected");
             }
             (Some(_), None) => {
-                tracing::info!("most servers have room on their disks: records are taken again");
+                tracing::info!("a quorum has free disk space: appends are accepted again");
             }
             _ => {}
         }
@@ -80,7 +80,7 @@ impl Disk {
         }
     }
 
-    /// Takes note of a measurement.
+    /// Applies the watermarks to a measurement.
     pub(crate) fn note_use(&self, usage: DiskUse, watermarks: Option<Watermarks>) {
         let mut state = self.state();
         let was_over = state.rejection.is_some();
@@ -92,11 +92,11 @@ impl Disk {
         match (was_over, state.rejection.is_some()) {
             (false, true) => tracing::warn!(
                 used_percent,
-                "the disk is {used_percent} % full: no more records are taken"
+                "the disk is {used_percent} % full: records are rejected"
             ),
             (true, false) => tracing::info!(
                 used_percent,
-                "the disk is {used_percent} % full: records are taken again"
+                "the disk is {used_percent} % full: records are accepted again"
             ),
             _ => {}
         }

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use crate::cluster::runtime::machine::now_us;
 use crate::log::member::Lag;
 
-/// The last results, by the numbers of the members.
+/// The last results, by node ID.
 #[derive(Debug, Default)]
 pub(crate) struct Lags(Mutex<BTreeMap<u64, Lag>>);
 
@@ -20,7 +20,7 @@ impl Lags {
     }
 }
 
-/// For how long a member has lacked the oldest record that it lacks, in milliseconds.
+/// The age of the oldest record that a node lacks, in milliseconds.
 pub(crate) fn age_ms(lag: Lag) -> Option<u64> {
     Some(now_us().saturating_sub(lag.oldest_us?) / 1000)
 }

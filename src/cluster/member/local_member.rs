@@ -1,4 +1,5 @@
-//! A server that belongs to a cluster: its consensus, and its ways to the other members.
+//! This node once it belongs to a cluster, and its operations as the leader: truncation, membership changes and
+//! leadership transfer.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, change_request::Change};
 
-/// How long a leader that stops waits until another one leads.
+/// How long a leadership transfer may take.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl From<ClusterChange> for Change {
@@ -35,7 +36,7 @@ impl From<ClusterChange> for Change {
     }
 }
 
-/// What all parts of a member share. Cheap to clone.
+/// The handles that all tasks of a member share. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Member {
     pub(crate) consensus: Consensus,
@@ -50,20 +51,20 @@ impl Member {
         self.links.from
     }
 
-    /// Where this node calls another member.
+    /// The address at which this node calls a peer.
     pub(crate) fn address_of(&self, id: u64) -> String {
         let agreed = || self.consensus.peer(id).unwrap_or_default().address;
         self.links.peer_table.address(id).unwrap_or_else(agreed)
     }
 
-    /// The methods of another member.
+    /// An RPC client for a peer.
     pub(crate) fn client(&self, id: u64, lane: Lane) -> Result<PeersClient<Channel>, Status> {
         let peer = self.consensus.peer(id).unwrap_or_default();
         self.links.to(id, &peer, lane)
     }
 
-    /// Removes the segments of this leader that lie wholly below `offset`, and the same records from all members. Returns
-    /// the new lowest offset.
+    /// Raises the log start offset on all nodes, to the start of this leader's segment that holds `offset`. Returns the
+    /// new log start offset.
     pub(crate) async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         let records = self.consensus.member().records();
         let lowest = records.lowest_offset();
@@ -78,7 +79,7 @@ impl Member {
         Ok(log_start)
     }
 
-    /// Removes segments of which no record is kept any more.
+    /// Purges the segments that lie wholly below the log start offset.
     pub(crate) async fn remove_old_segments(&self) -> Result<(), LogError> {
         let member = Arc::clone(self.consensus.member());
         let last = spawn_blocking(move || {
@@ -96,7 +97,7 @@ impl Member {
         Ok(())
     }
 
-    /// Sends the log to a new server. One of the same name that doesn't vote has lost its disk, and is forgotten.
+    /// Adds a new node as a learner. An existing learner of the same name has lost its disk, and is removed.
     pub(crate) async fn add_node(&self, id: u64, peer: Peer) -> Changed {
         let lock = self.consensus.begin_change().await?;
         let members = self.consensus.status().members.into_iter();
@@ -107,7 +108,7 @@ impl Member {
         };
         if namesakes.iter().any(is_live) {
             return Err(format!(
-                "another server called {} runs: each one needs a name of its own",
+                "another node called {} is running: each node needs a unique name",
                 peer.name
             )
             .into());
@@ -118,9 +119,9 @@ impl Member {
         self.consensus.add_learner(&lock, id, peer).await
     }
 
-    /// Changes who votes or leads, as this leader.
+    /// Makes a membership change or a leadership transfer, as the leader.
     pub(crate) async fn change(&self, change: Change) -> Changed {
-        // A new server may take long to get the log. Other changes don't wait for that.
+        // A new node may take long to catch up, so this doesn't hold the lock.
         if let Change::Add(name) | Change::Replace(name) = &change
             && self.find(name, true).is_some() == matches!(change, Change::Replace(_))
             && let Some(new) = self.find(name, false)
@@ -139,14 +140,14 @@ impl Member {
             }
             Change::Add(name) => {
                 let new = self.find(&name, false).ok_or_else(|| {
-                    format!("no new server is called {name}: start it with --join first")
+                    format!("no learner is called {name}: start it with --join first")
                 })?;
                 self.change_voters(&lock, Some(new), None).await
             }
             Change::Remove(name) => match (self.find(&name, true), self.find(&name, false)) {
                 (Some(voter), _) => self.change_voters(&lock, None, Some(voter)).await,
                 (None, Some(learner)) => self.consensus.remove_learner(&lock, learner).await,
-                (None, None) => Err(format!("no server is called {name}").into()),
+                (None, None) => Err(format!("no node is called {name}").into()),
             },
             Change::Replace(name) => {
                 let old =
@@ -157,7 +158,7 @@ impl Member {
                 self.change_voters(&lock, Some(new), Some(old)).await
             }
             Change::Lead(name) if name.is_empty() => {
-                let next = self.successor().ok_or("no other voter answers")?;
+                let next = self.successor().ok_or("no other voter responds")?;
                 let name = self.consensus.peer(next).unwrap_or_default().name;
                 self.wait_until_caught_up(next, &name).await?;
                 self.consensus.transfer_leadership(next).await
@@ -168,9 +169,9 @@ impl Member {
                 if next == self.id() {
                     return Ok(());
                 }
-                // Until the others elect one by themselves, nobody would lead.
+                // The cluster would be leaderless until the next election timeout.
                 if !self.consensus.is_responsive(next) {
-                    return Err(format!("{name} doesn't answer: start it first").into());
+                    return Err(format!("{name} doesn't respond: start it first").into());
                 }
                 self.wait_until_caught_up(next, &name).await?;
                 self.consensus.transfer_leadership(next).await
@@ -178,7 +179,7 @@ impl Member {
         }
     }
 
-    /// The number of the member with this name that has a vote, or of the one that has none.
+    /// The ID of the voter, or of the learner, with this name.
     fn find(&self, name: &str, is_voter: bool) -> Option<u64> {
         let members = self.consensus.status().members;
         let found = members.iter().find(|other| other.name == name && other.is_voter == is_voter);
@@ -191,7 +192,7 @@ impl Member {
         self.consensus.successor(|id| eligible.contains(&id))
     }
 
-    /// Whether a member may lead, as far as its disk and its clock are concerned.
+    /// Whether a node may lead: it is available, has free space, and has no clock skew.
     fn is_eligible(&self, id: u64) -> bool {
         let gossip = self.links.peer_table.get(id).and_then(|peer| peer.gossip);
         let is_available = gossip.is_none_or(|(info, _)| info.unavailable_reason.is_empty());
@@ -210,7 +211,7 @@ impl Member {
         }
     }
 
-    /// Why a member takes no records because of its disk, as it last said.
+    /// Whether a node's disk is nearly full, according to its last gossip.
     pub(crate) fn disk_rejection(&self, id: u64) -> Option<ServiceError> {
         if id == self.id() {
             return self.disk.rejection();
@@ -223,21 +224,21 @@ impl Member {
         })
     }
 
-    /// Lets another member lead that is fit for it, if this one leads and there is one.
+    /// Transfers leadership, if this node is the leader and another voter is eligible.
     pub(crate) async fn transfer_to_eligible(&self) {
         if self.successor().is_some_and(|successor| self.is_eligible(successor)) {
             self.transfer_leadership().await;
         }
     }
 
-    /// Lets another member lead, if this one does and there is another one.
+    /// Transfers leadership, if this node is the leader and another voter responds.
     pub(crate) async fn transfer_leadership(&self) {
         if self.consensus.leader() != Some(self.id()) {
             return;
         }
         let Some(successor) = self.successor() else { return };
         if let Err(error) = self.consensus.transfer_leadership(successor).await {
-            tracing::warn!(%error, "leadership wasn't handed on");
+            tracing::warn!(%error, "the leadership transfer failed");
             return;
         }
         let mut changes = self.consensus.changes();
@@ -247,7 +248,9 @@ impl Member {
             }
         };
         if timeout(TRANSFER_TIMEOUT, transferred).await.is_err() {
-            tracing::warn!("no other server has taken over; the others will elect one");
+            tracing::warn!(
+                "the leadership transfer timed out; the other nodes will elect a leader"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The state of a node, from before it belongs to a cluster, and how it describes itself to its peers.
+//! The state of a node, which exists before it belongs to a cluster, and the gossip that describes it.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -26,24 +26,22 @@ use crate::log::member::{Boundary, MemberLog};
 use crate::service::ServiceError;
 use crate::wire::peers::{self, NodeInfo};
 
-/// How often the members tell each other how they are.
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long another server may take to say how it is.
 const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a node shares with the calls of others.
+/// What a node's tasks and RPC handlers share.
 pub(crate) struct NodeState {
     pub(crate) config: NodeConfig,
     pub(crate) peer_table: Arc<PeerTable>,
     pub(crate) channels: Arc<Channels>,
-    /// Where consensus runs, and the connections to other servers.
+    /// Runs Raft and the peer connections.
     pub(crate) thread: TaskThread,
     member: OnceCell<Member>,
-    /// Held while this server decides to which cluster it belongs.
+    /// Held while this node adopts a cluster ID.
     deciding: Mutex<()>,
     removed: AtomicBool,
-    /// What this node keeps when it leads, once that is known.
+    /// The retention that this node applies as the leader, once known.
     pub(crate) retention: OnceLock<peers::Retention>,
     /// When this node last knew a leader, or was started.
     pub(crate) led_at: std::sync::Mutex<Instant>,
@@ -69,12 +67,12 @@ impl NodeState {
         }
     }
 
-    /// This server as a member of its cluster, if it has one.
+    /// This node as a member of its cluster, if it has one.
     pub(crate) fn member(&self) -> Option<&Member> {
         self.member.get()
     }
 
-    /// Opens the log if the directory has one that belongs to a member.
+    /// Opens the log, if the directory belongs to a cluster.
     pub(crate) async fn open_log(&self) -> Result<Option<MemberLog>, LogError> {
         let (dir, config) = (self.config.dir.clone(), self.config.log.clone());
         let opened = spawn_blocking(move || MemberLog::open_on(files(), &dir, config)).await;
@@ -84,8 +82,7 @@ impl NodeState {
         }
     }
 
-    /// Makes the directory that of a new member. Returns when that is on the device. Does nothing if it belongs to this
-    /// cluster already.
+    /// Initializes the directory for a new member of `cluster`, durably. Idempotent for the same cluster.
     pub(crate) async fn create_member(&self, cluster: u64) -> Result<&Member, LogError> {
         let _deciding = self.deciding.lock().await;
         if let Some(member) = self.member() {
@@ -101,7 +98,6 @@ impl NodeState {
         self.start_raft(log).await
     }
 
-    /// Starts consensus over the log.
     pub(crate) async fn start_raft(&self, log: MemberLog) -> Result<&Member, LogError> {
         let identity = log.identity();
         let id = random_id(&self.config.dir)?;
@@ -118,19 +114,19 @@ impl NodeState {
         let (log, thread) = (Arc::new(log), self.thread.clone());
         let started = Consensus::start(log, links.clone(), self.config.timing, thread).await;
         let consensus =
-            started.map_err(|error| failed("take part with", &self.config.dir, error))?;
+            started.map_err(|error| failed("start Raft in", &self.config.dir, error))?;
         let (disk, max_record_bytes) = (Arc::default(), self.config.log.max_record_bytes);
         let proposals = Proposals::new(&consensus, max_record_bytes, Arc::clone(&disk));
         let member = Member { consensus, links, proposals, disk, lags: Arc::default() };
         Ok(self.member.get_or_init(|| async { member }).await)
     }
 
-    /// Where this server keeps what it knows of the others.
+    /// The file with the peers' fencing state.
     pub(crate) fn peer_table_file(&self) -> PathBuf {
         self.config.dir.join("raft").join("neighbours.json")
     }
 
-    /// Whether the leader no longer counts this server among the members.
+    /// Whether the leader's membership no longer includes this node.
     pub(crate) fn is_removed(&self) -> bool {
         self.removed.load(Ordering::Relaxed)
     }
@@ -144,7 +140,7 @@ impl NodeState {
         self.led_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
     }
 
-    /// What this server says of itself.
+    /// What this node gossips about itself.
     pub(crate) fn describe(&self) -> NodeInfo {
         let config = &self.config;
         let info = NodeInfo {
@@ -200,7 +196,7 @@ impl NodeState {
         }
     }
 
-    /// Introduces this server to the one at `address`, and returns what that one says of itself.
+    /// Exchanges gossip with the node at `address`.
     pub(crate) async fn gossip_with(&self, address: &str) -> Result<NodeInfo, Status> {
         let mut client = self.channels.to(address, Lane::Heartbeat)?;
         let gossip = timeout(GOSSIP_TIMEOUT, client.meet(self.describe())).await;
@@ -213,7 +209,7 @@ impl NodeState {
         Ok(info)
     }
 
-    /// Describes a failed call for people. It names what a host name resolves to, since DNS may be stale.
+    /// Describes a failed call for the operator. It names what a host name resolves to, since DNS may be stale.
     pub(crate) async fn explain(&self, address: &str, status: &Status) -> String {
         let mut cause: &dyn Error = status;
         while let Some(source) = cause.source() {

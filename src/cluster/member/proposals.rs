@@ -1,4 +1,4 @@
-//! Batches that the leader has to decide about, from its own clients and from those of other servers.
+//! Validates the batches that reach the leader, from local clients or forwarded, and queues them for the batcher.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -13,8 +13,7 @@ use crate::cluster::raft::Consensus;
 use crate::log::TYPE_LOST;
 use crate::service::{Batch, ServiceError};
 
-/// The most bytes that the records of a batch may take together. A batch is one message to each of the other nodes, and
-/// those of every version accept twice as much.
+/// The size limit of a batch. A batch is replicated in one message, and nodes of every version accept twice as much.
 const MAX_BATCH_BYTES: u64 = 16 << 20;
 
 /// What each record adds to its batch for its frame.
@@ -23,7 +22,7 @@ const FRAME_BYTES: u64 = 64;
 /// The longest record that nodes of every version accept.
 pub(crate) const MAX_RECORD_BYTES: u64 = 8 << 20;
 
-/// The batches of a leader.
+/// The leader's queue of batches.
 #[derive(Clone)]
 pub(crate) struct Proposals {
     max_record_bytes: u64,
@@ -39,12 +38,12 @@ impl Proposals {
         Proposals { max_record_bytes, disk, waiting, pending_bytes: Arc::default() }
     }
 
-    /// The bytes of values, keys and headers in all batches whose verdict isn't known yet.
+    /// The bytes of values, keys and headers in all batches without a result yet.
     pub(crate) fn pending_bytes(&self) -> u64 {
         self.pending_bytes.load(Ordering::Relaxed)
     }
 
-    /// Proposes a batch. Batches are appended in the order of the calls. The future of the verdict needs no polling for that.
+    /// Proposes a batch. Batches are appended in call order, whether or not the returned future is polled.
     pub(crate) fn submit(
         &self,
         batch: Arc<Batch>,
@@ -52,7 +51,7 @@ impl Proposals {
         let (result, decided) = oneshot::channel();
         let proposed = self.check(&batch).map(|()| {
             let pending = PendingBytes::count(&self.pending_bytes, &batch);
-            // If there is nobody who takes it, the verdict is dropped with it.
+            // If the batcher has stopped, the result's sender is dropped with the proposal.
             let _ = self.waiting.send(Proposal { batch, result, _pending: pending });
         });
         async move {
@@ -63,7 +62,7 @@ impl Proposals {
         }
     }
 
-    /// Refuses what the log itself would refuse: there, it would be a failure of the leader.
+    /// Rejects what the log itself would reject: there, it would be a fatal storage error of the leader.
     fn check(&self, batch: &Batch) -> Result<(), ServiceError> {
         if batch.records.is_empty() {
             return Err(ServiceError::EmptyBatch);

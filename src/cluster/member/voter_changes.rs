@@ -1,7 +1,7 @@
-//! Makes sure that the voters which a change leaves can go on.
+//! Guards membership changes: the new voters must have a live quorum that has caught up.
 //!
-//! A change of the voters needs a majority of the new ones, and so does taking it back. If too few of them are there, the
-//! cluster stands still for good.
+//! Both committing a change and reverting it need a quorum of the new voters. Without one, the cluster would be stuck
+//! for good.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use super::local_member::Member;
 use crate::cluster::raft::{ChangeError, ChangeLock, Changed};
 use crate::wire::peers;
 
-/// How long the new voters may take to answer, and to get what was committed before.
+/// How long the new voters may take to respond and to catch up.
 const WAIT: Duration = Duration::from_secs(5);
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How long a change of the voters may be half done before the leader finishes it, whoever has begun it.
+/// How long a joint configuration may last before the leader finishes the change, whoever began it.
 const FINISH_WAIT: Duration = Duration::from_secs(5);
 
-/// Finishes changes of the voters whose leader has died halfway. Otherwise the loss of one more server might stop a cluster
-/// that seems to have a majority. Never ends.
+/// Finishes membership changes whose leader died in joint consensus. Otherwise the loss of one more node might stop a
+/// cluster that seems to have a quorum. Runs forever.
 pub(crate) async fn finish_changes(member: Member) {
     let mut half_done = None;
     loop {
@@ -31,14 +31,15 @@ pub(crate) async fn finish_changes(member: Member) {
             && member.consensus.leader() == Some(member.id())
             && let Err(reason) = member.consensus.begin_change().await
         {
-            tracing::warn!("a change of the voters is still half done: {reason}");
+            tracing::warn!("a membership change is still half done: {reason}");
         }
     }
 }
 
 impl Member {
-    /// Waits until a member has answered, and has what was committed before. For one that is to lead: openraft takes no
-    /// transfer back, and if that one declined, nobody would lead for some seconds.
+    /// Waits until a node has responded, and has everything that was committed before the call. A leadership transfer
+    /// needs this: openraft can't cancel one, and a target that declined would leave the cluster leaderless for
+    /// seconds.
     pub(crate) async fn wait_until_caught_up(&self, id: u64, name: &str) -> Changed {
         let (begun, end) = (Instant::now(), self.consensus.committed_end());
         self.consensus.trigger_heartbeat().await;
@@ -54,15 +55,15 @@ impl Member {
         Ok(())
     }
 
-    /// Why a member can't vote or lead yet.
+    /// Why a node can't vote or lead yet.
     fn unready(&self, id: u64, name: &str) -> String {
         match self.consensus.is_responsive(id) {
-            true => format!("{name} doesn't have the whole log yet: try again later"),
-            false => format!("{name} doesn't answer: start it first"),
+            true => format!("{name} hasn't caught up yet: retry later"),
+            false => format!("{name} doesn't respond: start it first"),
         }
     }
 
-    /// Lets a member vote, and another one no longer, if a majority is there afterwards, the new voter included.
+    /// Promotes `added` and removes `removed`, if a quorum of the resulting voters is ready, including the new one.
     pub(crate) async fn change_voters(
         &self,
         lock: &ChangeLock,
@@ -76,7 +77,7 @@ impl Member {
         let voters: Vec<peers::Member> = members.filter(votes).collect();
         let (begun, end) = (Instant::now(), self.consensus.committed_end());
         self.consensus.trigger_heartbeat().await;
-        // Without voters, or without leading, there is a better reason to refuse.
+        // Without voters, or on a deposed leader, the error comes from below.
         while !voters.is_empty() && self.consensus.leader() == Some(self.id()) {
             let ready = self.consensus.ready_members(begun, end);
             let is_missing = |voter: &&peers::Member| !ready.contains(&voter.id);
@@ -90,7 +91,7 @@ impl Member {
                 return Err(ChangeError::Rejected(match new {
                     Some(new) => self.unready(new.id, &new.name),
                     None => format!(
-                        "{quorum} of {} would have to run, but {} doesn't answer or lacks a part of the log: mend or \
+                        "{quorum} of {} would have to run, but {} doesn't respond or hasn't caught up: fix or \
                          remove that first",
                         names(&voters),
                         names(missing.iter().copied())
@@ -99,7 +100,7 @@ impl Member {
             }
             sleep(CHECK_INTERVAL).await;
         }
-        // A leader that has lost its majority meanwhile would write down a change that may never be finished.
+        // A leader that has lost its quorum meanwhile would append a change that may never finish.
         match self.consensus.leader() {
             Some(leader) if leader == self.id() => {
                 self.consensus.change_voters(lock, added, removed).await

@@ -1,4 +1,4 @@
-//! Connections to the other servers of a cluster.
+//! The connections to peers.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,32 +21,32 @@ use crate::wire::peers::peers_client::PeersClient;
 /// How long connecting to one address may take, the handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How often a connection is tried that says nothing, and how long the answer may take.
+/// The interval and the timeout of HTTP/2 pings on an idle connection.
 pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The bytes that may be under way on a connection, and for one call of it.
+/// The flow control window, for a connection and for each stream.
 pub(crate) const WINDOW_BYTES: u32 = 8 << 20;
 
 /// The longest message. The longest batch takes about half of it.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 32 << 20;
 
-/// What a connection is for. Each server has one connection for each, so that heartbeats never wait for records.
+/// What a connection is for. Each peer gets one for each lane, so that heartbeats never queue behind records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Lane {
-    /// Heartbeats, votes, and what servers tell each other about themselves.
+    /// Heartbeats, votes and gossip.
     Heartbeat,
-    /// The entries of the log.
+    /// Log replication.
     Entries,
-    /// Requests of clients for the leader.
+    /// Client requests that are forwarded to the leader.
     Clients,
 }
 
-/// The connections, which are made when they are needed, and again after they broke.
+/// Connections that are opened on demand, and reopened after a failure.
 #[derive(Debug)]
 pub(crate) struct Channels {
     tls: Option<Arc<ClientTls>>,
-    /// Where they run, whoever needs them.
+    /// Runs all connections, whichever task opens them.
     runtime: Handle,
     open: Mutex<HashMap<(String, Lane), Channel>>,
 }
@@ -56,7 +56,7 @@ impl Channels {
         Channels { tls, runtime, open: Mutex::default() }
     }
 
-    /// The methods of the server at `address`.
+    /// An RPC client for the node at `address`.
     pub(crate) fn to(&self, address: &str, lane: Lane) -> Result<PeersClient<Channel>, Status> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         let channel = match open.get(&(address.to_owned(), lane)) {

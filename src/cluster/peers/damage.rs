@@ -1,4 +1,4 @@
-//! Damage that a server meets while it runs: the others have the same records, so it gives out theirs.
+//! Tracks damage that this node finds in its log while it runs. It then serves its peers' copies.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -6,14 +6,14 @@ use rustix::io::Errno;
 
 use crate::log::LogError;
 
-/// The first damage that this server has met since its start.
+/// The first damage that this node has found since it started.
 #[derive(Debug, Default)]
 pub(crate) struct Damage(Mutex<Option<String>>);
 
 impl Damage {
-    /// Reports that something couldn't be read, if that is damage, and none is known yet.
+    /// Records and logs a failed read, if it is the first one that means damage.
     pub(crate) fn note(&self, damage: &LogError) {
-        // Other calls fail for want of files or memory, which passes.
+        // Other I/O errors, such as running out of files or memory, are transient.
         if let LogError::Io { source, .. } = damage
             && source.raw_os_error() != Some(Errno::IO.raw_os_error())
         {
@@ -32,7 +32,7 @@ impl Damage {
     }
 }
 
-/// Whether another server may be able to read what this one can't.
+/// Whether a peer may be able to read what this node can't.
 pub(crate) const fn is_local_failure(error: &LogError) -> bool {
     matches!(error, LogError::Corrupt(_) | LogError::Io { .. } | LogError::EntryMissing { .. })
 }

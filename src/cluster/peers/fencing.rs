@@ -1,8 +1,7 @@
-//! Why a server is distrusted, and what makes that known.
+//! Fencing: detects a peer whose disk was restored from a backup, copied, or has lost entries.
 //!
-//! A server whose disk comes from a backup has forgotten votes and records that it had promised to keep. It would count
-//! towards majorities all the same, so the others don't count on it any more. What makes it known is kept in a file, since
-//! the others may be started again, too.
+//! Such a node has forgotten votes and entries that it had acknowledged, so it must not count towards a quorum. The
+//! evidence (incarnations and acknowledged indexes) is persisted, since this node may restart, too.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,22 +13,22 @@ use crate::cluster::runtime::machine::files;
 use crate::log::fs::Access;
 use crate::wire::peers::{self, Fence};
 
-/// What is kept of a server.
+/// What is persisted about a peer. The serialized names are part of the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FencingState {
     #[serde(rename = "start")]
     incarnation: Incarnation,
-    /// Those before it, the last one first. A server whose disk is old draws a new id, so what has one of these is late, or
-    /// comes from a server that runs beside a copy of its disk.
+    /// The previous incarnations, newest first. A restored disk gets a new random ID, so a message with one of these is
+    /// delayed, or comes from a node that runs beside a copy of its disk.
     #[serde(default)]
     earlier: [Incarnation; 4],
-    /// The end of the committed entries that it has acknowledged: one more than the last index.
+    /// One past the last committed index that it has acknowledged.
     acknowledged: u64,
     #[serde(rename = "distrust")]
     fence_reason: Option<FenceReason>,
 }
 
-/// A start of a server. Numbers that are equal come from copies of one disk if the ids differ.
+/// One run of a node. The same number with different IDs means two copies of one disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Incarnation {
     number: u64,
@@ -43,7 +42,7 @@ impl From<Option<peers::Incarnation>> for Incarnation {
     }
 }
 
-/// Why a server is distrusted.
+/// Why a node is fenced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum FenceReason {
@@ -76,7 +75,7 @@ impl FenceReason {
 }
 
 impl FencingState {
-    /// Whether this is its last start, or a new one.
+    /// Whether this is the peer's current incarnation. A newer one becomes the current one.
     pub(crate) fn accepts(&mut self, incarnation: Incarnation) -> bool {
         if incarnation.number > self.incarnation.number {
             self.earlier.rotate_right(1);
@@ -89,17 +88,17 @@ impl FencingState {
         self.incarnation == incarnation
     }
 
-    /// Whether this is a start before the last one.
+    /// Whether this is a known previous incarnation.
     pub(crate) fn is_earlier(&self, incarnation: Incarnation) -> bool {
         incarnation.number > 0 && self.earlier.contains(&incarnation)
     }
 
-    /// Whether the last start has the number of this one.
+    /// Whether the current incarnation has the same number.
     pub(crate) fn is_last_number(&self, incarnation: Incarnation) -> bool {
         self.incarnation.number == incarnation.number
     }
 
-    /// Notes that the server has all committed entries below `end`.
+    /// Records that the peer has all committed entries below `end`.
     pub(crate) fn acknowledge(&mut self, end: u64) {
         self.acknowledged = self.acknowledged.max(end);
     }
@@ -108,7 +107,7 @@ impl FencingState {
         index < self.acknowledged
     }
 
-    /// Why the server is distrusted, if it is.
+    /// Why the peer is fenced, if it is.
     pub(crate) fn fence_reason(&self) -> Option<&'static str> {
         self.fence_reason.map(FenceReason::reason)
     }
@@ -130,7 +129,7 @@ impl FencingState {
     }
 }
 
-/// Reads what an earlier run has kept, by the numbers of the servers.
+/// Reads the persisted state, by node ID.
 pub(crate) fn read(file: &Path) -> BTreeMap<u64, FencingState> {
     let fencing = match read_all(file) {
         Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from),
@@ -139,13 +138,13 @@ pub(crate) fn read(file: &Path) -> BTreeMap<u64, FencingState> {
     };
     fencing.unwrap_or_else(|error| {
         let file = file.display();
-        tracing::warn!(%error, "{file} can't be read: old disks of other servers may go unnoticed");
+        tracing::warn!(%error, "{file} can't be read: restored disks of other nodes may go unnoticed");
         BTreeMap::new()
     })
 }
 
-/// Writes the file as a whole. It isn't synced, which would hold up appends each second: after a crash of the system it may
-/// be an older one, or empty, and then an old disk may go unnoticed.
+/// Replaces the file by a rename. There is no fsync, which would stall appends each second: after a power loss the file
+/// may be stale or empty, and a restored disk may then go unnoticed.
 pub(crate) fn replace(file: &Path, facts: &BTreeMap<u64, FencingState>) -> io::Result<()> {
     let (files, new) = (files(), file.with_extension("new"));
     match files.remove_file(&new) {

@@ -1,15 +1,15 @@
-//! The name of a server, and the address of its port for the others.
+//! A node's name and peer address, and their parsers.
 
 use std::fmt;
 
 use crate::wire::peers::Member;
 
-/// A server of a cluster, as the others know it.
+/// A node of a cluster, as its peers know it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Peer {
-    /// Its name, which no other server of the cluster has.
+    /// Its name, unique in the cluster.
     pub name: String,
-    /// `HOST:PORT` of its port for peers. The host is looked up for each connection.
+    /// `HOST:PORT` of its peer port. The host is resolved for each connection.
     pub address: String,
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for Peer {
     }
 }
 
-/// Parses the name of a server: a host name works, and so does anything like it.
+/// Parses a node's name. Any host name is valid.
 ///
 /// # Errors
 /// What is wrong with the name.
@@ -41,7 +41,7 @@ pub fn parse_name(name: &str) -> Result<String, String> {
     let is_of_a_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
     if name.is_empty() || name.len() > MAX_BYTES || !name.bytes().all(is_of_a_name) {
         return Err(format!(
-            "`{name}` can't be a server's name: use letters, digits, `-`, `.` and `_`, such as log-a"
+            "`{name}` can't be a node's name: use letters, digits, `-`, `.` and `_`, such as log-a"
         ));
     }
     Ok(name.to_owned())

@@ -1,4 +1,4 @@
-//! What a server knows of the others: what they said of themselves, when they were heard of, and whether they are trusted.
+//! The peer table: each peer's last gossip, its liveness, and whether it is fenced.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -12,24 +12,24 @@ use super::protocol::{INCOMPATIBLE, is_compatible};
 use crate::log::Offset;
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 
-/// How long after its last word a server surely still runs. The members talk to each other each second.
+/// How long gossip counts as proof that its sender runs. Nodes gossip each second.
 pub(crate) const GOSSIP_MAX_AGE: Duration = Duration::from_secs(3);
 
-/// How long the last messages of a server that has stopped may be under way. Who still speaks after that runs beside a copy
-/// of its disk.
+/// How long the last messages of a stopped incarnation may be in flight. One that still sends after that runs beside a
+/// copy of its disk.
 const MAX_MESSAGE_DELAY: Duration = Duration::from_secs(60);
 
 /// How many round trips are kept for each peer. The shortest counts, so that a busy moment doesn't.
 const N_ROUND_TRIPS: usize = 5;
 
-/// All servers that this one has met, by their numbers.
+/// All nodes that this one has had contact with, by node ID.
 #[derive(Debug, Default)]
 pub(crate) struct PeerTable {
     all: Mutex<BTreeMap<u64, PeerState>>,
     saved: Mutex<Saved>,
 }
 
-/// What the file has, and whether it can be written.
+/// What the file holds, and whether it can be written.
 #[derive(Debug, Default)]
 struct Saved {
     facts: BTreeMap<u64, FencingState>,
@@ -37,16 +37,16 @@ struct Saved {
     has_warned: bool,
 }
 
-/// Another server.
+/// What is known of one peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeerState {
-    /// What it last said of itself, and when.
+    /// Its last gossip, and when that arrived.
     pub(crate) gossip: Option<(NodeInfo, Instant)>,
-    /// When it last called this server, or answered it.
+    /// When it last sent a request or a response.
     last_contact: Option<Instant>,
-    /// When it last sent entries, or said that it leads.
+    /// When it last sent entries or a heartbeat.
     led: Option<Instant>,
-    /// When it was noticed that it had been started again.
+    /// When its current incarnation was first seen.
     restarted_at: Option<Instant>,
     /// The last failure of this node's calls to it, and when they began to fail. Its own calls may still arrive.
     failure: Option<(CallFailure, Instant)>,
@@ -57,7 +57,7 @@ pub(crate) struct PeerState {
 /// Why a call didn't reach a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CallFailure {
-    /// For people.
+    /// Human-readable.
     pub(crate) error: String,
     /// Whether a node of another cluster has responded at its address.
     pub(crate) is_other_cluster: bool,
@@ -75,7 +75,7 @@ impl PeerState {
         self.round_trips.iter().min().copied().filter(|_| has_enough)
     }
 
-    /// Whether a message comes from the last start of the server, which may be a new one.
+    /// Whether a message comes from the peer's current incarnation, which may be a new one.
     fn accepts(&mut self, incarnation: Incarnation) -> bool {
         let is_new = !self.fencing.is_last(incarnation);
         let is_accepted = self.fencing.accepts(incarnation);
@@ -85,12 +85,12 @@ impl PeerState {
         is_accepted
     }
 
-    /// Why it is distrusted, if it is.
+    /// Why it is fenced, if it is.
     pub(crate) fn fence_reason(&self) -> Option<&'static str> {
         self.fencing.fence_reason()
     }
 
-    /// Why nothing goes between it and this server, if nothing does.
+    /// Why traffic with it is blocked, if it is: it is fenced, or its version is incompatible.
     pub(crate) fn block_reason(&self) -> Option<&'static str> {
         let is_incompatible = || {
             let gossip = self.gossip.as_ref().map(|(gossip, _)| gossip);
@@ -107,7 +107,7 @@ impl PeerTable {
         self.all.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes what a server says of itself.
+    /// Records a peer's gossip. Fences the peer if its incarnation is stale, and adopts the fences that it reports.
     pub(crate) fn note_gossip(&self, info: NodeInfo) {
         if info.id == 0 {
             return;
@@ -117,7 +117,7 @@ impl PeerTable {
         let incarnation = Incarnation::from(info.incarnation);
         if !peer.accepts(incarnation) {
             let gossip = peer.gossip.as_ref().map(|(gossip, _)| gossip);
-            // What it said before it was started again may arrive late.
+            // Gossip from before a restart may arrive late.
             let is_late = |gossip: &NodeInfo| {
                 !peer.fencing.is_last(gossip.incarnation.into()) || info.time_us < gossip.time_us
             };
@@ -174,30 +174,30 @@ impl PeerTable {
         })
     }
 
-    /// Notes that a member has just answered this server.
+    /// Records a response from a peer.
     pub(crate) fn note_response(&self, id: u64) {
         self.all_locked().entry(id).or_default().last_contact = Some(Instant::now());
     }
 
-    /// Notes that a member has just sent entries, or said that it leads.
+    /// Records entries or a heartbeat from a leader.
     pub(crate) fn follow(&self, id: u64) {
         let mut all = self.all_locked();
         let peer = all.entry(id).or_default();
         (peer.last_contact, peer.led) = (Some(Instant::now()), Some(Instant::now()));
     }
 
-    /// Whether a member has said within this time that it leads. One that was started again may have forgotten that.
+    /// Whether a peer has acted as the leader within this time. One that has restarted may no longer be the leader.
     pub(crate) fn has_led(&self, id: u64, within: Duration) -> bool {
         let led = self.all_locked().get(&id).and_then(|peer| peer.led);
         led.is_some_and(|at| at.elapsed() <= within)
     }
 
-    /// How long ago a server was last heard of; `None` if it never was since this one was started.
+    /// The time since the last contact with a peer; `None` if there was none since this node started.
     pub(crate) fn silence(&self, id: u64) -> Option<Duration> {
         Some(self.all_locked().get(&id)?.last_contact?.elapsed())
     }
 
-    /// Whether a member was heard of within this time, and counts towards majorities.
+    /// Whether a peer was in contact within this time, and counts towards a quorum.
     pub(crate) fn is_available(&self, id: u64, within: Duration) -> bool {
         let all = self.all_locked();
         let Some(peer) = all.get(&id) else { return false };
@@ -207,13 +207,14 @@ impl PeerTable {
         !is_silent && !has_failed && peer.outage().is_none() && peer.block_reason().is_none()
     }
 
-    /// The offset after the last committed record of a server, as it last told it.
+    /// The offset after a peer's last committed record, according to its gossip.
     pub(crate) fn next_offset(&self, id: u64) -> Option<Offset> {
         let all = self.all_locked();
         all.get(&id)?.gossip.as_ref().map(|(info, _)| Offset(info.next_offset))
     }
 
-    /// Whether a message comes from the last start of a server. If not, its disk is old, or the message is late.
+    /// Whether a message comes from a peer's current incarnation. If not, the message is delayed, or the disk was
+    /// restored.
     pub(crate) fn accept_incarnation(
         &self,
         id: u64,
@@ -222,21 +223,21 @@ impl PeerTable {
         self.all_locked().entry(id).or_default().accepts(Incarnation::from(incarnation))
     }
 
-    /// The address that a server has told.
+    /// The address that a peer has gossiped.
     pub(crate) fn address(&self, id: u64) -> Option<String> {
         let all = self.all_locked();
         let (info, _) = all.get(&id)?.gossip.as_ref()?;
         Some(info.peer_address.clone()).filter(|address| !address.is_empty())
     }
 
-    /// What the servers that this one has met within this time have last said of themselves.
+    /// The last gossip of each peer, if it is no older than `within`.
     pub(crate) fn recent_gossip(&self, within: Duration) -> Vec<NodeInfo> {
         let all = self.all_locked();
         let gossip = all.values().filter_map(|peer| peer.gossip.as_ref());
         gossip.filter(|(_, at)| at.elapsed() <= within).map(|(info, _)| info.clone()).collect()
     }
 
-    /// The time of a server's clock now, if it has just told it.
+    /// A peer's current clock, extrapolated from recent gossip.
     pub(crate) fn time_us(&self, id: u64) -> Option<u64> {
         let all = self.all_locked();
         let (info, at) = all.get(&id)?.gossip.as_ref()?;
@@ -244,40 +245,39 @@ impl PeerTable {
         info.time_us.checked_add(u64::try_from(elapsed.as_micros()).ok()?)
     }
 
-    /// Whether a server surely runs.
+    /// Whether a peer is certain to be running.
     pub(crate) fn has_recent_gossip(&self, id: u64) -> bool {
         let all = self.all_locked();
         let gossip = all.get(&id).and_then(|peer| peer.gossip.as_ref());
         gossip.is_some_and(|(_, at)| at.elapsed() < GOSSIP_MAX_AGE)
     }
 
-    /// The numbers of all servers that this one has met.
     pub(crate) fn ids(&self) -> Vec<u64> {
         self.all_locked().keys().copied().collect()
     }
 
-    /// Why nothing goes between a server and this one, if nothing does.
+    /// Why traffic with a peer is blocked, if it is.
     pub(crate) fn block_reason(&self, id: u64) -> Option<&'static str> {
         self.all_locked().get(&id)?.block_reason()
     }
 
-    /// Whether a server has broken a promise, so that it has to be replaced.
+    /// Whether a node is fenced, so that it has to be replaced.
     pub(crate) fn is_fenced(&self, id: u64) -> bool {
         self.all_locked().get(&id).is_some_and(|peer| peer.fence_reason().is_some())
     }
 
-    /// Why nothing goes between two nodes, if nothing does: either may be fenced.
+    /// Why traffic between two nodes is blocked, if it is: either may be fenced.
     pub(crate) fn block_reason_between(&self, one: u64, other: u64) -> Option<&'static str> {
         self.block_reason(one).or_else(|| self.block_reason(other))
     }
 
-    /// Notes that a server has all committed entries below `end`.
+    /// Records that a peer has all committed entries below `end`.
     pub(crate) fn acknowledge(&self, id: u64, end: u64) {
         let mut all = self.all_locked();
         all.entry(id).or_default().fencing.acknowledge(end);
     }
 
-    /// Notes that a server doesn't have the entry `index`. Returns whether it had acknowledged it.
+    /// Records that a peer lacks the entry `index`. If it had acknowledged that entry, fences it and returns `true`.
     pub(crate) fn note_missing(&self, id: u64, index: u64) -> bool {
         let mut all = self.all_locked();
         let peer = all.entry(id).or_default();
@@ -294,7 +294,7 @@ impl PeerTable {
         self.all_locked().get(&id).cloned()
     }
 
-    /// Reads what an earlier run has kept.
+    /// Loads the persisted fencing state.
     pub(crate) fn load(&self, file: &Path) {
         let fencing = fencing::read(file);
         let peer = |(id, fencing): (&u64, &FencingState)| {
@@ -304,7 +304,7 @@ impl PeerTable {
         self.saved.lock().unwrap_or_else(PoisonError::into_inner).facts = fencing;
     }
 
-    /// Keeps what has changed, for the next run. What can't be written is kept by a later call. Blocks on the disk.
+    /// Persists the fencing state if it has changed. After a failure, the next call retries. Blocks on the disk.
     pub(crate) fn save(&self, file: &Path) {
         let all = self.all_locked().clone();
         let facts: BTreeMap<u64, FencingState> =
@@ -318,7 +318,7 @@ impl PeerTable {
             Err(_) if saved.has_warned => {}
             Err(error) => {
                 saved.has_warned = true;
-                tracing::warn!(%error, "can't write {}; trying again each second", file.display());
+                tracing::warn!(%error, "can't write {}; retrying each second", file.display());
             }
         }
     }

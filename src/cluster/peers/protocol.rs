@@ -1,16 +1,15 @@
-//! Which versions of what servers say to each other this one understands, so that a cluster can be upgraded server by
-//! server.
+//! The versions of the peer protocol that this node supports, for rolling upgrades.
 
 use std::ops::RangeInclusive;
 
-/// A change of the messages or of the entries that an older server wouldn't understand needs a new version.
+/// A change of the messages or entries that an older node wouldn't understand needs a new version.
 pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=1;
 
-/// Why nothing goes between two servers whose versions have nothing in common.
+/// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str =
     "its version of proglog and the one here don't understand each other: upgrade the older one";
 
-/// Whether this server understands a version of those from `lowest` to `highest`. Who names none understands the first.
+/// Whether this node supports a version in `lowest..=highest`. A peer that names none supports version 1.
 pub(crate) fn is_compatible(lowest: u32, highest: u32) -> bool {
     lowest <= *PROTOCOLS.end() && highest.max(1) >= *PROTOCOLS.start()
 }

@@ -30,35 +30,35 @@ use crate::log::member::{Control, MemberLog};
 use crate::log::{LogError, Offset};
 use crate::service::Batch;
 
-/// How long to wait for a majority to decide about the members or the lowest offset. It may never be there.
+/// How long to wait for the commit of a membership change or a truncation. There may never be a quorum.
 pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a proposal has no outcome.
 #[derive(Clone, Debug)]
 pub(crate) enum ProposeError {
-    /// It is in no log, since this server doesn't lead.
+    /// It is in no log, since this node isn't the leader.
     NotLeader,
     /// It may be committed, now or later.
     Unknown,
 }
 
-/// A member of a cluster that runs. Cheap to clone.
+/// A running Raft node. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Consensus {
     pub(crate) raft: Raft<Types, StateMachine>,
     pub(crate) log: SharedLog,
     pub(crate) peer_table: Arc<PeerTable>,
-    /// How long a leader may be without an answer of a majority, and how long it may say nothing to this member.
+    /// How long a leader may go without a response from a quorum, and a follower without a message from its leader.
     pub(crate) leader_timeout: Duration,
     thread: TaskThread,
     pub(crate) quorum: CheckQuorum,
     reads: PendingReads,
-    /// Held during a change of the members.
+    /// Held during a membership change.
     pub(crate) changing: Arc<Mutex<()>>,
 }
 
 impl Consensus {
-    /// Starts the member to which the log belongs. Its tasks run on `thread`.
+    /// Starts Raft over the log. Its tasks run on `thread`.
     pub(crate) async fn start(
         member: Arc<MemberLog>,
         links: Links,
@@ -72,7 +72,7 @@ impl Consensus {
         let (peer_table, reads) = (Arc::clone(&links.peer_table), links.reads.clone());
         let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
-        // openraft starts its tasks where it is started itself.
+        // openraft spawns its tasks on the runtime that creates it.
         let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
         let (raft, leader_timeout) = (raft.map_err(stopped)?, 2 * timing.election);
         log.watch_metrics(raft.server_metrics());
@@ -87,14 +87,13 @@ impl Consensus {
             reads,
             changing: Arc::default(),
         };
-        // Once openraft answers, its metrics have the members.
+        // Once openraft responds, its metrics have the membership.
         consensus.raft.is_initialized().await.map_err(stopped)?;
         consensus.lead_if_alone().await;
         Ok(consensus)
     }
 
-    /// Runs a task on the thread of this member's consensus. It must never block. The
-    /// task isn't interrupted for others while it has something to do.
+    /// Spawns a task on the Raft thread. It must never block, and is exempt from tokio's cooperative yielding.
     pub(crate) fn spawn<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
@@ -102,15 +101,14 @@ impl Consensus {
         self.thread.spawn(tokio::task::unconstrained(task))
     }
 
-    /// Doesn't let the only voter wait for others.
+    /// A sole voter needn't wait for the election timeout.
     async fn lead_if_alone(&self) {
         if self.log.is_sole_voter() {
             let _ = self.raft.trigger().elect(false).await;
         }
     }
 
-    /// Begins a cluster with these voters. All other members must have promised to belong to it. Does nothing if it has
-    /// begun already.
+    /// Bootstraps a cluster with these voters, all of which must have promised to join it. Idempotent.
     pub(crate) async fn bootstrap(&self, voters: BTreeMap<u64, Peer>) -> io::Result<()> {
         match self.raft.initialize(voters).await {
             Ok(()) | Err(RaftError::APIError(_)) => Ok(()),
@@ -122,18 +120,17 @@ impl Consensus {
         &self.log.member
     }
 
-    /// How far users see the log, and notices of each change.
+    /// Watches how far the log is visible to clients.
     pub(crate) fn visible(&self) -> watch::Receiver<Visible> {
         self.log.visible()
     }
 
-    /// The number of this member.
+    /// This node's ID.
     pub(crate) fn id(&self) -> u64 {
         *self.raft.node_id()
     }
 
-    /// Hands over batches that become one entry, and returns the future of its outcome. Entries are appended in the order of
-    /// the calls.
+    /// Proposes batches as one entry, and returns the future of its outcome. Entries are appended in call order.
     pub(crate) async fn propose(
         &self,
         batches: Vec<Arc<Batch>>,
@@ -142,7 +139,7 @@ impl Consensus {
         self.write(Data::Proposal(batches)).await
     }
 
-    /// Removes what lies below an offset, on all members.
+    /// Raises the log start offset on all nodes.
     pub(crate) async fn raise_log_start(&self, offset: Offset) -> Result<(), ProposeError> {
         let decided = async { self.write(Data::Control(Control::Floor(offset))).await?.await };
         timeout(COMMIT_TIMEOUT, decided).await.map_err(|_| ProposeError::Unknown)?.map(drop)
@@ -165,8 +162,8 @@ impl Consensus {
         })
     }
 
-    /// The index up to which entries were committed when this was called. Only the leader knows it, after a majority has
-    /// confirmed that it leads.
+    /// The read index: it covers everything that was committed before the call. Only the leader returns one, after a
+    /// quorum has confirmed its leadership.
     pub(crate) async fn read_index(&self) -> Result<u64, ProposeError> {
         if let Some(index) = self.log.commit_index_if_alone() {
             return Ok(index);
@@ -176,7 +173,7 @@ impl Consensus {
         asked.map(|read| read.read_log_id().index()).map_err(|_| ProposeError::NotLeader)
     }
 
-    /// Lets the log of this member begin after a committed entry. openraft keeps what it still has to send to others.
+    /// Compacts this node's log up to a committed entry. openraft keeps the entries that it is still replicating.
     pub(crate) async fn purge(&self, index: u64) -> io::Result<()> {
         let is_applied = |metrics: &RaftMetrics<Types>| {
             metrics.last_applied.is_some_and(|applied| applied.index >= index)
@@ -190,17 +187,17 @@ impl Consensus {
             metrics.snapshot.is_some_and(|boundary| boundary.index >= index)
         };
         let built =
-            self.raft.wait(Some(COMMIT_TIMEOUT)).metrics(is_built, "the boundary is known").await;
+            self.raft.wait(Some(COMMIT_TIMEOUT)).metrics(is_built, "the snapshot is built").await;
         built.map_err(io::Error::other)?;
         self.log.plan_purge(index);
         trigger.purge_log(index).await.map_err(stopped)
     }
 
-    /// Stops to take part, and closes the log.
+    /// Shuts Raft down, and closes the log.
     pub(crate) async fn close(&self) -> Result<(), LogError> {
         self.log.disk_full.abort();
         if let Err(error) = self.raft.shutdown().await {
-            tracing::error!(%error, "consensus ended badly");
+            tracing::error!(%error, "Raft didn't shut down cleanly");
         }
         let member = Arc::clone(&self.log.member);
         match spawn_blocking(move || member.close()).await {
@@ -209,7 +206,7 @@ impl Consensus {
         }
     }
 
-    /// Stops to take part, and leaves the log as it is.
+    /// Shuts Raft down without closing the log.
     pub(crate) fn abort(&self) {
         self.log.disk_full.abort();
         let raft = self.raft.clone();

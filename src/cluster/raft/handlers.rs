@@ -1,4 +1,4 @@
-//! What a member answers to the others. Each question may change its term or its log.
+//! Handles incoming Raft RPCs: AppendEntries, votes, snapshot installation and leadership transfer.
 
 use std::fmt::Display;
 use std::future::ready;
@@ -14,7 +14,7 @@ use super::types::cause_of;
 use super::{Consensus, messages};
 use crate::wire::peers;
 
-/// How many answers may wait to be sent.
+/// How many responses may wait to be sent.
 const MAX_RESPONSES: usize = 16;
 
 impl Consensus {
@@ -26,7 +26,7 @@ impl Consensus {
         appended.map(messages::from_appended).map_err(stopped)
     }
 
-    /// The same for a stream of messages. The answers end with the first message that can't be taken, and say why.
+    /// Pipelined `append_entries`. The first rejected request ends the responses, with its error.
     pub(crate) fn append_all(
         &self,
         requests: impl Stream<Item = Result<peers::AppendEntriesRequest, Status>> + Send + 'static,
@@ -73,13 +73,13 @@ impl Consensus {
     ) -> Result<peers::RaftVote, Status> {
         let vote = messages::to_vote(request.vote)?;
         let snapshot = messages::snapshot(messages::to_snapshot(request)).map_err(|error| {
-            Status::invalid_argument(format!("the boundary can't be installed: {error}"))
+            Status::invalid_argument(format!("the snapshot can't be installed: {error}"))
         })?;
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         installed.map(|response| messages::from_vote(&response.vote)).map_err(stopped)
     }
 
-    /// Committed entries for a member that can't read its own.
+    /// Committed entries for a peer whose own copy is damaged.
     pub(crate) async fn committed_entries(
         &self,
         range: Range<u64>,

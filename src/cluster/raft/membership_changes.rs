@@ -1,4 +1,4 @@
-//! Changes of who belongs to the cluster, who votes, and who leads.
+//! Membership changes (joint consensus) and leadership transfer, by openraft.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -15,21 +15,20 @@ use super::consensus::{COMMIT_TIMEOUT, Consensus};
 use super::types::Types;
 use crate::cluster::peers::peer::Peer;
 
-/// What a person is told whose request reached a server that has failed.
-const UNAVAILABLE: &str =
-    "this server takes no part any more: look at its log, and ask another one";
+/// The error of a request to a node whose Raft has stopped.
+const UNAVAILABLE: &str = "this node is unavailable: see its log, and ask another node";
 
 /// How long a change waits for another one.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-const IN_PROGRESS: &str = "another change is still under way: try again shortly";
+const IN_PROGRESS: &str = "another change is still in progress: retry shortly";
 
 /// The result of a membership change or a leadership transfer.
 pub(crate) type Changed = Result<(), ChangeError>;
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum ChangeError {
-    /// The reason is for people.
+    /// The reason is human-readable.
     #[error("{0}")]
     Rejected(String),
     /// The node doesn't lead, or has stopped leading. The next leader may still commit the change.
@@ -49,16 +48,15 @@ impl From<&str> for ChangeError {
     }
 }
 
-/// The right to change who belongs to the cluster and who votes. One change at a time has it, so that what was found out
-/// about the members still holds when they are changed.
+/// Serializes membership changes, so that their preconditions still hold when they are proposed.
 #[derive(Clone, Debug)]
 pub(crate) struct ChangeLock(
     #[expect(dead_code, reason = "it only has to be held")] Arc<OwnedMutexGuard<()>>,
 );
 
 impl Consensus {
-    /// Waits until no other change is under way. Finishes one that an earlier leader has left half done: otherwise, a voter
-    /// that it removes would stay as a member without a vote.
+    /// Waits until no other change is in progress. Finishes one that an earlier leader left in joint consensus:
+    /// otherwise, a voter that it removes would stay as a learner.
     pub(crate) async fn begin_change(&self) -> Result<ChangeLock, ChangeError> {
         let lock = timeout(LOCK_TIMEOUT, Arc::clone(&self.changing).lock_owned()).await;
         let lock = ChangeLock(Arc::new(lock.map_err(|_| IN_PROGRESS.to_owned())?));
@@ -72,8 +70,8 @@ impl Consensus {
         Ok(lock)
     }
 
-    /// Waits until this leader has committed an entry of its term. Before that, another node may hold a membership change
-    /// that conflicts with a new one, and this version of openraft doesn't check for it.
+    /// Waits until this leader has committed an entry of its term. Before that, another node may hold a membership
+    /// change that conflicts with a new one, and this version of openraft doesn't check for it.
     async fn wait_for_first_commit(&self) -> Changed {
         let is_decided = |metrics: &RaftMetrics<Types>| {
             let term = metrics.cluster_committed.map(|id| id.leader_id.term);
@@ -85,13 +83,12 @@ impl Consensus {
         }
     }
 
-    /// Sends the log to a new member, which doesn't vote.
     pub(crate) async fn add_learner(&self, lock: &ChangeLock, id: u64, peer: Peer) -> Changed {
         let raft = self.raft.clone();
         self.change(lock, async move { raft.add_learner(id, peer, false).await }).await
     }
 
-    /// Lets learners vote, and removes voters, in one step.
+    /// Promotes a learner and removes a voter in one change.
     pub(crate) async fn change_voters(
         &self,
         lock: &ChangeLock,
@@ -105,8 +102,8 @@ impl Consensus {
         self.change(lock, async move { raft.change_membership(changes, false).await }).await
     }
 
-    /// The index of a change of the voters that is only half done. A change has two steps, and between them the cluster needs a
-    /// majority of the old voters and one of the new ones.
+    /// The index of the joint configuration, if one is in effect. Until the change's second step, committing needs a
+    /// quorum of the old voters and one of the new ones.
     pub(crate) fn joint_config_index(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -115,7 +112,7 @@ impl Consensus {
         members.log_id().as_ref().map(|id| id.index).filter(|_| is_half_done)
     }
 
-    /// Whether this node votes, and isn't being added or removed by a change that is half done.
+    /// Whether this node is a voter, in both halves of a joint configuration if there is one.
     pub(crate) fn is_full_voter(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -123,15 +120,14 @@ impl Consensus {
         !sets.is_empty() && sets.iter().all(|voters| voters.contains(&metrics.id))
     }
 
-    /// Removes a member that doesn't vote.
     pub(crate) async fn remove_learner(&self, lock: &ChangeLock, id: u64) -> Changed {
         let removed = ChangeMembers::RemoveNodes(BTreeSet::from([id]));
         let raft = self.raft.clone();
         self.change(lock, async move { raft.change_membership(removed, true).await }).await
     }
 
-    /// Waits for a change of the members. It goes on, and keeps its turn, if the caller is gone: half of one would leave a
-    /// cluster that needs a majority of the old voters and one of the new ones.
+    /// Waits for a membership change. If the caller is cancelled, the change continues and keeps the lock: stopping
+    /// halfway would leave the cluster in joint consensus.
     async fn change<T: Send + 'static>(
         &self,
         lock: &ChangeLock,
@@ -146,15 +142,15 @@ impl Consensus {
         };
         match timeout(COMMIT_TIMEOUT, tokio::spawn(change)).await {
             Ok(Ok(changed)) => changed.map(drop).map_err(reason),
-            Ok(Err(_)) => Err("the change was given up: look at the leader's log".into()),
+            Ok(Err(_)) => Err("the change was aborted: see the leader's log".into()),
             Err(_) => Err(format!(
-                "not done after {} s, but it goes on: see `proglog cluster status` for who is missing or behind",
+                "not done after {} s, but it continues: see `proglog cluster status` for who is missing or behind",
                 COMMIT_TIMEOUT.as_secs()
             ).into()),
         }
     }
 
-    /// Whether another member has answered this leader lately.
+    /// Whether a peer has responded to this leader recently.
     pub(crate) fn is_responsive(&self, id: u64) -> bool {
         let metrics = self.raft.metrics();
         self.has_response_from(id, &metrics.borrow_watched())
@@ -166,8 +162,8 @@ impl Consensus {
         responded.is_some_and(|responded| responded.elapsed() <= self.leader_timeout)
     }
 
-    /// The voter that has most of the log besides this leader, of those that answer. One that is fit comes before all
-    /// others.
+    /// The best target of a leadership transfer among the responsive voters: an eligible one first, then the highest
+    /// match index.
     pub(crate) fn successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -181,18 +177,18 @@ impl Consensus {
         successor.map(|(id, _)| *id)
     }
 
-    /// Whether this member may ask for votes when there is no leader. Others still get its vote.
+    /// Sets whether this node may campaign. It grants votes either way.
     pub(crate) fn allow_candidacy(&self, may_stand: bool) {
         self.raft.runtime_config().elect(may_stand);
     }
 
-    /// Asks another voter to lead.
+    /// Starts a leadership transfer.
     pub(crate) async fn transfer_leadership(&self, to: u64) -> Changed {
         self.raft.trigger().transfer_leader(to).await.map_err(|_| UNAVAILABLE.into())
     }
 }
 
-/// Why the members weren't changed.
+/// Translates openraft's error for the operator.
 fn reason(error: RaftError<Types, ClientWriteError<Types>>) -> ChangeError {
     ChangeError::Rejected(match error {
         RaftError::APIError(
@@ -203,7 +199,7 @@ fn reason(error: RaftError<Types, ClientWriteError<Types>>) -> ChangeError {
         )) => IN_PROGRESS.to_owned(),
         RaftError::APIError(ClientWriteError::ChangeMembershipError(
             ChangeMembershipError::EmptyMembership(_),
-        )) => "it is the only voter: let another server vote first".to_owned(),
+        )) => "it is the only voter: promote another node first".to_owned(),
         RaftError::APIError(error) => format!("the members can't be changed like this: {error}"),
         RaftError::Fatal(_) => UNAVAILABLE.to_owned(),
     })

@@ -1,9 +1,8 @@
-//! How the members of a cluster are written into a log, in bytes of our own: they outlive any version of openraft.
+//! The encoding of a membership. It is our own, so that stored logs don't depend on openraft's version.
 //!
-//! A version byte; the number of voter sets, and for each its size and its members; the number of members, and for each
-//! its number, its name and its address, each after its length. While the voters change there are two sets, and a
-//! majority of each has to agree. Members that are in no set are learners. Numbers are little-endian: 8 bytes for a
-//! member, 4 for everything else.
+//! A version byte; the number of voter sets, and for each its size and its node IDs; the number of nodes, and for each
+//! its ID, and its name and address, both length-prefixed. A joint configuration has two sets. Nodes that are in no set
+//! are learners. Integers are little-endian: 8 bytes for a node ID, 4 for everything else.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-//! Raft's requests and answers, as the messages that servers send to each other.
+//! Converts between openraft's requests and responses and the messages of `peers.proto`.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
@@ -196,7 +196,7 @@ pub(crate) fn to_snapshot(request: peers::InstallSnapshotRequest) -> Boundary {
     }
 }
 
-/// A boundary as openraft knows it: a snapshot without data.
+/// openraft's snapshot for a [`Boundary`], which is metadata only.
 pub(crate) fn snapshot(boundary: Boundary) -> std::io::Result<SnapshotOf<Types, Boundary>> {
     let last_membership = match &boundary.membership {
         Some((id, members)) => {

@@ -1,9 +1,16 @@
-//! Raft, by openraft: which entries the servers of a cluster agree on, and who leads. No other module uses openraft.
+//! The adapter for openraft. No other module uses that crate.
+//!
+//! - `consensus`: the handle: start, proposals, read index, log compaction
+//! - `handlers`: incoming RPCs, including snapshot installation; `network/`: outgoing ones
+//! - `storage/`: the log store and the state machine
+//! - `membership_changes`: joint consensus and leadership transfer
+//! - `status`, `progress`: role, leader, commit index, match indexes
+//! - `options`, `types`, `messages`, `membership_codec`, `member_list`: configuration and conversions
 //!
 //! Invariants
-//! - None of openraft's types reaches a disk or another server, so that another version of it is a change of code only.
-//! - Records are read from the leader's log, never from what was proposed: that log gives them offsets and times.
-//! - What is read as committed was committed by a majority that answered after the question was asked.
+//! - No type of openraft reaches a disk or the network, so upgrading it changes code only.
+//! - Records are replicated from the leader's log, never from the proposal: that log assigns offsets and timestamps.
+//! - A read index is confirmed by a quorum that responded after the read began.
 
 mod consensus;
 mod handlers;

@@ -1,16 +1,16 @@
-//! How fast members notice that a leader is gone, and the options of openraft.
+//! Raft's timeouts, and the configuration of openraft.
 
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 
-/// How fast the members notice that a leader is gone.
+/// Raft's heartbeat interval and election timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
     /// The heartbeat interval, and the longest round trip between nodes that works. Default 375 ms.
     pub heartbeat: Duration,
-    /// How long the others wait for that before they elect another one: between this time and twice as long. At least three
-    /// times `heartbeat`. Default 1.5 s. Disks in clouds may stall for longer than a second.
+    /// The election timeout: followers elect a new leader after a silence of between this time and twice as long. At
+    /// least three times `heartbeat`. Default 1.5 s, since cloud disks may stall for more than a second.
     pub election: Duration,
 }
 
@@ -33,10 +33,10 @@ pub(crate) fn options(timing: Timing) -> Config {
         // It stops heartbeats as soon as the lease ends, so a short pause would cause an election. See `check_quorum`.
         quorum_loss_probe_interval: None,
         enable_pre_vote: Some(true),
-        // A leader that has lost its unsynced tail would give out offsets again.
+        // A restored leader that has lost its unsynced tail would assign offsets twice.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
-        // The log is its own snapshot: only what is asked for is purged.
+        // The log is its own snapshot, and is purged only on request.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         // The reader bounds a message in bytes.

@@ -1,4 +1,4 @@
-//! Who leads, and how far the members are, as one of them sees it.
+//! Replication progress: the commit index and the peers' match indexes, as this node sees them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub(crate) struct Leadership {
 }
 
 impl Consensus {
-    /// The last leader that this member has followed, or was. It may be gone by now.
+    /// The last leader that this node followed, or was. It may be gone by now.
     pub(crate) fn leadership(&self) -> Option<Leadership> {
         let metrics = self.raft.metrics();
         let vote = metrics.borrow_watched().vote;
@@ -24,16 +24,14 @@ impl Consensus {
         vote.committed.then_some(leadership)
     }
 
-    /// One more than the index of the last entry that is committed, as the leader last said. This member may not have it
-    /// yet.
+    /// One past the commit index, as the leader last announced it. This node may not have that entry yet.
     pub(crate) fn committed_end(&self) -> u64 {
         let metrics = self.raft.metrics();
         let committed = metrics.borrow_watched().cluster_committed;
         committed.map_or(0, |committed| committed.index + 1)
     }
 
-    /// One more than the index of the last entry that each other member has confirmed to this leader; `None` if it hasn't
-    /// confirmed any. Empty if this member doesn't lead.
+    /// One past each peer's match index; `None` if it has acknowledged nothing. Empty unless this node is the leader.
     pub(crate) fn matched_ends(&self) -> BTreeMap<u64, Option<u64>> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -46,14 +44,13 @@ impl Consensus {
         }
     }
 
-    /// Asks all members for an answer now. The next heartbeat may be seconds away.
+    /// Sends heartbeats now. The next regular one may be seconds away.
     pub(crate) async fn trigger_heartbeat(&self) {
-        // It fails only if this member takes no part any more, and then it doesn't lead.
+        // It fails only if Raft has stopped, and then this node isn't the leader.
         let _ = self.raft.trigger().heartbeat().await;
     }
 
-    /// The members that have answered this leader since `begun`, and have confirmed all entries before `end`; itself
-    /// included.
+    /// This leader, and the peers that have responded since `begun` and have all entries before `end`.
     pub(crate) fn ready_members(&self, begun: Instant, end: u64) -> BTreeSet<u64> {
         let matched = self.matched_ends().into_iter().filter(|(_, has)| *has >= Some(end));
         let metrics = self.raft.metrics();

@@ -1,4 +1,4 @@
-//! How a member sees its cluster: who leads, who belongs to it, and what is wrong with itself.
+//! The Raft status of this node: role, term, leader, membership, and why it is unavailable.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,35 +17,35 @@ use crate::log::LogError;
 use crate::log::member::Control;
 use crate::wire::peers::{Member, Role};
 
-/// How often to look for a leader. One that a majority answers again brings no notice.
+/// How often to poll for a leader. There is no notification when a leader regains its quorum.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long a write may take at least before the disk is said to hang.
+/// The least time that a write has to take before the disk counts as stalled.
 const MIN_DISK_STALL: Duration = Duration::from_secs(3);
 
-/// How long a commit may take at least before the leader is said to have no quorum.
+/// The least time that a commit has to take before the leader counts as stalled.
 const MIN_COMMIT_STALL: Duration = Duration::from_secs(5);
 
-/// Why a member takes no part that has met a defect of its own.
-const PANICKED: &str = "it has met a defect of its own, which its log describes: start it again";
+/// Why a node is unavailable after a panic in openraft.
+const PANICKED: &str = "it has hit an internal defect, which its log describes: restart it";
 
-/// The cluster as a member sees it.
+/// The state of Raft at one moment, as this node sees it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RaftStatus {
     pub(crate) role: Role,
     pub(crate) term: u64,
     pub(crate) leader: Option<u64>,
     pub(crate) members: Vec<Member>,
-    /// Why the member takes no part any more, if it has failed.
+    /// Why the node is permanently unavailable, if it is.
     pub(crate) failure: Option<String>,
-    /// For how long its disk has hung, if it does.
+    /// How long its disk has been stalled, if it is.
     pub(crate) disk_wait: Option<Duration>,
-    /// What its disk has no room for.
+    /// The error of its full disk, if it is full.
     pub(crate) disk_full: Option<String>,
 }
 
 impl RaftStatus {
-    /// Why the member takes no part now, if it doesn't.
+    /// Why the node is unavailable now, if it is.
     pub(crate) fn problem(&self) -> Option<String> {
         let stalled =
             |wait: Duration| format!("its disk hasn't finished a write for {} s", wait.as_secs());
@@ -54,7 +54,7 @@ impl RaftStatus {
     }
 }
 
-/// Tells when the standing of a member may have changed. Each loop needs one of its own: a new one begins with a notice.
+/// Notifies when the Raft status may have changed. Keep one for a whole loop: a new one fires at once.
 pub(crate) struct Changes(WatchReceiverOf<Types, RaftServerMetrics<Types>>);
 
 impl Changes {
@@ -102,39 +102,39 @@ impl Consensus {
         }
     }
 
-    /// Whether its consensus waits for room on the disk, so that [`Consensus::read_index`] gets no answer.
+    /// Whether Raft is blocked on a full disk, so that [`Consensus::read_index`] wouldn't return.
     pub(crate) fn waits_for_free_space(&self) -> bool {
         self.log.disk_full.is_awaited() && self.log.commit_index_if_alone().is_none()
     }
 
-    /// For how long the disk of this member has hung, if it does.
+    /// How long the disk has been stalled, if it is.
     fn disk_wait(&self) -> Option<Duration> {
         self.log.waits.longest().filter(|wait| *wait > self.leader_timeout.max(MIN_DISK_STALL))
     }
 
-    /// [`RaftStatus::disk_wait`], if another member can do what this one doesn't, or if the disk is full, which can last. Otherwise
-    /// a sole voter has clients wait, as a server without a cluster does.
+    /// How long the disk has been stalled, if clients should fail over. A sole voter reports only a full disk, which
+    /// can last; otherwise its clients wait, as those of a standalone server do.
     pub(crate) fn disk_stall(&self) -> Option<Duration> {
         let should_fail_over =
             |_: &_| !self.log.is_sole_voter() || self.log.disk_full.error().is_some();
         self.disk_wait().filter(should_fail_over)
     }
 
-    /// Looks whether a full disk has room again.
+    /// Checks whether a full disk has free space again.
     pub(crate) async fn probe_free_space(&self) {
         if self.log.probe_free_space().await.is_err() {
-            // The log has failed for good. openraft learns that from an entry that would change nothing, and stops.
+            // The log has failed for good. A no-op entry makes openraft notice that, and stop.
             let no_op = Control::Floor(self.member().records().lowest_offset());
             let _ = self.raft.client_write_ff(Data::Control(no_op), None).await;
         }
     }
 
-    /// What this member lacks room for, if it's the only voter: no other member takes that either.
+    /// The error of a full disk, if this is the only voter, so that no failover can help.
     pub(crate) fn disk_full_as_sole_voter(&self) -> Option<LogError> {
         self.log.disk_full.error().filter(|_| self.log.is_sole_voter())
     }
 
-    /// Whether openraft has ended without a word.
+    /// Whether openraft has ended without reporting an error.
     fn has_panicked(&self) -> bool {
         let mut metrics = self.raft.server_metrics();
         metrics.borrow_and_update();
@@ -142,8 +142,8 @@ impl Consensus {
         matches!(metrics.changed().now_or_never(), Some(Err(_)))
     }
 
-    /// The leader that this member follows, or is. One that no majority answers leads nobody, and neither does one that says
-    /// nothing: openraft names it until another one is elected.
+    /// The current leader, which may be this node. openraft names a leader until the next one is elected, so this
+    /// leaves out one that has lost its quorum or has gone silent.
     pub(crate) fn leader(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -172,13 +172,12 @@ impl Consensus {
         }
     }
 
-    /// The name and the address of a member, as the cluster has agreed on them.
+    /// A node's name and address according to the membership.
     pub(crate) fn peer(&self, id: u64) -> Option<Peer> {
         let metrics = self.raft.metrics();
         metrics.borrow_watched().membership_config.membership().get_node(&id).cloned()
     }
 
-    /// Notices of changes of the standing.
     pub(crate) fn changes(&self) -> Changes {
         Changes(self.raft.server_metrics())
     }

@@ -1,4 +1,4 @@
-//! What openraft is told about a cluster of logs, and how its types become the log's own: only those reach a disk.
+//! openraft's type configuration, and conversions to the log's own types: only those reach a disk.
 
 use std::fmt;
 use std::io;
@@ -19,7 +19,7 @@ use crate::log::{LogError, NewRecord, Offset};
 use crate::service::{self, Batch};
 
 openraft::declare_raft_types!(
-    /// Members have a number, and a name and an address for the others.
+    /// A node has a numeric ID, a name and an address.
     pub(crate) Types:
         D = Data,
         R = Outcome,
@@ -27,28 +27,28 @@ openraft::declare_raft_types!(
         LeaderId = LeaderId<u64, u64>,
 );
 
-/// What an entry holds besides openraft's own content.
+/// The application data of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Data {
-    /// Batches as they were proposed, which the log holds as one. Only the leader's storage gets to see them, and decides
-    /// which offsets they get. One that expects an offset comes alone.
+    /// Proposed batches, which the log stores as one. Only the leader's storage sees them, and assigns their offsets. A
+    /// batch with an expected offset comes alone.
     Proposal(Vec<Arc<Batch>>),
-    /// A batch as the leader's log holds it. This is what other members receive.
+    /// A batch as the leader's log stores it. This is what followers receive.
     Frames(Bytes),
     /// An entry without records that openraft knows nothing of.
     Control(Control),
-    /// What became of an entry when it was stored. To apply it, no more has to be known.
+    /// The result of storing an entry, which is all that applying it needs.
     Stored(Stored),
-    /// A batch that can't be read. When openraft starts, it looks at some old entries, but only at their names.
+    /// An unreadable batch. At its start openraft reads some old entries, but only needs their IDs.
     Damaged,
 }
 
-/// The answer to a proposal, once its entry is committed.
+/// The result of a proposal, once its entry is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// The batch was appended, with this offset for its first record.
     Appended(Offset),
-    /// The batch expected another offset than this one, and wasn't appended.
+    /// The batch wasn't appended: its expected offset differs from this one.
     Mismatch(Offset),
     /// The entry holds no records.
     Noted,
@@ -96,7 +96,7 @@ pub(crate) fn log_vote(vote: &VoteOf<Types>) -> member::Vote {
     member::Vote { term, node: Some(voted_for), committed: vote.committed }
 }
 
-/// `None` for a vote that names no member, which openraft never gives.
+/// `None` for a vote that names no node, which openraft never casts.
 pub(crate) fn raft_vote(vote: member::Vote) -> Option<VoteOf<Types>> {
     let leader_id = LeaderId { term: vote.term, voted_for: vote.node? };
     Some(VoteOf::<Types> { leader_id, committed: vote.committed })

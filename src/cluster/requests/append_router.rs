@@ -1,8 +1,8 @@
-//! The way of a server's own clients to the leader: batches go there in order, and come back if it is no leader.
+//! Routes this node's appends to the leader, in order, and retries those rejected with "not leader".
 //!
 //! Invariants
-//! - A batch is sent again only if it is certainly in no log.
-//! - A batch never gets behind a later one: if that was taken, the earlier one is given up.
+//! - A batch is retried only if it is certainly in no log.
+//! - Batches are never reordered: if a later one was accepted, an earlier one fails instead of being retried.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -21,39 +21,37 @@ use crate::log::{Appended, Durability};
 use crate::service::{AppendSpan, AppendStats, Batch, Job, Meter, ServiceError};
 use crate::telemetry::TraceContext;
 
-/// How long a batch waits for a leader, before its client has to send it again.
+/// How long a batch waits for a leader before it fails with `no_leader`.
 pub(crate) const LEADER_WAIT: Duration = Duration::from_secs(10);
 
-/// How long to wait before a batch is sent again that came back: its next leader may not know yet that it leads.
+/// The pause before a retry: the next leader may not know yet that it was elected.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// How long a server that stops waits for a leader and for verdicts. Without a majority there will be none.
+/// How long a shutdown waits for a leader and for results. Without a quorum there will be none.
 const CLOSE_WAIT: Duration = Duration::from_secs(5);
 
-/// How often to look for batches that have waited too long, and whether the queue was closed.
+/// How often to check for timeouts, and whether the queue was closed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The most batches that are under way at a time.
 const MAX_IN_FLIGHT: usize = 4096;
 
 /// A batch that a client waits for.
 struct RoutedAppend {
-    /// Its place in the order of all batches.
+    /// Its sequence number.
     number: u64,
     batch: Arc<Batch>,
-    /// Has the client's end, and holds the room that the batch takes in the queue.
+    /// Has the channel to the client, and holds the batch's share of the queue's capacity.
     job: Job,
-    /// The span `commit` in the client's trace, until the answer.
+    /// The span `commit` in the client's trace, until the response.
     span: Span,
 }
 
-/// Brings batches to the leader.
 pub(crate) struct AppendRouter {
     member: Member,
     meter: Meter,
     n_appends: u64,
     in_flight: InFlight<RoutedAppend>,
-    /// Those that came back, by number. As long as there are some, no others are sent.
+    /// Batches rejected with "not leader", by sequence number. While there are any, no new ones are sent.
     to_retry: BTreeMap<u64, RoutedAppend>,
     forward: Option<Forward>,
 }
@@ -64,9 +62,9 @@ impl AppendRouter {
         AppendRouter { member, meter, n_appends: 0, in_flight, to_retry, forward: None }
     }
 
-    /// Runs until the queue is closed and everything in it has its answer.
+    /// Runs until the queue is closed and every batch has its result.
     pub(crate) async fn run(mut self, mut queue: mpsc::Receiver<Job>) {
-        // When to give up, once the queue is closed.
+        // The deadline of the shutdown, once the queue is closed.
         let (mut end, mut is_drained) = (None, false);
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -97,7 +95,7 @@ impl AppendRouter {
                 else => self.retry().await,
             }
         }
-        // Those under way learn that nobody knows.
+        // Batches in flight are dropped, so their clients get `answer_lost`.
         for append in mem::take(&mut self.to_retry).into_values() {
             append.job.answer.give(Err(no_leader()));
         }
@@ -112,7 +110,7 @@ impl AppendRouter {
         RoutedAppend { number, batch, job, span: Span::none() }
     }
 
-    /// Sends a batch to the leader, unless there is none or earlier ones came back.
+    /// Sends a batch to the leader, unless there is none or earlier batches await a retry.
     async fn send(&mut self, mut append: RoutedAppend) {
         append.begin_commit();
         let leader = self.member.consensus.leader().filter(|_| self.to_retry.is_empty());
@@ -132,7 +130,7 @@ impl AppendRouter {
         }
     }
 
-    /// Hands a batch to another server, and returns the future of the verdict. `None` if that one doesn't take it.
+    /// Forwards a batch to a remote leader, and returns the future of its result. `None` if it wasn't sent.
     async fn forward(
         &mut self,
         leader: u64,
@@ -145,14 +143,14 @@ impl AppendRouter {
         Some(Box::pin(result))
     }
 
-    /// Answers the client of a batch, unless it can be sent again.
+    /// Responds to the batch's client, or queues the batch for a retry.
     fn complete(&mut self, append: RoutedAppend, result: AppendResult) {
         if let AppendResult::NotLeader = result {
             self.forward = None;
             self.to_retry.insert(append.number, append);
             return;
         }
-        // One that was refused has overtaken nothing.
+        // A rejected batch has overtaken nothing.
         if !matches!(result, AppendResult::Rejected(_)) {
             let later = self.to_retry.split_off(&append.number);
             for earlier in mem::replace(&mut self.to_retry, later).into_values() {
@@ -162,8 +160,8 @@ impl AppendRouter {
         append.respond(result, &self.meter);
     }
 
-    /// Tells the clients of batches that came back, and have waited too long for a leader, that they are in no log. While the
-    /// disk of this server hangs, it may not learn of a leader at all, so they needn't wait.
+    /// Fails the batches that await a retry past their deadline. While this node's disk is stalled it may never learn
+    /// of a leader, so they fail at once.
     fn reject_expired(&mut self) {
         if self.to_retry.is_empty() {
             return;
@@ -177,7 +175,7 @@ impl AppendRouter {
         }
     }
 
-    /// Sends all that came back to the leader, once there is one. Returns soon if there is none.
+    /// Retries all waiting batches if there is a leader. Returns soon if there is none.
     async fn retry(&mut self) {
         sleep(RETRY_PAUSE).await;
         if timeout(CHECK_INTERVAL, self.member.consensus.wait_for_leader()).await.is_err() {
@@ -194,8 +192,7 @@ impl AppendRouter {
 }
 
 impl RoutedAppend {
-    /// Ends the span in which the batch has waited, and begins the one in which it is written. One that was sent before keeps
-    /// that span.
+    /// Ends the batch's queueing span and begins its commit span. A retry keeps that span.
     fn begin_commit(&mut self) {
         let span = AppendSpan::commit([&mut self.job.span].into_iter());
         if !span.is_none() {
@@ -228,7 +225,7 @@ mod tests {
     use crate::log::Offset;
     use crate::service::{NewRecord, PendingAppend, Queue, QueueLimits};
 
-    /// A courier of a server that knows no leader.
+    /// The router of a node that knows no leader.
     async fn router(dir: &std::path::Path) -> AppendRouter {
         AppendRouter::new(leaderless(dir).await, Meter::new(None))
     }

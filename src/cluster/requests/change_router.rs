@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Has the leader make a change, and returns once it is in effect.
 ///
 /// # Errors
-/// Why it was rejected, or that there is no leader, for people.
+/// Why it was rejected, or that there is no leader, for the operator.
 pub(crate) async fn route(
     state: &NodeState,
     member: &Member,
@@ -53,7 +53,7 @@ pub(crate) async fn route(
     }
 }
 
-/// Waits for a leader that responds, and returns what it says of itself.
+/// Waits for a leader that responds, and returns its gossip.
 async fn describe_leader(state: &NodeState, member: &Member) -> NodeInfo {
     loop {
         let leader = member.consensus.wait_for_leader().await;

@@ -1,4 +1,4 @@
-//! A call to the leader that carries batches of this server's clients, and brings back the verdicts in their order.
+//! Forwards batches to the leader over one stream, and receives their results in order.
 
 use std::future::Future;
 use std::time::Duration;
@@ -18,40 +18,40 @@ use crate::telemetry::TraceContext;
 use crate::wire::peers::{self, Route};
 use crate::wire::v1;
 
-/// How long the leader may take to accept the call, or to take a batch.
+/// How long the leader may take to accept the stream, or a batch.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How many batches may wait to be sent.
 const MAX_UNSENT: usize = 64;
 
-/// The call, as long as it is open. Dropping it sends no more batches; verdicts that are due still come.
+/// An open stream. After it is dropped, the results of batches in flight still arrive.
 pub(crate) struct Forward {
     pub(crate) leader: u64,
     /// For the first message.
     route: Option<Route>,
     batches: mpsc::Sender<peers::Batch>,
-    /// Those who wait for a verdict, with the offset that their batch expects.
+    /// The callers that await a result, each with its batch's expected offset.
     waiting: mpsc::UnboundedSender<(Option<Offset>, oneshot::Sender<AppendResult>)>,
 }
 
 impl Forward {
-    /// Calls the leader. `None` if it doesn't answer.
+    /// Opens a stream to the leader. `None` if it doesn't respond.
     pub(crate) async fn open(member: &Member, leader: u64) -> Option<Forward> {
         let mut client = member.client(leader, Lane::Clients).ok()?;
         let (batches, mut unsent) = mpsc::channel(MAX_UNSENT);
         let messages = stream::poll_fn(move |context| unsent.poll_recv(context));
-        // The leader answers before the first batch. So whatever fails until then, none was sent.
+        // The leader responds before the first batch, so a failure up to here has sent nothing.
         let responded =
             timeout(LEADER_TIMEOUT, client.append(keepalive::request(messages))).await.ok()?;
         let responded =
-            responded.inspect_err(|error| tracing::debug!(%error, "no way to the leader"));
+            responded.inspect_err(|error| tracing::debug!(%error, "can't reach the leader"));
         let (waiting, senders) = mpsc::unbounded_channel();
         tokio::spawn(deliver_results(responded.ok()?.into_inner(), senders));
         Some(Forward { leader, route: Some(member.links.route(leader)), batches, waiting })
     }
 
-    /// Sends a batch, with the trace that it belongs to, and returns the future of its verdict. `None` if the call has ended
-    /// or is stuck, and nothing was sent.
+    /// Sends a batch with its trace context, and returns the future of its result. `None` if the stream has ended or is
+    /// stuck; then nothing was sent.
     pub(crate) async fn send(
         &mut self,
         batch: &Batch,
@@ -65,7 +65,7 @@ impl Forward {
             tracestate: trace.tracestate,
         };
         let (sender, result) = oneshot::channel();
-        // The leader's machine may be gone, with as much under way as the connection holds.
+        // The leader's machine may be gone, with the flow control window full.
         let slot = timeout(LEADER_TIMEOUT, self.batches.reserve()).await.ok()?.ok()?;
         self.waiting.send((batch.expected_offset, sender)).ok()?;
         slot.send(message);
@@ -73,7 +73,7 @@ impl Forward {
     }
 }
 
-/// Gives each verdict to who waits for it, until the call ends. Those who still wait then learn that nobody knows.
+/// Delivers results to the callers in order. If the stream ends, pending appends get `Unknown`: they may still commit.
 async fn deliver_results(
     mut responses: Streaming<peers::AppendResponse>,
     mut waiting: mpsc::UnboundedReceiver<(Option<Offset>, oneshot::Sender<AppendResult>)>,

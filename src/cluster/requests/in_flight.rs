@@ -1,4 +1,4 @@
-//! The verdicts that leaders owe, in the order in which they got the batches.
+//! The appends in flight to a leader, in the order in which they were sent, and their timeouts.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -11,16 +11,15 @@ use tokio::time::Instant;
 use crate::cluster::member::append_result::AppendResult;
 use crate::cluster::raft::Consensus;
 
-/// How long a client waits for a verdict, before it is told that nobody knows.
+/// After this long without a result, an append's outcome is reported as unknown.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long an old leader may take to give its verdicts, once another one leads.
+/// How long a deposed leader may take to deliver its results.
 const OLD_LEADER_WAIT: Duration = Duration::from_secs(1);
 
-/// A verdict that a leader owes.
 pub(crate) type ResultFuture = Pin<Box<dyn Future<Output = AppendResult> + Send>>;
 
-/// Verdicts that are due, each with what its client is answered by.
+/// Appends that await their results. `T` identifies the client.
 pub(crate) struct InFlight<T> {
     appends: VecDeque<SentAppend<T>>,
 }
@@ -30,9 +29,8 @@ struct SentAppend<T> {
     result: ResultFuture,
     leader: u64,
     since: Instant,
-    /// Since when another server leads.
+    /// Since when another node has been the leader.
     replaced: Option<Instant>,
-    /// Whether nobody waits for the leader any longer.
     has_timed_out: bool,
 }
 
@@ -61,8 +59,8 @@ impl<T> InFlight<T> {
         });
     }
 
-    /// Waits for the first verdict. Only that one is polled: the log decides in order, and most of the others are there by
-    /// then. Nothing is lost if the future is dropped.
+    /// Waits for the oldest result. Only that one is polled: entries commit in order, so most others are ready by then.
+    /// Cancel-safe.
     pub(crate) async fn next(&mut self) -> (T, AppendResult) {
         poll_fn(|context| self.poll_next(context)).await
     }
@@ -78,8 +76,8 @@ impl<T> InFlight<T> {
         first.map_or(Poll::Pending, |first| Poll::Ready((first.client, result)))
     }
 
-    /// Gives up the verdicts that may never come: openraft keeps a proposal for as long as its leader finds no majority,
-    /// and a leader whose disk hangs says nothing. The next call of [`InFlight::next`] returns them.
+    /// Times out the results that may never come: openraft holds a proposal for as long as its leader has no quorum,
+    /// and a leader with a stalled disk is silent. [`InFlight::next`] then returns them as unknown.
     pub(crate) fn time_out_late(&mut self, consensus: &Consensus) {
         let (now, stalled) = (consensus.leader(), consensus.disk_stall().is_some());
         for append in &mut self.appends {

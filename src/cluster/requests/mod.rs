@@ -1,4 +1,10 @@
-//! Requests of this node's clients: forwarding to the leader, and the read index.
+//! The requests of this node's clients that need another node.
+//!
+//! - `append_router`, `forward`, `in_flight`: forward appends to the leader, in order
+//! - `change_router`: forwards membership changes and leadership transfers
+//! - `read_index`: linearizable reads
+//! - `remote_read`: reads a damaged record from a peer
+//! - `retention`: the log as retention sees it on the leader
 
 pub(super) mod append_router;
 pub(super) mod change_router;

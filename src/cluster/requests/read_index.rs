@@ -1,7 +1,7 @@
-//! How a server makes sure that it has everything that was committed when a read began.
+//! Linearizable reads by read index: waits until this node has applied everything that was committed when a read began.
 //!
-//! A record that a server has committed is final, so it is read at once. Only the answer that there is no record yet needs
-//! to be confirmed by the leader. Reads that wait share one question, which is asked after all of them came.
+//! A committed record never changes, so a local one is read at once. Only responses that depend on the log's end need a
+//! read index. Waiting reads share one request, which is sent after all of them arrived.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use crate::cluster::peers::channels::Lane;
 use crate::log::LogError;
 use crate::service::ServiceError;
 
-/// How long a read waits for a leader and a majority.
+/// How long a read waits for a leader and a quorum.
 const WAIT: Duration = Duration::from_secs(10);
 
-/// How long the leader may take to answer, before the question is asked again: another one may lead by then.
+/// The timeout of one request. The retry may go to a new leader.
 const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The pause before a question that found no leader is asked again.
+/// The pause before a retry.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 /// A read that waits until its deadline.
@@ -29,7 +29,7 @@ struct Reader {
     confirmed: oneshot::Sender<()>,
 }
 
-/// The reads that wait.
+/// The queue of reads that wait for a read index.
 pub(crate) struct ReadIndex {
     member: Member,
     readers: mpsc::UnboundedSender<Reader>,
@@ -42,10 +42,10 @@ impl ReadIndex {
         ReadIndex { member, readers: sender }
     }
 
-    /// Returns once this server has everything that was committed before the call.
+    /// Returns once this node has applied everything that was committed before the call.
     ///
     /// # Errors
-    /// There is no leader, or this server doesn't get what was committed in time.
+    /// There is no leader, or this node doesn't catch up in time.
     pub(crate) async fn wait(&self) -> Result<(), ServiceError> {
         let deadline = Instant::now() + WAIT;
         let (reader, confirmed) = oneshot::channel();
@@ -76,7 +76,7 @@ async fn serve_readers(member: Member, mut readers: mpsc::UnboundedReceiver<Read
     }
 }
 
-/// Asks the leader what is committed, until it answers, and waits until this server has it.
+/// Gets a read index from the leader, with retries, and waits until it is applied here.
 async fn catch_up(member: &Member) {
     let index = loop {
         if let Ok(Some(index)) = timeout(RPC_TIMEOUT, request_read_index(member)).await {

@@ -10,10 +10,10 @@ use crate::log::Offset;
 use crate::service::Record;
 use crate::wire::peers::RecordRequest;
 
-/// How long another server may take to read a record.
+/// How long a peer may take to read a record.
 const RPC_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The record at `offset`, as another server has it. `None` if none answers with it.
+/// A peer's copy of the record at `offset`. `None` if no peer returns one.
 pub(crate) async fn read_from_peer(member: &Member, offset: Offset) -> Option<Record> {
     let others = member.consensus.status().members.into_iter();
     for other in others.filter(|other| other.id != member.id()) {

@@ -1,4 +1,4 @@
-//! Retention of a cluster's log: the leader decides which records are removed, and the others follow.
+//! Retention in a cluster: the leader decides which records to remove, and replicates the new log start offset.
 
 use tokio::runtime::Handle;
 
@@ -6,7 +6,7 @@ use crate::cluster::member::local_member::Member;
 use crate::log::{self, CommittedLog, Ends, LogError, Offset, SegmentInfo};
 use crate::service::RetainedLog;
 
-/// The log of a member for retention: it decides only as long as the member leads.
+/// The log as retention sees it: it has segments to remove only while this node is the leader.
 pub(crate) struct LeaderLog {
     pub(crate) member: Member,
     pub(crate) runtime: Handle,

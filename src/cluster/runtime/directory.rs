@@ -1,4 +1,4 @@
-//! The directory of a server: a number is drawn for it when it is new, and errors name it.
+//! Generates random IDs, and adds the data directory's path to I/O errors.
 
 use std::io;
 use std::path::Path;
@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use crate::log::LogError;
 
-/// Draws the number of a server or of a cluster. It is never 0.
+/// Generates a node, cluster or incarnation ID. It is never 0.
 pub(crate) fn random_id(dir: &Path) -> Result<u64, LogError> {
     loop {
         let drawn = getrandom::u64();
-        let id = drawn.map_err(|error| failed("draw a number for", dir, error.into()))?;
+        let id = drawn.map_err(|error| failed("generate an ID for", dir, error.into()))?;
         if id != 0 {
             return Ok(id);
         }

@@ -1,5 +1,4 @@
-//! What a server needs of its machine: files, threads for calls that may wait for a disk, and connections to other servers.
-//! In a simulation all of them are simulated.
+//! A node's access to its machine: files, the clock, blocking threads and sockets. A simulation can replace them.
 
 use std::future::Future;
 use std::io;
@@ -28,13 +27,13 @@ pub(crate) fn files() -> Arc<dyn FileSystem> {
     Arc::new(OsFileSystem)
 }
 
-/// The time of this server's clock, in Unix microseconds.
+/// This node's wall clock, in Unix microseconds.
 pub(crate) fn now_us() -> u64 {
     let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Runs a call that may wait for a disk on one of the runtime's threads for such calls. It goes on if the result is dropped.
+/// Runs disk I/O on the runtime's blocking pool. It continues if the handle is dropped.
 pub(crate) fn spawn_blocking<T: Send + 'static>(
     call: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
@@ -45,7 +44,7 @@ pub(crate) fn spawn_blocking<T: Send + 'static>(
     task::spawn_blocking(call)
 }
 
-/// Starts a thread that does `work` for all that has come through a channel since the last time. It ends with the channel.
+/// Starts a thread that calls `work` with everything that has queued up since the last call. It ends with the channel.
 ///
 /// # Errors
 /// The system can't start a thread.
@@ -76,7 +75,7 @@ pub(crate) fn may_sleep() -> bool {
     true
 }
 
-/// Connects to another server once the channel is used, and again after the connection broke.
+/// A channel that connects on first use, and reconnects after a failure.
 pub(crate) fn connect_lazily<C>(endpoint: &Endpoint, connector: C) -> Channel
 where
     C: Service<Uri, Error = String, Future: Send> + Send + 'static,
@@ -99,7 +98,7 @@ pub(crate) async fn resolve(address: &str) -> Vec<String> {
     found.map(|address| address.to_string()).collect()
 }
 
-/// Where other servers connect to.
+/// The listener of the peer port.
 pub(crate) trait Listener: Send + 'static {
     type Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static;
 

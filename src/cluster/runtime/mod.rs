@@ -1,4 +1,8 @@
 //! Threads, files, clocks and sockets, each of which a simulation replaces.
+//!
+//! - `machine`, `simulated_machine`: the real ones, and the simulated ones
+//! - `thread`: the Raft thread
+//! - `directory`: random IDs, and I/O errors with a path
 
 pub(super) mod directory;
 pub(super) mod machine;

@@ -1,5 +1,5 @@
-//! Simulated machines, for the project's own tests. A simulation runs all its servers on one thread, each on a runtime of its
-//! own, so the runtime tells which machine it is.
+//! Simulated machines, for the project's own tests. A simulation runs all nodes on one thread, each on its own runtime,
+//! so the runtime identifies the machine.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -30,7 +30,7 @@ thread_local! {
 pub struct Machine {
     /// Its files.
     pub files: Arc<dyn FileSystem>,
-    /// How long the next call takes that may wait for the disk.
+    /// The latency of the next disk operation.
     pub wait: Arc<dyn Fn() -> Duration + Send + Sync>,
 }
 
@@ -47,12 +47,12 @@ pub(crate) fn current() -> Option<Machine> {
 }
 
 impl Machine {
-    /// Makes this the machine of all servers that run on the current runtime.
+    /// Makes this the machine of all nodes on the current runtime.
     pub fn enter(self) {
         MACHINES.with_borrow_mut(|machines| machines.insert(Handle::current().id(), self));
     }
 
-    /// Runs a call after a part of its time. Nobody learns of its result before the rest is over.
+    /// Runs a call with a simulated delay before it, and another one before its result.
     pub(crate) fn spawn_blocking<T: Send + 'static>(
         self,
         call: impl FnOnce() -> T + Send + 'static,

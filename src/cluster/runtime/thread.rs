@@ -1,5 +1,5 @@
-//! A thread of its own for openraft, for what feeds it, and for what servers tell each other. Its tasks hand work to each
-//! other several times for each append, and waking another thread each time would cost more than the work itself.
+//! A single-threaded runtime for openraft, the tasks that feed it, and the peer connections. They pass work to each
+//! other several times per append, and waking another thread each time would cost more than the work.
 
 use std::future::Future;
 use std::io;

@@ -1,4 +1,4 @@
-//! What a server says of itself, and when it costs its trust.
+//! Which gossip gets a peer fenced.
 
 use super::*;
 
@@ -6,7 +6,7 @@ fn incarnation(number: u64, id: u64) -> Option<peers::Incarnation> {
     Some(peers::Incarnation { number, id })
 }
 
-/// What server 7 says of itself in its start `number`, when its clock shows `time_us`.
+/// The gossip of node 7 in its incarnation `number`, when its clock shows `time_us`.
 fn said_at(number: u64, time_us: u64) -> NodeInfo {
     NodeInfo { id: 7, incarnation: incarnation(number, number), time_us, ..NodeInfo::default() }
 }
@@ -35,7 +35,7 @@ fn a_backup_of_the_last_start_is_an_old_disk_too() {
         incarnation: incarnation(3, 1),
         ..NodeInfo::default()
     });
-    // It was made during the second start, and is now started for the third time.
+    // The backup was made during the second incarnation, so it starts as the third one again.
     peer_table.note_gossip(NodeInfo {
         id: 7,
         incarnation: incarnation(3, 2),

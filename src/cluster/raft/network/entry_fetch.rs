@@ -1,7 +1,7 @@
-//! Entries that are damaged in this member's log, as the other members have them.
+//! Fetches entries from peers when this node's copy is damaged.
 //!
-//! A leader sends old entries to members that lag. openraft ends the leader if it can't read one, so the read waits until
-//! another member has sent a copy. Committed entries are the same everywhere.
+//! A leader reads old entries for followers that lag. openraft stops if such a read fails, so the read waits until a
+//! peer has supplied a copy. Committed entries are identical on all nodes.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -17,11 +17,11 @@ use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
 use crate::wire::peers::EntriesRequest;
 
-/// How long to wait before all members are asked again.
+/// The pause before all peers are asked again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Links {
-    /// Entries from the start of the range on, at least one.
+    /// Returns a non-empty prefix of the range. Retries until a peer has it.
     pub(crate) async fn fetch_entries(&self, range: Range<u64>) -> Vec<EntryOf<Types>> {
         loop {
             for id in self.peer_table.ids() {

@@ -1,4 +1,4 @@
-//! The messages with entries that another member hasn't answered yet.
+//! The AppendEntries requests in flight to one peer, for flow control and timeouts.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use tokio::time::Instant;
 
 use crate::cluster::raft::types::{Data, Types};
 
-/// No more is sent while this many messages, or this many bytes of records, wait for their answers.
+/// Backpressure: nothing more is sent while this many requests, or this many bytes of records, are in flight.
 const MAX_MESSAGES: usize = 16;
 const MAX_BYTES: usize = 16 << 20;
 
-/// Which entries a message has.
+/// The entries of one request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SentRange {
     pub(crate) previous: Option<LogIdOf<Types>>,
@@ -32,7 +32,7 @@ impl SentRange {
         SentRange { previous, last, committed, n_bytes: request.entries.iter().map(n_bytes).sum() }
     }
 
-    /// The last committed entry that whoever has taken the message has.
+    /// The last committed index that a peer has once it accepts the request.
     pub(crate) fn committed(&self) -> Option<u64> {
         self.last.map(|last| last.index).min(self.committed)
     }
@@ -46,12 +46,12 @@ pub(crate) fn n_bytes(entry: &EntryOf<Types>) -> usize {
     }
 }
 
-/// What was sent and not answered, in order.
+/// The requests that await a response, in order.
 #[derive(Debug)]
 pub(crate) struct InFlightRequests {
     messages: VecDeque<SentRange>,
     n_bytes: usize,
-    /// When the last answer came, or the first message was sent after it.
+    /// When the last response arrived, or the first request was sent after it.
     since: Instant,
 }
 
@@ -81,20 +81,20 @@ impl InFlightRequests {
         self.since = Instant::now();
     }
 
-    /// Removes the message that an answer is for.
+    /// Removes the oldest request, which the next response belongs to.
     pub(crate) fn take(&mut self) -> Option<SentRange> {
         let sent = self.messages.pop_front()?;
         (self.n_bytes, self.since) = (self.n_bytes - sent.n_bytes, Instant::now());
         Some(sent)
     }
 
-    /// Whether the next message ends with this entry. Then openraft takes an answer to the one before for an answer to both,
-    /// and believes that this member still led when the second one was sent. No read may rely on that.
+    /// Whether the next request also ends with this entry. openraft would then count the earlier response for both, and
+    /// so confirm leadership as of the later request. No read index may rely on that.
     pub(crate) fn ends_with(&self, last: Option<LogIdOf<Types>>) -> bool {
         self.messages.front().is_some_and(|next| next.last == last)
     }
 
-    /// For how long no answer has come that is due.
+    /// How long a response has been outstanding.
     pub(crate) fn silence(&self) -> Duration {
         if self.is_empty() { Duration::ZERO } else { self.since.elapsed() }
     }
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn an_answer_does_not_count_for_a_later_message_with_the_same_end() {
         let mut in_flight = InFlightRequests::new();
-        // The second one only says what is committed.
+        // The second one only carries the commit index.
         for indexes in [(1, 5), (5, 5), (5, 6)] {
             in_flight.add(sent(indexes, 0));
         }

@@ -24,10 +24,10 @@ use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, Incarnation, Route};
 
-/// How long another server may take to write a message with entries to its device.
+/// How long a peer may take to make a request's entries durable.
 pub(crate) const ENTRIES_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The ways from this member to all others.
+/// The links from this node to all peers.
 #[derive(Clone, Debug)]
 pub(crate) struct Links {
     pub(crate) cluster: u64,
@@ -41,7 +41,7 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// The methods of another member. Its own word about its address counts more than the list of members.
+    /// An RPC client for a peer. Its gossiped address takes precedence over the one in the membership.
     pub(crate) fn to(
         &self,
         id: u64,
@@ -67,7 +67,7 @@ impl Links {
     }
 }
 
-/// The way to one member.
+/// The link to one peer.
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) links: Links,
@@ -82,7 +82,7 @@ impl Link {
         self.links.to(self.to, &self.peer, lane).map_err(unreachable)
     }
 
-    /// Whether a read waits for the word of a majority.
+    /// Whether a read index request waits for a quorum.
     pub(crate) fn is_read_pending(&self) -> bool {
         !self.links.reads.is_empty()
     }
@@ -105,7 +105,7 @@ impl Link {
         Ok(messages::to_vote_response(response).map_err(unreachable)?)
     }
 
-    /// Takes note of the answer to entries.
+    /// Processes an AppendEntries response. Fences a peer that lacks entries which it had acknowledged.
     pub(crate) fn appended(
         &self,
         response: peers::AppendEntriesResponse,
@@ -129,14 +129,14 @@ impl Link {
         Ok(response)
     }
 
-    /// Ignores the word of a server whose disk may have forgotten an earlier one.
+    /// Rejects responses from a stale incarnation: a disk restored from backup may have lost votes.
     fn check_incarnation(
         &self,
         incarnation: Option<Incarnation>,
     ) -> Result<(), Unreachable<Types>> {
         match self.links.peer_table.accept_incarnation(self.to, incarnation) {
             true => Ok(()),
-            false => Err(Unreachable::from_string("its disk is old, or it was started again")),
+            false => Err(Unreachable::from_string("its incarnation is stale")),
         }
     }
 }
@@ -150,6 +150,6 @@ pub(crate) async fn with_timeout<T>(
     call: impl Future<Output = Result<Response<T>, Status>>,
 ) -> Result<T, Status> {
     let responded = timeout(within, call).await;
-    let late = || Status::deadline_exceeded(format!("no answer within {within:?}"));
+    let late = || Status::deadline_exceeded(format!("no response within {within:?}"));
     responded.map_err(|_| late())?.map(Response::into_inner)
 }

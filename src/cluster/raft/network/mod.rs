@@ -1,4 +1,10 @@
-//! openraft's network: the RPCs to peers.
+//! openraft's network: the outgoing Raft RPCs.
+//!
+//! - `rpc`: the traits of openraft; sends heartbeats, votes and snapshots
+//! - `links`: addresses, and the fencing checks on responses
+//! - `replication_stream`, `in_flight`, `pending_reads`: pipelined replication
+//! - `check_quorum`: pauses the heartbeats of a leader without a quorum
+//! - `entry_fetch`: fetches entries that are damaged here
 
 pub(super) mod check_quorum;
 pub(super) mod entry_fetch;

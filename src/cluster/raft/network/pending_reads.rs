@@ -1,13 +1,13 @@
-//! The reads that wait for the word of a majority that this member still leads.
+//! Counts read index requests that wait for a quorum to confirm this node's leadership.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// How many reads wait. Clones count the same ones.
+/// Clones share the count.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingReads(Arc<AtomicUsize>);
 
-/// A read that waits until this is dropped.
+/// Counts as pending until it is dropped.
 pub(crate) struct PendingRead(PendingReads);
 
 impl PendingReads {

@@ -1,5 +1,4 @@
-//! The call that carries entries to another member, in their order, and brings back its answers. Entries don't wait for the
-//! answers to earlier ones.
+//! Pipelined replication to one peer: a stream of AppendEntries requests that don't wait for earlier responses.
 
 use std::sync::Arc;
 use std::task::Poll;
@@ -19,13 +18,13 @@ use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
 use crate::wire::peers;
 
-/// How long another server may take to accept the call.
+/// How long a peer may take to accept the stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How often to look for answers that are late.
+/// How often to check for overdue responses.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A call, as long as it is open. Dropping it drops what was to be sent.
+/// An open stream. Dropping it discards the unsent requests.
 pub(crate) struct ReplicationStream<'a, S> {
     link: &'a Link,
     requests: S,
@@ -35,7 +34,7 @@ pub(crate) struct ReplicationStream<'a, S> {
     in_flight: InFlightRequests,
     responses: Streaming<peers::AppendEntriesResponse>,
     checks: Interval,
-    /// Gone when the call is dropped.
+    /// Its weak reference tells the request body that the stream was dropped.
     _open: Arc<()>,
 }
 
@@ -43,8 +42,8 @@ impl<'a, S> ReplicationStream<'a, S>
 where
     S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
 {
-    /// Calls the other member once there is a first request. `None` if there is none. openraft waits between attempts by
-    /// holding the request back.
+    /// Opens the stream once there is a first request; `None` if there is none. openraft backs off by delaying that
+    /// request.
     pub(crate) async fn open(
         link: &'a Link,
         mut requests: S,
@@ -54,7 +53,7 @@ where
         let open = Arc::new(());
         let is_open = Arc::downgrade(&open);
         let mut client = link.client(Lane::Entries)?;
-        // hyper would go on to send what is in the channel after the call was dropped.
+        // hyper would keep sending the channel's contents after the stream was dropped.
         let unsent = stream::poll_fn(move |context| match is_open.strong_count() {
             0 => Poll::Ready(None),
             _ => unsent.poll_recv(context),
@@ -78,7 +77,7 @@ where
         Ok(Some(call))
     }
 
-    /// The next answer. Meanwhile further entries are sent. `None` once all are answered and there will be no more.
+    /// The next response. Meanwhile further requests are sent. `None` once all have a response and no more will come.
     pub(crate) async fn next(
         &mut self,
     ) -> Option<Result<StreamAppendResult<Types>, RPCError<Types>>> {
@@ -102,7 +101,7 @@ where
                 },
                 _ = self.checks.tick() => {
                     if self.in_flight.silence() >= ENTRIES_TIMEOUT {
-                        let late = format!("no answer within {ENTRIES_TIMEOUT:?}");
+                        let late = format!("no response within {ENTRIES_TIMEOUT:?}");
                         return Some(Err(unreachable(Status::deadline_exceeded(late)).into()));
                     }
                 }
@@ -114,7 +113,7 @@ where
     fn send(&mut self, request: AppendEntriesRequest<Types>) -> Result<(), Status> {
         self.in_flight.add(SentRange::of(&request));
         let message = messages::from_append(request, self.link.route())?;
-        // If the call has ended, the answers say why.
+        // If the stream has ended, its responses say why.
         let _ = self.messages.send(message);
         Ok(())
     }

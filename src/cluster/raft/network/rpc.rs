@@ -69,7 +69,7 @@ impl RaftNetworkV2<Types> for Link {
             let responses = stream::unfold(call, async |call| {
                 let mut call = call?;
                 let response = call.next().await?;
-                // Nothing that was sent after a refused message counts.
+                // Nothing that was sent after a rejected request counts.
                 let continues = matches!(response, Ok(Ok(_)));
                 Some((response, Some(call).filter(|_| continues)))
             });
@@ -119,6 +119,6 @@ impl RaftNetworkV2<Types> for Link {
         if response.map_err(unreachable)?.accepted {
             return Ok(Ok(()));
         }
-        Err(Unreachable::from_string("the server can't take over now").into())
+        Err(Unreachable::from_string("the node rejected the leadership transfer").into())
     }
 }

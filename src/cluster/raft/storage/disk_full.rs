@@ -1,24 +1,23 @@
-//! Writes that wait for room on a full disk. For the others this member is then one whose disk hangs, and it goes on by
-//! itself. openraft would stop for good after an error.
+//! The disk-full state, in which writes wait for free space. Peers see a stalled disk, and the node resumes by itself;
+//! after an error, openraft would stop for good.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::log::LogError;
 
-/// How often to try again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What the disk of a member has no room for.
+/// Whether the disk is full, and the writes that wait for it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskFull(Arc<(Mutex<State>, Condvar)>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The first error for want of room. It stays until a write or a look at the disk finds some, while no other write waits.
+    /// The first disk-full error. It stays until a write or a probe succeeds while no other write waits.
     error: Option<LogError>,
     n_waiting: usize,
-    /// Whether the member stops, and nothing is tried again.
+    /// Whether the node is stopping, so that nothing is retried.
     is_aborted: bool,
 }
 
@@ -27,29 +26,29 @@ impl DiskFull {
         self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What there was no room for, if there hasn't been any since.
+    /// The disk-full error, while the disk is full.
     pub(crate) fn error(&self) -> Option<LogError> {
         self.state().error.clone()
     }
 
-    /// Whether a write waits for room. openraft answers nothing then.
+    /// Whether a write waits for free space. openraft responds to nothing meanwhile.
     pub(crate) fn is_awaited(&self) -> bool {
         self.state().n_waiting > 0
     }
 
-    /// Takes note of whether the disk had room for a write.
+    /// Updates the state from the result of a write.
     pub(crate) fn note<T>(&self, written: &Result<T, LogError>) {
         let mut state = self.state();
         match written {
-            // What others wait for may be more.
+            // The waiting writes may need more space.
             Ok(_) if state.n_waiting > 0 => {}
             Ok(_) => {
                 if state.error.take().is_some() {
-                    tracing::info!("there is room on the disk again");
+                    tracing::info!("the disk has free space again");
                 }
             }
             Err(error) if error.is_full_disk() && state.error.is_none() => {
-                tracing::error!("{error}; nothing is written until there is room");
+                tracing::error!("{error}; nothing is written until space is freed");
                 state.error = Some(error.clone());
             }
             Err(_) => {}
@@ -74,7 +73,7 @@ impl DiskFull {
         self.0.1.notify_all();
     }
 
-    /// Waits until it's time to try again. Returns whether to do so.
+    /// Waits for the retry interval. Returns whether to retry.
     pub(crate) fn wait(&self) -> bool {
         let keeps_waiting = |state: &mut State| !state.is_aborted;
         let waited = self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, keeps_waiting);

@@ -1,9 +1,9 @@
-//! How long a member has waited for its disk. One that hangs reports no error, and would hold up clients for as long.
+//! Detects disk stalls. A stalled disk reports no error, and would block clients indefinitely.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The calls of a member that wait for its disk now.
+/// The disk operations in progress.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskStalls(Arc<Mutex<Waits>>);
 
@@ -32,7 +32,7 @@ impl DiskStalls {
         call()
     }
 
-    /// For how long the oldest call has waited.
+    /// How long the oldest operation has taken so far.
     pub(crate) fn longest(&self) -> Option<Duration> {
         self.waits().calls.iter().map(|(_, begun)| begun.elapsed()).max()
     }

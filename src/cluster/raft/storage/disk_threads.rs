@@ -1,5 +1,5 @@
-//! The threads that bring entries to the disk: one writes them, another one syncs. So the next entries are written during a
-//! sync, and the thread of consensus goes on with its other tasks.
+//! The writer thread and the fsync thread. The next entries are written during an fsync, and the Raft thread never
+//! blocks on either.
 
 use std::io;
 
@@ -17,13 +17,13 @@ use crate::log::member::MemberLog;
 /// Entries to be written.
 struct Write {
     entries: Vec<EntryOf<Types>>,
-    /// Learns when they are on the device.
+    /// Notified when they are durable.
     flushed: IOFlushed<Types>,
-    /// Learns when they are in the log.
+    /// Notified when they are readable.
     written: oneshot::Sender<io::Result<()>>,
 }
 
-/// The threads of one member. They end when this is dropped.
+/// The threads end when this is dropped.
 pub(crate) struct DiskThreads {
     writes: UnboundedSender<Write>,
 }
@@ -35,7 +35,7 @@ impl DiskThreads {
         let ((writes, waiting), log) = (mpsc::unbounded_channel(), log.clone());
         start_worker("proglog-write", waiting, move |writes| {
             for Write { entries, flushed, written } in writes {
-                // The sync begins before consensus has learned of the write.
+                // The fsync begins before Raft has learned of the write.
                 let done = write(&log, &entries).and_then(|()| {
                     let is_taken = appended.send(flushed).is_ok();
                     is_taken.then_some(()).ok_or_else(|| io::Error::other("nothing is synced"))
@@ -65,7 +65,7 @@ fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
     let write_missing = |member: &MemberLog| {
         let written = types::append(member, missing).map(drop);
         if written.is_err() {
-            // Some may have been written before there was no more room.
+            // Some may have been written before the disk filled up.
             let next_index = member.last().map_or(0, |last| last.index + 1);
             let n_written = missing.partition_point(|entry| entry.log_id.index < next_index);
             missing = &missing[n_written..];
@@ -75,7 +75,7 @@ fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
     log.waits.during(|| log.write(write_missing)).map_err(io::Error::other)
 }
 
-/// Keeps what comes from this member itself, which has to send it to the others.
+/// Caches the entries that this node has proposed, since it has to replicate them.
 fn remember(log: &SharedLog, entries: &[EntryOf<Types>]) {
     if let (Some(first), Some(last)) = (entries.first(), entries.last())
         && matches!(first.payload, EntryPayload::Normal(Data::Proposal(_)))
@@ -84,7 +84,7 @@ fn remember(log: &SharedLog, entries: &[EntryOf<Types>]) {
     }
 }
 
-/// Reports appends once they are on the device. Those that come during a sync share the next one.
+/// Syncs, and reports the appends as durable. Those that arrive during an fsync share the next one.
 fn sync(log: &SharedLog, appends: Vec<IOFlushed<Types>>) {
     let synced = log.waits.during(|| log.write(MemberLog::sync));
     for append in appends {

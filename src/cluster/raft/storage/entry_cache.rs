@@ -1,5 +1,5 @@
-//! The newest entries of a leader's log, in memory. Members that have all before them get them from here: without a read for
-//! each of them, and without waiting for a thread that reads.
+//! Caches the leader's newest entries, so that followers which have caught up get them without a disk read or a
+//! blocking thread.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -10,10 +10,10 @@ use openraft::type_config::alias::EntryOf;
 use crate::cluster::raft::network::in_flight::n_bytes;
 use crate::cluster::raft::types::Types;
 
-/// The most bytes of records that are kept. Older entries are read from the log again.
+/// The cache's capacity, in bytes of records.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Entries without a gap, as they are sent to other members. Whoever removes entries from the end of the log clears this first.
+/// Consecutive entries, in the form in which they are replicated. Must be cleared before the log's tail is truncated.
 #[derive(Debug, Default)]
 pub(crate) struct EntryCache(Mutex<Cached>);
 
@@ -32,7 +32,7 @@ impl EntryCache {
         *self.locked() = Cached::default();
     }
 
-    /// Takes entries that the log has now.
+    /// Adds entries that were just written to the log.
     pub(crate) fn add(&self, entries: Vec<EntryOf<Types>>) {
         let mut cache = self.locked();
         for entry in entries {
@@ -50,8 +50,7 @@ impl EntryCache {
         }
     }
 
-    /// The entries of a range, as long as they take no more than `max_bytes` together, and at least the first one. `None` if
-    /// that isn't here.
+    /// The prefix of a range that fits into `max_bytes`, and at least its first entry. `None` if that isn't cached.
     pub(crate) fn get(&self, range: &Range<u64>, max_bytes: usize) -> Option<Vec<EntryOf<Types>>> {
         let cache = self.locked();
         let n_older = range.start.checked_sub(cache.entries.front()?.log_id.index)?;

@@ -1,4 +1,4 @@
-//! The log as openraft reads it: to send entries to other members, and to apply them.
+//! openraft's log reader, for replicating entries and for applying them.
 
 use std::fmt::Debug;
 use std::io;
@@ -16,7 +16,6 @@ use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
 use crate::log::LogError;
 use crate::log::member::{EntryId, MemberLog, Stored, StoredEntry};
 
-/// The log as openraft reads it.
 #[derive(Clone)]
 pub(crate) struct LogReader {
     pub(crate) log: SharedLog,
@@ -47,7 +46,7 @@ impl RaftLogReader<Types> for LogReader {
         Ok(blocking(&self.log.member, |member| Ok(member.vote())).await?.and_then(raft_vote))
     }
 
-    /// What is sent to another member.
+    /// Reads entries for replication.
     async fn limited_get_log_entries(
         &mut self,
         start: u64,
@@ -62,7 +61,7 @@ impl RaftLogReader<Types> for LogReader {
         }
     }
 
-    /// What is applied. No record is read for it.
+    /// Reads entries to apply them, which needs no records.
     async fn entries_stream<R>(
         &mut self,
         range: R,

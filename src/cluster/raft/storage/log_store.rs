@@ -1,8 +1,8 @@
-//! The log as openraft writes it.
+//! openraft's log store.
 //!
 //! Invariants
-//! - An entry is reported as written only once it is on the device, with all before it, and in the order of the appends.
-//! - A proposal is decided by the leader's log. What other members receive is read from there.
+//! - An entry is reported as flushed only once it and all before it are durable, and in append order.
+//! - The leader's log assigns a proposal's offsets. Followers receive what is read back from there.
 
 use std::io;
 
@@ -15,10 +15,9 @@ use super::shared_log::SharedLog;
 use crate::cluster::raft::network::links::Links;
 use crate::cluster::raft::types::{self, Types, entry_id, log_id};
 
-/// The log as openraft writes it.
 pub(crate) struct LogStore {
     log: SharedLog,
-    /// The ways to members that have what is damaged here.
+    /// For fetching entries that are damaged here.
     links: Option<Links>,
     threads: DiskThreads,
 }

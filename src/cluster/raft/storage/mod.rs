@@ -1,4 +1,9 @@
 //! openraft's log storage and state machine, both over the same segments.
+//!
+//! - `log_store`, `log_reader`, `state_machine`: the traits of openraft; the last one builds and installs snapshots
+//! - `shared_log`: the log that they share, and how far clients see it
+//! - `disk_threads`, `entry_cache`: the writer and fsync threads, and the newest entries
+//! - `disk_full`, `write_retry`, `disk_stalls`: a full or stalled disk
 
 pub(super) mod disk_full;
 pub(super) mod disk_stalls;

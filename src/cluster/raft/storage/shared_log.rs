@@ -1,8 +1,8 @@
-//! The log of a member as all parts of consensus share it: openraft's log and its state machine are the same records.
+//! The log that openraft's log store and state machine share: both are the same records.
 //!
 //! Invariants
-//! - What openraft learns of committed entries is never newer than the log.
-//! - Calls that may wait for a device run on threads that may block.
+//! - The commit index that openraft reads back is never ahead of the log.
+//! - Disk I/O runs on threads that may block.
 
 use std::io;
 use std::ops::Range;
@@ -23,10 +23,10 @@ use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::member::{Boundary, EntryId, MemberLog};
 use crate::log::{LogError, Offset};
 
-/// How much is read for one message to another member. A larger batch is sent alone.
+/// The read size for one replication request. A larger batch is sent alone.
 const MESSAGE_BYTES: usize = 1 << 20;
 
-/// Runs a call that may wait for a device.
+/// Runs disk I/O on the blocking pool.
 pub(crate) async fn blocking<T: Send + 'static>(
     member: &Arc<MemberLog>,
     call: impl FnOnce(&MemberLog) -> Result<T, LogError> + Send + 'static,
@@ -36,8 +36,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     called.map_err(io::Error::other)?.map_err(io::Error::other)
 }
 
-/// Runs a call about the entry `index`, and those after it, that needs no record. Only for an old entry it may have to wait
-/// for a device.
+/// Looks up metadata of the entries from `index` on. Only old entries need disk I/O, and with it the blocking pool.
 pub(crate) async fn look_up<T: Send + 'static>(
     member: &Arc<MemberLog>,
     index: u64,
@@ -54,27 +53,27 @@ fn read_message(member: &MemberLog, range: Range<u64>) -> Result<Vec<EntryOf<Typ
     entries.collect::<io::Result<_>>().map_err(|_| LogError::Panicked)
 }
 
-/// How far users see the log.
+/// How far the log is visible to clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Visible {
-    /// One more than the index of the last entry that they see.
+    /// One past the index of the last visible entry.
     pub(crate) next_index: u64,
     /// The offset after its last record.
     pub(crate) next_offset: Offset,
 }
 
-/// The log of a member, and where it is published how far users see it.
+/// A node's log, and the publisher of its visible end.
 #[derive(Clone)]
 pub(crate) struct SharedLog {
     pub(crate) member: Arc<MemberLog>,
     cache: Arc<EntryCache>,
-    /// The calls that hold up all appends while they wait for the disk.
+    /// The disk operations that block all appends.
     pub(crate) waits: DiskStalls,
     pub(crate) disk_full: DiskFull,
     visible: Arc<watch::Sender<Visible>>,
-    /// The first entry that openraft still sends to new members. Older ones may be in the log until nobody needs them any more.
+    /// The first entry that openraft still replicates. Older ones may stay in the log while they are in use.
     planned_start: Arc<AtomicU64>,
-    /// Who belongs to the cluster, once openraft has started.
+    /// Role and membership, once openraft has started.
     metrics: Arc<OnceLock<WatchReceiverOf<Types, RaftServerMetrics<Types>>>>,
 }
 
@@ -88,12 +87,11 @@ impl SharedLog {
         log
     }
 
-    /// Lets the log know who belongs to the cluster.
     pub(crate) fn watch_metrics(&self, metrics: WatchReceiverOf<Types, RaftServerMetrics<Types>>) {
         let _ = self.metrics.set(metrics);
     }
 
-    /// Whether no other member votes.
+    /// Whether this node is the only voter.
     pub(crate) fn is_sole_voter(&self) -> bool {
         self.metrics.get().is_some_and(|metrics| {
             let metrics = metrics.borrow_watched();
@@ -101,7 +99,8 @@ impl SharedLog {
         })
     }
 
-    /// Whether the cluster has no other member. A new one begins without a vote, so it can't lead before this is known.
+    /// Whether the cluster has no other node. A new one starts as a learner, so it can't lead before this node knows of
+    /// it.
     fn is_sole_member(&self) -> bool {
         self.metrics.get().is_some_and(|metrics| {
             let metrics = metrics.borrow_watched();
@@ -109,15 +108,15 @@ impl SharedLog {
         })
     }
 
-    /// The index up to which entries are committed, if this is the only member: then nobody has to be asked, and
-    /// reads work while openraft waits for free space.
+    /// The commit index, if this is the only node: then a read index needs no quorum, and reads work while openraft
+    /// waits for free space.
     pub(crate) fn commit_index_if_alone(&self) -> Option<u64> {
         if !self.is_sole_member() {
             return None;
         }
         let committed = self.member.committed()?;
         let metrics = self.metrics.get()?.borrow_watched();
-        // After a start it may have committed more than it knows, until it has committed an entry of the new term.
+        // After a restart, the saved commit index may be stale until an entry of the new term is committed.
         let knows_all =
             metrics.state == ServerState::Leader && metrics.vote.leader_id.term == committed.term;
         knows_all.then_some(committed.index)
@@ -128,7 +127,7 @@ impl SharedLog {
         self.planned_start.fetch_max(last + 1, Ordering::Relaxed);
     }
 
-    /// Where the log begins, or will begin soon.
+    /// The snapshot at which the log starts, or will start after the planned purge.
     pub(crate) async fn planned_snapshot(&self) -> io::Result<Boundary> {
         let planned_start = self.planned_start.load(Ordering::Relaxed);
         let boundary = blocking(&self.member, move |member| {
@@ -149,7 +148,7 @@ impl SharedLog {
         boundary.await
     }
 
-    /// Begins the log anew after a boundary.
+    /// Installs a snapshot: the log restarts after it.
     pub(crate) async fn install(&self, boundary: Boundary) -> io::Result<()> {
         self.cache.clear();
         self.write_blocking(move |member| member.install(&boundary)).await?;
@@ -172,7 +171,7 @@ impl SharedLog {
         });
     }
 
-    /// Reads what fits into a message for another member, at least one entry.
+    /// Reads what fits into one replication request, at least one entry.
     pub(crate) async fn read(&self, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
         if let Some(cache) = self.cache.get(&range, MESSAGE_BYTES) {
             return Ok(cache);
@@ -182,21 +181,21 @@ impl SharedLog {
         read.await.map_err(|_| LogError::Panicked)?
     }
 
-    /// Keeps entries in memory that were just written to the log, so that the others needn't wait for a read.
+    /// Caches entries that were just written, so that replication needn't wait for a read.
     pub(crate) fn remember(&self, range: Range<u64>) {
-        // Whoever asks for a damaged entry learns of it.
+        // A later read of a damaged entry reports the error.
         if let Ok(entries) = read_message(&self.member, range) {
             self.cache.add(entries);
         }
     }
 
-    /// Removes all entries after this one.
+    /// Truncates the tail after this entry.
     pub(crate) async fn truncate_after(&self, last: Option<u64>) -> io::Result<()> {
         self.cache.clear();
         self.write_blocking(move |member| member.undo_after(last)).await
     }
 
-    /// Shows users the records up to this entry. An entry that the log doesn't have yet is left for later.
+    /// Makes the records up to this entry visible. Does nothing if the log doesn't have the entry yet.
     pub(crate) async fn commit(&self, id: EntryId) -> io::Result<()> {
         let committed = look_up(&self.member, id.index, move |member| {
             match member.id_at(id.index)? == Some(id) {

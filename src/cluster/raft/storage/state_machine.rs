@@ -1,6 +1,6 @@
-//! The records that users see, as openraft's state machine.
+//! openraft's state machine: applies entries by making their records visible, and builds and installs snapshots.
 //!
-//! Users see the records of an entry before its proposer gets an answer.
+//! An entry's records are visible before its proposer gets the result.
 
 use std::io;
 
@@ -16,12 +16,11 @@ use crate::cluster::raft::messages::snapshot;
 use crate::cluster::raft::types::{Data, Outcome, Types, entry_id};
 use crate::log::member::{Boundary, EntryId};
 
-/// The records that users see, as openraft's state machine. A snapshot of it is a boundary: the entries after it bring
-/// the records.
+/// The visible records. A snapshot is metadata only (a [`Boundary`]): the entries after it carry the records.
 #[derive(Clone)]
 pub(crate) struct StateMachine {
     log: SharedLog,
-    /// The last entry that openraft has shown to users.
+    /// The last applied entry.
     applied: Option<EntryId>,
 }
 
@@ -74,8 +73,8 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok(())
     }
 
-    /// Where the log begins. A later boundary would cost a new member records that are still there. An earlier one would leave it
-    /// without entries that openraft no longer sends.
+    /// The snapshot at the log's start. With a later one, a new node would miss records that are still retained. With
+    /// an earlier one, it would need entries that openraft no longer sends.
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Boundary>>> {
         let boundary = self.log.planned_snapshot().await?;
         boundary.last.is_some().then(|| snapshot(boundary)).transpose()
@@ -102,7 +101,7 @@ impl RaftSnapshotBuilder<Types> for StateMachine {
     }
 }
 
-/// The answer to whoever proposed an entry.
+/// The result for an entry's proposer.
 fn outcome(entry: &EntryOf<Types>) -> Outcome {
     match &entry.payload {
         EntryPayload::Normal(Data::Stored(stored)) => stored.into(),

@@ -8,8 +8,7 @@ use crate::log::LogError;
 use crate::log::member::MemberLog;
 
 impl SharedLog {
-    /// Makes a call that writes. If the disk has no room for it, it is made again until there is some. So it has to be one
-    /// that finds out how far it came.
+    /// Runs a write, and retries it while the disk is full. `call` must be able to resume after partial progress.
     pub(crate) fn write<T>(
         &self,
         mut call: impl FnMut(&MemberLog) -> Result<T, LogError>,
@@ -20,22 +19,22 @@ impl SharedLog {
         };
         let mut written = call(&self.member);
         if is_full(&written) && may_sleep() {
-            // Counted first, so that no other write takes the shortage for over.
+            // Counted first, so that no other write clears the disk-full state.
             self.disk_full.begin_wait();
             self.disk_full.note(&written);
             self.waits.during(|| {
                 while is_full(&written) && self.disk_full.wait() {
                     written = match self.member.resume() {
                         Err(error) if !error.is_full_disk() => Err(error),
-                        // There may be room for this call, though not for all that was refused.
+                        // There may be space for this write, though not for all that failed.
                         _ => call(&self.member),
                     };
                 }
             });
             self.disk_full.end_wait();
         }
-        // What needs little room may succeed while records are still refused. Without a shortage the log isn't asked: its answer
-        // waits for the write that is under way.
+        // A small write may succeed while records are still rejected. The log is asked only while the disk is full,
+        // since that call waits for the write in progress.
         let is_over = || self.disk_full.error().is_some() && self.member.refusal().is_none();
         if written.is_ok() && is_over() {
             self.disk_full.note(&written);
@@ -43,10 +42,10 @@ impl SharedLog {
         written
     }
 
-    /// Looks whether there is room again for what was refused, unless a write does that.
+    /// Checks whether a full disk has free space again, unless a waiting write does that.
     ///
     /// # Errors
-    /// Room doesn't help any more: the log has to be opened again.
+    /// Free space no longer helps: the log has to be reopened.
     pub(crate) async fn probe_free_space(&self) -> io::Result<()> {
         if self.disk_full.is_awaited() || self.disk_full.error().is_none() {
             return Ok(());
@@ -56,11 +55,11 @@ impl SharedLog {
             log.disk_full.note(&member.resume());
             member.lasting_refusal().map_or(Ok(()), Err)
         });
-        // While there is a shortage, appends are refused before openraft could find out that the log has failed.
+        // While the disk counts as full, appends are rejected before openraft could notice that the log has failed.
         looked.await.inspect_err(|_| self.disk_full.clear())
     }
 
-    /// Like [`SharedLog::write`], on a thread that may wait for a device.
+    /// Like [`SharedLog::write`], on the blocking pool.
     pub(crate) async fn write_blocking<T: Send + 'static>(
         &self,
         call: impl FnMut(&MemberLog) -> Result<T, LogError> + Send + 'static,
