@@ -3,14 +3,14 @@
 mod committed_log;
 mod open;
 mod removal;
-mod restart;
-mod waiters;
+mod reset;
+mod tailing_readers;
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
-use self::waiters::Waiters;
+use self::tailing_readers::Waiters;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::scan::Scan;

@@ -17,12 +17,12 @@ mod entry;
 mod entry_index;
 mod forget;
 mod fresh_start;
+mod inspect;
 mod lag;
-mod look;
 mod open;
 mod read;
 mod summary;
-mod undo;
+mod truncation;
 mod watermark;
 
 #[cfg(test)]

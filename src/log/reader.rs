@@ -10,7 +10,7 @@
 //!   a single record at its start is visible as soon as it is written. Without a writer all sound
 //!   records are visible, as for an `open` for writing.
 
-mod look;
+mod refresh;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -5,10 +5,10 @@
 //! - `model`: random operations, compared with a plain vector
 //! - `many_segments`: more segments than open files, and segments that are removed while they are read
 //! - `read_ahead`: a scan that is long enough for the read-ahead threads
-//! - `undo`: the newest records are undone while other calls are running
+//! - `tail_truncation`: the newest records are undone while other calls are running
 //! - `batches`: a batch is in the log as a whole or not at all
 //! - `committed`: what users see while consensus decides, and syncs on demand
-//! - `space`: the zeros that are written ahead of the records
+//! - `preallocation`: the zeros that are written ahead of the records
 //!
 //! Formats and damage
 //! - `format`: every byte of a log, compared with golden files and an independent encoder
@@ -55,11 +55,11 @@ mod member;
 mod memory;
 mod model;
 mod power_cuts;
+mod preallocation;
 mod read_ahead;
 mod repair;
 mod replaced;
 mod resume;
-mod space;
 mod stored_record;
 mod support;
-mod undo;
+mod tail_truncation;

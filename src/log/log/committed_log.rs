@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::waiters::Waiters;
+use super::tailing_readers::Waiters;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::scan::Scan;

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::MemberLog;
-use super::look::summary;
+use super::inspect::summary;
 use super::open::lock_member;
 use crate::log::raft::RaftDir;
 use crate::log::system::fs::OsFileSystem;

@@ -18,8 +18,8 @@ use std::mem;
 use std::sync::{Arc, PoisonError};
 
 use super::batch::{Append, WaitingBatch};
-use super::followers::{AppendResult, Followers, Wakeup};
 use super::group::{self, Group};
+use super::waiters::{AppendResult, Followers, Wakeup};
 use super::writer::Writer;
 use crate::log::system::threading::{Condvar, Mutex, MutexGuard};
 use crate::log::types::{LogError, ObserverHandle};

@@ -4,8 +4,8 @@
 
 pub(in crate::log) mod background_sync;
 pub(in crate::log) mod batch;
-mod followers;
 mod group;
 pub(in crate::log) mod group_commit;
 pub(in crate::log) mod received;
+mod waiters;
 pub(in crate::log) mod writer;

@@ -11,17 +11,17 @@
 
 mod active_segment;
 mod batch_check;
-mod commit;
 mod early_sync;
 mod full_disk;
-mod restart;
+mod preallocation;
+mod reset;
 mod seal;
-mod shortage;
-mod space;
+mod space_needed;
 mod sync_progress;
 mod sync_task;
-mod undo;
+mod truncation;
 mod write_buffer;
+mod write_path;
 
 use std::borrow::Borrow;
 use std::io;
@@ -41,8 +41,8 @@ use crate::log::types::{
     CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
 };
 use early_sync::EarlySync;
-use shortage::Shortage;
-use space::Space;
+use preallocation::Space;
+use space_needed::Shortage;
 use write_buffer::WriteBuffer;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};

@@ -1,6 +1,6 @@
 //! The log of a cluster's member.
 //!
-//! - `boundaries`: where the log begins, and what is kept after that
+//! - `snapshots`: where the log begins, and what is kept after that
 //! - `concurrent_syncs`: what is on the device if others append during a sync
 //! - `every_call`: each call of a program fails in turn, or the power fails before it
 //! - `frames`: what is kept of a batch that another member has sent, and what is refused
@@ -8,12 +8,11 @@
 //! - `golden`: every byte, compared with golden files
 //! - `histories`: random histories with crashes between any two writes
 //! - `losses`: files that are gone, emptied, shortened or old copies
-//! - `undos`: undos that fail, or that run while others read
+//! - `truncations`: undos that fail, or that run while others read
 //!
 //! Helpers: the file system `memory_disk`, the other members in `cluster`, what the member has to keep in `promises`, and short
 //! forms in `calls`.
 
-mod boundaries;
 mod calls;
 mod cluster;
 mod concurrent_syncs;
@@ -26,4 +25,5 @@ mod losses;
 mod memory_disk;
 mod promises;
 mod random;
-mod undos;
+mod snapshots;
+mod truncations;

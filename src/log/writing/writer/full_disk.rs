@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::shortage::Shortage;
+use super::space_needed::Shortage;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::system::fs;
 use crate::log::types::LogError;

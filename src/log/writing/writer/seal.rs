@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::active_segment::start_segment;
 use super::early_sync::EarlySync;
-use super::shortage::Shortage;
+use super::space_needed::Shortage;
 use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::segments::segment::Segment;
 use crate::log::types::{LogError, Stopwatch};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::shortage::Shortage;
+use super::space_needed::Shortage;
 use super::sync_task::SyncTask;
 use super::{Role, Writer};
 use crate::log::types::{LogError, Offset, SyncPolicy};

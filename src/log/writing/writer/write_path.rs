@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::info_span;
 
-use super::shortage::Shortage;
+use super::space_needed::Shortage;
 use super::{Role, Writer};
 use crate::log::segments::segment::SegmentExtent;
 use crate::log::system::fs;

@@ -1,7 +1,7 @@
 //! Removes all segments, and starts the first one of an empty log.
 
 use super::active_segment::start_segment;
-use super::shortage::Shortage;
+use super::space_needed::Shortage;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::writer::Writer;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::active_segment::reopen_active;
 use super::early_sync::EarlySync;
-use super::shortage::Shortage;
+use super::space_needed::Shortage;
 use crate::log::segments::index::{ENTRY_BYTES, Index};
 use crate::log::segments::open_files::OpenFiles;
 use crate::log::segments::segment::SegmentExtent;
