@@ -141,7 +141,7 @@ fn a_search_finds(bytes: &[u8], record: &RecordRef<'_>) {
     if record.record_type == TYPE_LOST
         && let Some(prefix) = bytes.get(..PREFIX_BYTES as usize)
     {
-        assert!(frame::may_be_mark(prefix), "a mark would be missed");
+        assert!(frame::may_be_tombstone(prefix), "a mark would be missed");
     }
 }
 

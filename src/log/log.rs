@@ -10,7 +10,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
-use self::tailing_readers::Waiters;
+use self::tailing_readers::TailingReaders;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::scan::Scan;
@@ -53,7 +53,7 @@ pub struct Log {
     /// the next one.
     syncing: Mutex<()>,
     recovery: Recovery,
-    waiters: Arc<Waiters>,
+    tailing_readers: Arc<TailingReaders>,
     background_sync: Mutex<Option<BackgroundSync>>,
     dir: LogDir,
     /// Locked while segments are removed, so that meanwhile only the newest end of the list
@@ -78,8 +78,8 @@ impl Log {
     }
 
     /// Hides the records below `floor` from those who see only committed ones.
-    pub(in crate::log) fn raise_floor(&self, floor: Offset) {
-        self.committed.raise_floor(floor);
+    pub(in crate::log) fn raise_log_start(&self, log_start: Offset) {
+        self.committed.raise_log_start(log_start);
     }
 
     /// The configuration that the log was opened with.
@@ -98,12 +98,12 @@ impl Log {
     /// `None` if they are accepted.
     #[must_use]
     pub fn refusal(&self) -> Option<LogError> {
-        self.group_commit.writer().refusal()
+        self.group_commit.writer().rejection()
     }
 
     /// Why appends are refused until the log is opened again, if they are. See [`Log::resume`].
-    pub(in crate::log) fn lasting_refusal(&self) -> Option<LogError> {
-        self.group_commit.writer().lasting_refusal()
+    pub(in crate::log) fn permanent_rejection(&self) -> Option<LogError> {
+        self.group_commit.writer().permanent_rejection()
     }
 
     /// Accepts appends again after a full disk, once there is room for what didn't fit. Every other
@@ -136,12 +136,12 @@ impl Log {
     /// # Errors
     /// Those of [`Log::append`], and `Busy` if too many bytes are waiting.
     pub fn try_append(&self, batch: &Append<'_>) -> Result<Appended, LogError> {
-        self.append_as(batch, WhenBusy::Refuse)
+        self.append_as(batch, WhenBusy::Reject)
     }
 
     fn append_as(&self, batch: &Append<'_>, when_busy: WhenBusy) -> Result<Appended, LogError> {
         let result = self.group_commit.append(batch, when_busy);
-        self.waiters.wake_all();
+        self.tailing_readers.wake_all();
         result
     }
 
@@ -149,7 +149,7 @@ impl Log {
     /// order, with the errors of [`Log::append`].
     pub fn append_group(&self, batches: &[Append<'_>]) -> Vec<Result<Appended, LogError>> {
         let results = self.group_commit.append_group(batches);
-        self.waiters.wake_all();
+        self.tailing_readers.wake_all();
         results
     }
 
@@ -209,8 +209,8 @@ impl Log {
         // Records may be undone meanwhile, and others appended: then a sync that has begun before
         // doesn't count.
         while self.view.durable() < target.min(self.view.next()) {
-            if let Some(refusal) = self.refusal() {
-                return Err(refusal);
+            if let Some(rejection) = self.refusal() {
+                return Err(rejection);
             }
             self.group_commit.sync(self.config.observer.as_ref())?;
         }
@@ -228,7 +228,7 @@ impl Log {
     /// The log as its users should see it, if a consensus layer decides what is committed.
     #[must_use]
     pub fn committed(&self) -> CommittedLog {
-        CommittedLog::new(Arc::clone(&self.committed), Arc::clone(&self.waiters))
+        CommittedLog::new(Arc::clone(&self.committed), Arc::clone(&self.tailing_readers))
     }
 
     /// Marks all records below `up_to` as committed, for [`CommitPolicy::Explicit`], and wakes the
@@ -244,7 +244,7 @@ impl Log {
             self.committed.set_next(up_to);
         }
         drop(committing);
-        self.waiters.wake_all();
+        self.tailing_readers.wake_all();
     }
 
     /// All segments, in order.
@@ -316,8 +316,8 @@ impl Log {
         // removed. It must not become the newest one, since its files may be gone.
         self.remove_below(self.view.lowest(), &mut lock)?;
         let mut writer = self.group_commit.writer();
-        if let Some(refusal) = writer.refusal() {
-            return Err(refusal);
+        if let Some(rejection) = writer.rejection() {
+            return Err(rejection);
         }
         let (lowest, next) = (self.view.lowest(), self.view.next());
         if offset < lowest || offset > next {
@@ -337,7 +337,7 @@ impl Log {
     /// Blocks until the log holds `offset`, and returns `true`. Returns `false` if the timeout ends
     /// or the log is closed first.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
-        self.waiters.wait(timeout, || self.view.next() > offset)
+        self.tailing_readers.wait(timeout, || self.view.next() > offset)
     }
 
     /// Syncs the log, cuts its files to their content and refuses all further appends. Reads still
@@ -353,7 +353,7 @@ impl Log {
             self.background_sync.lock().unwrap_or_else(PoisonError::into_inner).take();
         drop(background_sync);
         let result = self.group_commit.writer().close();
-        self.waiters.close();
+        self.tailing_readers.close();
         result
     }
 }

@@ -91,14 +91,14 @@ impl MemberLog {
     /// them.
     #[must_use]
     pub fn refusal(&self) -> Option<LogError> {
-        self.files().refusal(&self.log)
+        self.files().rejection(&self.log)
     }
 
     /// Why the log takes no entries and no votes until it is opened again. `None` if it takes them, or if only a full disk is
     /// the reason: then [`MemberLog::resume`] helps, as soon as there is room.
     #[must_use]
     pub fn lasting_refusal(&self) -> Option<LogError> {
-        self.files().failure().or_else(|| self.log.lasting_refusal())
+        self.files().failure().or_else(|| self.log.permanent_rejection())
     }
 
     /// This log, if a Raft node may vote with it: opening has found no damage, and its vote fits its entries.
@@ -130,7 +130,7 @@ impl MemberLog {
     /// The entry after which the log begins, and what is known of everything up to it.
     #[must_use]
     pub fn boundary(&self) -> Boundary {
-        self.index().boundary().clone()
+        self.index().snapshot().clone()
     }
 
     /// The newest entry, on the device or not. That of the boundary if there is none after it.
@@ -190,10 +190,10 @@ impl MemberLog {
         }
         let Some(id) = self.id_at(index)? else { return Ok(()) };
         let next_offset = self.start_of(index + 1)?;
-        let floor = self.index().controls.floor_at(index);
+        let log_start = self.index().controls.log_start_at(index);
         // In this order, since the floor may be as high as the end of the committed records.
         self.log.commit(next_offset);
-        self.log.raise_floor(floor);
+        self.log.raise_log_start(log_start);
         // Last, since who learns of a committed entry goes on to read its records.
         let mut entries = self.index();
         let is_newer = entries.committed.is_none_or(|committed| committed.index < index);
@@ -235,27 +235,27 @@ impl MemberLog {
 
 impl RaftFiles {
     fn failure(&self) -> Option<LogError> {
-        self.failure.clone().or_else(|| self.journal.refusal())
+        self.failure.clone().or_else(|| self.journal.rejection())
     }
 
-    fn refusal(&self, log: &Log) -> Option<LogError> {
+    fn rejection(&self, log: &Log) -> Option<LogError> {
         self.failure().or_else(|| self.interruption.clone()).or_else(|| log.refusal())
     }
 
     /// Like [`RaftFiles::check`], for what writes no records: a disk that is too full for them may have room for it.
     fn check_controls(&self, log: &Log) -> Result<(), LogError> {
-        let refusal = self.failure().or_else(|| self.interruption.clone());
-        refusal.or_else(|| log.lasting_refusal()).map_or(Ok(()), Err)
+        let rejection = self.failure().or_else(|| self.interruption.clone());
+        rejection.or_else(|| log.permanent_rejection()).map_or(Ok(()), Err)
     }
 
     fn check(&self, log: &Log) -> Result<(), LogError> {
-        self.refusal(log).map_or(Ok(()), Err)
+        self.rejection(log).map_or(Ok(()), Err)
     }
 
     /// Refuses entries and votes until a removal is finished: by [`MemberLog::resume`] if it only lacked room, otherwise at the
     /// next start.
     fn interrupt(&mut self, failure: LogError, log: &Log) -> LogError {
-        let has_failed = self.journal.refusal().is_some() || log.lasting_refusal().is_some();
+        let has_failed = self.journal.rejection().is_some() || log.permanent_rejection().is_some();
         if has_failed || !failure.is_full_disk() {
             return self.latch(failure);
         }

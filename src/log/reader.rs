@@ -38,13 +38,13 @@ pub struct LogReader {
     dir: LogDir,
     view: Arc<View>,
     has_writer: AtomicBool,
-    last: Mutex<LastLook>,
+    last: Mutex<LastRefresh>,
 }
 
 /// What the last look at the directory found.
 #[derive(Debug, Default)]
-struct LastLook {
-    look: DirectoryState,
+struct LastRefresh {
+    state: DirectoryState,
     /// Whether a look has failed since then. The next one then examines the directory whatever it
     /// finds.
     has_failed: bool,

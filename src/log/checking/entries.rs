@@ -63,7 +63,7 @@ pub(super) fn are_being_removed(dir: &LogDir) -> Result<bool, LogError> {
 
 /// Gaps in the sequence of entries that no control entries fill.
 fn missing_entries(dir: &LogDir, controls: &ControlLog, checks: &[SegmentCheck]) -> Vec<Finding> {
-    let boundary = controls.boundary().last;
+    let snapshot = controls.snapshot().last;
     let mut jumps: Vec<Jump> = Vec::new();
     let mut last = None;
     for EntryOrder { first, last: its_last, jumps: inside } in
@@ -75,10 +75,10 @@ fn missing_entries(dir: &LogDir, controls: &ControlLog, checks: &[SegmentCheck])
     }
     let is_missing = |jump: &&Jump| {
         let id = jump.to.id;
-        if boundary.is_some_and(|boundary| id.index <= boundary.index) {
+        if snapshot.is_some_and(|snapshot| id.index <= snapshot.index) {
             return false;
         }
-        let from = jump.from.into_iter().chain(boundary).max_by_key(|id| id.index);
+        let from = jump.from.into_iter().chain(snapshot).max_by_key(|id| id.index);
         let next = from.map_or(0, |from| from.index.saturating_add(1));
         from.is_some_and(|from| from.term > id.term) || !controls.fills(next, id.index)
     };

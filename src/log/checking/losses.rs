@@ -34,15 +34,16 @@ pub(super) fn find(dir: &LogDir) -> Result<Option<Finding>, LogError> {
         return Ok(ends_with_cluster_record(dir)?.then(|| of_file(message)));
     }
     let (identity, vote) = (Identity::load(&raft)?, Vote::load(&raft)?);
-    let (controls, mark) = (ControlLog::load(&raft)?, Watermark::load(&raft, identity)?);
-    Ok(if identity.n_starts < mark.n_starts {
+    let (controls, watermark) = (ControlLog::load(&raft)?, Watermark::load(&raft, identity)?);
+    Ok(if identity.n_starts < watermark.n_starts {
         Some(of_file("raft/id is older than the node's last start"))
-    } else if vote.map_or(0, |vote| vote.term) < mark.vote_term {
+    } else if vote.map_or(0, |vote| vote.term) < watermark.vote_term {
         Some(of_file(OLD_VOTE))
-    } else if !mark.is_reached_by(controls.newest()) {
+    } else if !watermark.is_reached_by(controls.newest()) {
         Some(of_file("raft/control has lost entries that the node had acknowledged"))
     } else {
-        Records::of(dir, &controls)?.and_then(|records| records.loss(identity, &controls, mark))
+        Records::of(dir, &controls)?
+            .and_then(|records| records.loss(identity, &controls, watermark))
     })
 }
 
@@ -61,7 +62,7 @@ struct Records {
 impl Records {
     /// `None` if damage hides where they end.
     fn of(dir: &LogDir, controls: &ControlLog) -> Result<Option<Records>, LogError> {
-        let start = controls.boundary().next_offset;
+        let start = controls.snapshot().next_offset;
         let empty = Records { lowest: start, next: start, last_batch: None, has_no_segment: false };
         if controls.pending() == Some(Pending::Wipe) {
             return Ok(Some(empty));
@@ -77,12 +78,17 @@ impl Records {
         Ok(Some(Records { lowest: view.lowest(), next: view.next(), last_batch, ..empty }))
     }
 
-    fn loss(&self, identity: Identity, controls: &ControlLog, mark: Watermark) -> Option<Finding> {
+    fn loss(
+        &self,
+        identity: Identity,
+        controls: &ControlLog,
+        watermark: Watermark,
+    ) -> Option<Finding> {
         let Records { lowest, next, .. } = *self;
-        let start = controls.boundary().next_offset;
+        let start = controls.snapshot().next_offset;
         let before_control =
             controls.entries().last_key_value().map(|(_, entry)| entry.next_offset);
-        let end = before_control.unwrap_or(start).max(mark.next_offset);
+        let end = before_control.unwrap_or(start).max(watermark.next_offset);
         let is_overwritten = |batch: EntryId| {
             let before = controls.entries().range(..=batch.index).next_back();
             before.is_some_and(|(_, entry)| entry.id.term > batch.term)
@@ -124,7 +130,7 @@ fn last_batch(view: &View) -> Result<Option<EntryId>, LogError> {
     }
     let id =
         |record: &RecordRef<'_>| EntryId { index: record.batch().raft_index, term: record.term };
-    match view.look_at(Offset(view.next().0 - 1), id) {
+    match view.with_record(Offset(view.next().0 - 1), id) {
         Err(LogError::Corrupt(_) | LogError::Lost { .. }) => Ok(None),
         id => id.map(Some),
     }

@@ -138,7 +138,7 @@ fn lossy_steps(judged: &RecoveryPlan, number: usize) -> Vec<RepairStep> {
     let segment = &judged.kept[number];
     let base = segment.base();
     let mut steps = Vec::new();
-    if judged.floors[number] > base {
+    if judged.first_visible[number] > base {
         steps.push(RepairStep::Quarantine { segment: base, bytes: segment.store_len });
     }
     if let Some(damage) = segment.damage() {

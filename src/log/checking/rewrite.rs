@@ -18,7 +18,7 @@ use crate::log::system::fs::{Access, StorageFile, write_full};
 use crate::log::types::{LogError, Offset, Position};
 
 /// The most lost records that get marks, each of which takes about 28 bytes.
-const MAX_MARKS: u64 = 100_000_000;
+const MAX_TOMBSTONES: u64 = 100_000_000;
 
 const WRITE_BLOCK_BYTES: usize = 1 << 20;
 
@@ -63,19 +63,19 @@ fn rewrites(judged: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
     for (number, segment) in judged.kept.iter().enumerate() {
         let previous = PreviousRecord { timestamp_us: last_timestamp_us, term: 0 };
         last_timestamp_us = last_timestamp_us.max(segment.last.timestamp_us);
-        let floor = judged.floors[number];
+        let first_visible = judged.first_visible[number];
         let gap = judged.gap_behind(number);
         let is_damaged = matches!(segment.state, State::Damaged { .. });
-        if !is_damaged && floor == segment.base() && gap.is_none() {
+        if !is_damaged && first_visible == segment.base() && gap.is_none() {
             continue;
         }
         let end = gap.map_or(segment.next(), |gap| gap.end);
         let n_lost = end.since(segment.next());
-        if n_lost > MAX_MARKS {
+        if n_lost > MAX_TOMBSTONES {
             let (segment, next) = (segment.base(), end);
             return Err(LogError::GapTooWide { segment, next, n_lost });
         }
-        rewrites.push(Rewrite { segment, offsets: floor..end, previous });
+        rewrites.push(Rewrite { segment, offsets: first_visible..end, previous });
     }
     Ok(rewrites)
 }
@@ -129,7 +129,7 @@ fn copy_records(
             match cursor.next(end).map(|record| (record.offset, record.frame_bytes)) {
                 Ok((offset, _)) if offset < offsets.start => {}
                 Ok((offset, n_bytes)) => {
-                    output.put_marks(next..offset)?;
+                    output.put_tombstones(next..offset)?;
                     output.put_frame(cursor.last_frame(n_bytes))?;
                     next = offset.next();
                 }
@@ -142,7 +142,7 @@ fn copy_records(
             }
         }
     }
-    output.put_marks(next..offsets.end)
+    output.put_tombstones(next..offsets.end)
 }
 
 /// Writes the frames of a new store.
@@ -184,13 +184,13 @@ impl StoreWriter {
     }
 
     /// Writes marks for lost records.
-    fn put_marks(&mut self, lost: Range<Offset>) -> io::Result<()> {
+    fn put_tombstones(&mut self, lost: Range<Offset>) -> io::Result<()> {
         let mut offset = lost.start;
         while offset < lost.end {
             self.has_checksum = true;
-            let mark = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
+            let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
             let stamp = self.stamp(offset);
-            frame::encode(&mut self.buffer, &mark, &stamp);
+            frame::encode(&mut self.buffer, &tombstone, &stamp);
             self.flush_if_full()?;
             offset = offset.next();
         }

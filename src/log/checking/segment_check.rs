@@ -31,7 +31,7 @@ pub(in crate::log) struct SegmentCheck {
     /// fields.
     pub(in crate::log) findings: Vec<Finding>,
     /// The number of further such findings, which aren't in `findings`.
-    pub(in crate::log) n_untold: u64,
+    pub(in crate::log) n_unlisted: u64,
     pub(in crate::log) first_timestamp_us: Option<u64>,
     pub(in crate::log) last_timestamp_us: Option<u64>,
     /// The entries of a cluster's log.
@@ -83,7 +83,7 @@ struct Checker {
     store_name: String,
     counts: Counts,
     findings: Vec<Finding>,
-    n_untold: u64,
+    n_unlisted: u64,
     /// Index entries that don't lead to their record.
     wrong: EntryCount,
     /// Records without an index entry.
@@ -108,7 +108,7 @@ struct EntryCount {
 struct PreviousRecord {
     offset: Offset,
     unsynced: u32,
-    is_mark: bool,
+    is_tombstone: bool,
 }
 
 impl Checker {
@@ -123,7 +123,7 @@ impl Checker {
             store_name: dir.store_path(files.base).display().to_string(),
             counts: Counts::default(),
             findings: Vec::new(),
-            n_untold: 0,
+            n_unlisted: 0,
             wrong: EntryCount::default(),
             absent: EntryCount::default(),
             index_error: None,
@@ -148,7 +148,7 @@ impl Checker {
         self.previous = Some(PreviousRecord {
             offset: record.offset,
             unsynced: record.unsynced,
-            is_mark: record.record_type == TYPE_LOST,
+            is_tombstone: record.record_type == TYPE_LOST,
         });
     }
 
@@ -171,7 +171,7 @@ impl Checker {
     /// known.
     fn check_unsynced(&mut self, record: &RecordRef<'_>) {
         let is_known = |previous: &&PreviousRecord| {
-            previous.offset.next() == record.offset && !previous.is_mark
+            previous.offset.next() == record.offset && !previous.is_tombstone
         };
         let most = match self.previous.as_ref().filter(is_known) {
             Some(previous) => u64::from(previous.unsynced) + 1,
@@ -218,7 +218,7 @@ impl Checker {
         message: String,
     ) {
         if self.findings.len() >= MAX_LISTED {
-            self.n_untold += 1;
+            self.n_unlisted += 1;
             return;
         }
         self.findings.push(Finding { kind, segment: self.segment, offset, position, message });
@@ -244,7 +244,7 @@ impl Checker {
             examined,
             counts: self.counts,
             findings: self.findings,
-            n_untold: self.n_untold,
+            n_unlisted: self.n_unlisted,
             first_timestamp_us: self.first_timestamp_us,
             last_timestamp_us: self.last_timestamp_us,
             raft_entries: self.raft_entries.unwrap_or_default(),

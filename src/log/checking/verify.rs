@@ -102,7 +102,7 @@ pub fn verify_on(
     let mut examined = Vec::new();
     for check in checks {
         findings.extend(check.findings);
-        untold += check.n_untold;
+        untold += check.n_unlisted;
         examined.push(check.examined);
     }
     let judged = recover::judge(&dir, examined);

@@ -18,7 +18,8 @@ pub(in crate::log) use decode::{
 };
 pub(in crate::log) use encode::{BatchFields, Stamp, encode, encode_again, encode_into};
 pub(in crate::log) use head::{
-    HEAD_BYTES, LONGEST_MARK_BYTES, VALUE_HEAD_BYTES, end_of_value, may_be_mark, may_start_with,
+    HEAD_BYTES, MAX_TOMBSTONE_BYTES, VALUE_HEAD_BYTES, end_of_value, may_be_tombstone,
+    may_start_with,
 };
 pub(in crate::log) use layout::{
     MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, PREFIX_BYTES, TAG_CRC, frame_len, has_length,

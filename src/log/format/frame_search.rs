@@ -21,14 +21,14 @@ pub(in crate::log) fn find_head(block: &[u8]) -> Option<usize> {
 
 /// The first run of consecutive frames in `block` whose checksums hold. Empty if the search gives
 /// up. The frames may lie in the value of a longer frame.
-pub(in crate::log) fn sound_run(block: &[u8]) -> Range<usize> {
+pub(in crate::log) fn intact_run(block: &[u8]) -> Range<usize> {
     let searched = &block[..block.len().min(MAX_SEARCHED_BYTES)];
     let mut start = 0;
     for _ in 0..=MAX_FALSE_STARTS {
         let Some(at) = find_head(&searched[start..]) else { break };
         start += at;
         let mut end = start;
-        while let Some(n_bytes) = sound_frame_len(&block[end..]) {
+        while let Some(n_bytes) = intact_frame_len(&block[end..]) {
             end += n_bytes;
         }
         if end > start {
@@ -40,7 +40,7 @@ pub(in crate::log) fn sound_run(block: &[u8]) -> Range<usize> {
 }
 
 /// Length of the frame at the start of `bytes`, if its checksum holds.
-fn sound_frame_len(bytes: &[u8]) -> Option<usize> {
+fn intact_frame_len(bytes: &[u8]) -> Option<usize> {
     let n_bytes = frame::frame_len(*bytes.first_chunk()?).ok()?;
     let frame = bytes.get(..usize::try_from(n_bytes).ok()?)?;
     frame::has_right_checksum(frame).then_some(frame.len())
@@ -76,7 +76,7 @@ mod tests {
                     (Some(first), Some(last)) if first < last => first - start..last - start,
                     _ => 0..0,
                 };
-                assert_eq!(sound_run(&store[start..end]), expected, "{start}..{end}");
+                assert_eq!(intact_run(&store[start..end]), expected, "{start}..{end}");
             }
         }
     }
@@ -85,20 +85,20 @@ mod tests {
     fn a_run_ends_before_a_damaged_frame_and_starts_after_one() {
         let (mut store, bounds) = frames(&[10; 9]);
         store[bounds[3] + 12] ^= 1;
-        assert_eq!(sound_run(&store), 0..bounds[3]);
-        assert_eq!(sound_run(&store[bounds[3]..]), bounds[4] - bounds[3]..bounds[9] - bounds[3]);
+        assert_eq!(intact_run(&store), 0..bounds[3]);
+        assert_eq!(intact_run(&store[bounds[3]..]), bounds[4] - bounds[3]..bounds[9] - bounds[3]);
     }
 
     #[test]
     fn a_search_gives_up_where_frames_are_long_or_much_looks_like_one() {
         let (store, bounds) = frames(&[2 * MAX_SEARCHED_BYTES, 5]);
-        assert_eq!(sound_run(&store[1..]), 0..0);
-        assert_eq!(sound_run(&store), 0..bounds[2]);
+        assert_eq!(intact_run(&store[1..]), 0..0);
+        assert_eq!(intact_run(&store), 0..bounds[2]);
         let false_start = [0, 0, 0, 0, 0, 0, 0, 9, 0x0A];
         let mut block = false_start.repeat(MAX_FALSE_STARTS + 1);
         let n_bytes = block.len();
         block.extend_from_slice(&store[bounds[1]..]);
-        assert_eq!(sound_run(&block), 0..0);
-        assert_eq!(sound_run(&block[9..]), n_bytes - 9..block.len() - 9);
+        assert_eq!(intact_run(&block), 0..0);
+        assert_eq!(intact_run(&block[9..]), n_bytes - 9..block.len() - 9);
     }
 }

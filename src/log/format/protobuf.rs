@@ -26,23 +26,23 @@ pub(in crate::log) fn varint_len(number: u64) -> usize {
 const COPY_BYTES: usize = 2048;
 
 #[inline(never)]
-fn copy_long(room: &mut [u8], bytes: &[u8]) {
-    for (room, bytes) in room.chunks_mut(COPY_BYTES).zip(bytes.chunks(COPY_BYTES)) {
-        room.copy_from_slice(bytes);
+fn copy_long(out: &mut [u8], bytes: &[u8]) {
+    for (out, bytes) in out.chunks_mut(COPY_BYTES).zip(bytes.chunks(COPY_BYTES)) {
+        out.copy_from_slice(bytes);
     }
 }
 
 /// Writes fields into a slice, one after the other. The slice needs 8 bytes more than the fields
 /// take, since a number may be stored as a whole word.
 pub(in crate::log) struct FieldWriter<'a> {
-    room: &'a mut [u8],
+    out: &'a mut [u8],
     len: usize,
 }
 
 impl<'a> FieldWriter<'a> {
     #[inline(always)]
-    pub(in crate::log) fn new(room: &'a mut [u8]) -> Self {
-        FieldWriter { room, len: 0 }
+    pub(in crate::log) fn new(out: &'a mut [u8]) -> Self {
+        FieldWriter { out, len: 0 }
     }
 
     /// Bytes that have been written.
@@ -53,23 +53,23 @@ impl<'a> FieldWriter<'a> {
 
     #[inline(always)]
     fn byte(&mut self, byte: u8) {
-        self.room[self.len] = byte;
+        self.out[self.len] = byte;
         self.len += 1;
     }
 
     /// Writes bytes without a tag or length.
     #[inline(always)]
     fn raw(&mut self, bytes: &[u8]) {
-        let room = &mut self.room[self.len..][..bytes.len()];
+        let out = &mut self.out[self.len..][..bytes.len()];
         self.len += bytes.len();
-        if bytes.len() <= COPY_BYTES { room.copy_from_slice(bytes) } else { copy_long(room, bytes) }
+        if bytes.len() <= COPY_BYTES { out.copy_from_slice(bytes) } else { copy_long(out, bytes) }
     }
 
     /// Writes the low `n_bytes` bytes of a word. The whole word is stored, which is quicker than
     /// byte by byte, and the next field overwrites the rest.
     #[inline(always)]
     fn word(&mut self, word: u64, n_bytes: usize) {
-        self.room[self.len..][..8].copy_from_slice(&word.to_le_bytes());
+        self.out[self.len..][..8].copy_from_slice(&word.to_le_bytes());
         self.len += n_bytes;
     }
 
@@ -82,7 +82,7 @@ impl<'a> FieldWriter<'a> {
 
     #[inline(always)]
     fn long_varint(&mut self, number: u64) {
-        self.len += put_long_varint(&mut self.room[self.len..], number);
+        self.len += put_long_varint(&mut self.out[self.len..], number);
     }
 
     /// Writes a tag and a varint, as one word unless the number is large.
@@ -110,7 +110,7 @@ impl<'a> FieldWriter<'a> {
     #[inline(always)]
     pub(in crate::log) fn number_of_cluster(&mut self, tag: u8, number: u64) {
         if number != 0 {
-            self.len += put_number(&mut self.room[self.len..], tag, number);
+            self.len += put_number(&mut self.out[self.len..], tag, number);
         }
     }
 
@@ -123,8 +123,8 @@ impl<'a> FieldWriter<'a> {
 }
 
 #[inline(never)]
-fn put_number(room: &mut [u8], tag: u8, number: u64) -> usize {
-    let mut fields = FieldWriter::new(room);
+fn put_number(out: &mut [u8], tag: u8, number: u64) -> usize {
+    let mut fields = FieldWriter::new(out);
     fields.tagged(tag, number);
     fields.len
 }
@@ -148,9 +148,9 @@ fn short_varint(number: u64) -> Option<(u64, usize)> {
 
 /// Writes a varint of any length, and returns that length.
 #[inline(never)]
-fn put_long_varint(room: &mut [u8], mut number: u64) -> usize {
+fn put_long_varint(out: &mut [u8], mut number: u64) -> usize {
     let mut n_bytes = 1;
-    for byte in room {
+    for byte in out {
         *byte = number as u8 & 0x7F;
         number >>= 7;
         if number == 0 {
@@ -169,9 +169,9 @@ pub(in crate::log) fn put_varint(buffer: &mut Vec<u8>, number: u64) {
         0..0x80 => buffer.push(number as u8),
         0x80..0x4000 => buffer.extend_from_slice(&[number as u8 | 0x80, (number >> 7) as u8]),
         _ => {
-            let mut room = [0; 10];
-            let n_bytes = put_long_varint(&mut room, number);
-            buffer.extend_from_slice(&room[..n_bytes]);
+            let mut out = [0; 10];
+            let n_bytes = put_long_varint(&mut out, number);
+            buffer.extend_from_slice(&out[..n_bytes]);
         }
     }
 }
@@ -313,15 +313,15 @@ mod tests {
         let mut appended = Vec::new();
         let mut long = Vec::new();
         put_varint(&mut appended, number);
-        let mut room = [0; 10];
-        let n_bytes = put_long_varint(&mut room, number);
-        long.extend_from_slice(&room[..n_bytes]);
+        let mut out = [0; 10];
+        let n_bytes = put_long_varint(&mut out, number);
+        long.extend_from_slice(&out[..n_bytes]);
         assert_eq!(appended, long, "{number:#x}");
-        let mut room = [0; 20];
-        let mut fields = FieldWriter::new(&mut room);
+        let mut out = [0; 20];
+        let mut fields = FieldWriter::new(&mut out);
         fields.tagged(1, number);
         let n_bytes = fields.len();
-        assert_eq!((room[0], &room[1..n_bytes]), (1, &*long), "{number:#x} in a field");
+        assert_eq!((out[0], &out[1..n_bytes]), (1, &*long), "{number:#x} in a field");
         assert_eq!(varint_len(number), long.len(), "{number:#x}");
         assert_eq!(decoded(&long), (Ok(number), long.len()), "at the end");
         let n_bytes = long.len();

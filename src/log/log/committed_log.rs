@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::tailing_readers::Waiters;
+use super::tailing_readers::TailingReaders;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::scan::Scan;
@@ -20,12 +20,12 @@ use crate::log::types::{LogError, Offset};
 #[derive(Clone, Debug)]
 pub struct CommittedLog {
     view: Arc<View>,
-    waiters: Arc<Waiters>,
+    tailing_readers: Arc<TailingReaders>,
 }
 
 impl CommittedLog {
-    pub(super) fn new(view: Arc<View>, waiters: Arc<Waiters>) -> CommittedLog {
-        CommittedLog { view, waiters }
+    pub(super) fn new(view: Arc<View>, tailing_readers: Arc<TailingReaders>) -> CommittedLog {
+        CommittedLog { view, tailing_readers }
     }
 
     /// Reads one record.
@@ -87,6 +87,6 @@ impl CommittedLog {
     /// Blocks until the record at `offset` is committed, and returns `true`. Returns `false` if the timeout ends or the log
     /// is closed first.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
-        self.waiters.wait(timeout, || self.view.next() > offset)
+        self.tailing_readers.wait(timeout, || self.view.next() > offset)
     }
 }

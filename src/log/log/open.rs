@@ -54,7 +54,7 @@ impl Log {
         let lock = WriterLock::take(&dir)?;
         // Again, since a member may have been created while this waited for the lock.
         RaftDir::refuse_member(&dir)?;
-        Log::recover(dir, lock, config, Role::StandAlone)
+        Log::recover(dir, lock, config, Role::Standalone)
     }
 
     /// Opens a log that is locked already.
@@ -106,7 +106,7 @@ impl Log {
             group_commit,
             config,
             recovery,
-            waiters: Arc::default(),
+            tailing_readers: Arc::default(),
             background_sync: Mutex::new(background_sync),
             dir,
             removing: Mutex::new(lock),
@@ -161,8 +161,8 @@ fn sync_names(dir: &LogDir, config: &LogConfig, plan: &RecoveryPlan) -> Result<(
     }
     // The last writer may have ended after it had removed a segment to undo its records, and before it synced that. After
     // a power cut the segment would be back, behind a gap.
-    let may_be_undone = config.commit == CommitPolicy::Explicit;
-    if may_be_undone || plan.kept.last().is_none_or(is_empty) || !plan.recovery.is_clean() {
+    let may_be_truncated = config.commit == CommitPolicy::Explicit;
+    if may_be_truncated || plan.kept.last().is_none_or(is_empty) || !plan.recovery.is_clean() {
         dir.sync()?;
     }
     Ok(())
@@ -183,10 +183,10 @@ fn open_view(dir: &LogDir, config: &LogConfig, plan: RecoveryPlan) -> Result<Vie
         let first = writer::start_segment(dir, config, base)?;
         return Ok(View::new(&dir.path, vec![first], base, base));
     }
-    let is_sound = plan.recovery.damage.is_empty();
+    let is_intact = plan.recovery.damage.is_empty();
     let view = plan.into_view(dir, || Lookup::Mapped);
     let mut segments = (*view.segments()).clone();
-    if let Some(last) = segments.pop().filter(|_| is_sound) {
+    if let Some(last) = segments.pop().filter(|_| is_intact) {
         segments.push(writer::reopen_active(dir, config, &last)?);
         view.set_segments(segments);
     }

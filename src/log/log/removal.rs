@@ -74,8 +74,8 @@ impl Log {
     /// the active one. It has to be the oldest that they still see. Returns its base offset.
     fn hide(&self, number: usize, offset: Offset) -> Result<Option<Offset>, LogError> {
         let writer = self.group_commit.writer();
-        if let Some(refusal) = writer.lasting_refusal() {
-            return Err(refusal);
+        if let Some(rejection) = writer.permanent_rejection() {
+            return Err(rejection);
         }
         let segments = self.view.segments();
         let mut oldest_first = segments.iter().skip(number);

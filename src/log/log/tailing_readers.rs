@@ -8,14 +8,14 @@ use crate::log::system::threading::{AtomicU64, Condvar, Mutex, fence};
 
 /// The threads that wait for new records.
 #[derive(Debug, Default)]
-pub(super) struct Waiters {
+pub(super) struct TailingReaders {
     /// How many threads wait. While there are none, an append only loads this number.
     n_waiting: AtomicU64,
     closed: Mutex<bool>,
     arrived: Condvar,
 }
 
-impl Waiters {
+impl TailingReaders {
     pub(super) fn wake_all(&self) {
         // Pairs with the fence in `wait`: either this thread sees the waiting one, or that one sees
         // the new records.

@@ -15,7 +15,7 @@ use crate::log::writing::writer::{Appended, Writer};
 struct Batches {
     appended: Vec<(EntryId, Appended)>,
     /// Why the next batch was refused.
-    refusal: Option<LogError>,
+    rejection: Option<LogError>,
 }
 
 impl MemberLog {
@@ -44,19 +44,19 @@ impl MemberLog {
                 self.append_controls(&mut files, controls)?;
                 continue;
             }
-            let Batches { appended, refusal } = self.append_batches(&entries[stored.len()..])?;
+            let Batches { appended, rejection } = self.append_batches(&entries[stored.len()..])?;
             stored.extend(appended.iter().map(|(_, appended)| Stored::Records {
                 first: appended.first_offset,
                 next: appended.last_offset.next(),
             }));
-            match refusal {
+            match rejection {
                 None => {}
                 Some(LogError::OffsetMismatch { expected, next }) => {
                     let void = Control::Void { expected, next };
                     self.append_controls(&mut files, vec![(entries[stored.len()].id, void)])?;
                     stored.push(Stored::Void { expected, next });
                 }
-                Some(refusal) => return Err(refusal),
+                Some(rejection) => return Err(rejection),
             }
         }
         Ok(stored)
@@ -87,7 +87,7 @@ impl MemberLog {
         controls: Vec<(EntryId, Control)>,
     ) -> Result<(), LogError> {
         self.log.sync()?;
-        self.log.writer().forget_refused()?;
+        self.log.writer().discard_rejected()?;
         let next_offset = self.log.next_offset();
         let entry = |(id, control)| ControlEntry { id, next_offset, control };
         let controls: Vec<ControlEntry> = controls.into_iter().map(entry).collect();
@@ -106,13 +106,13 @@ impl MemberLog {
             match stage(&mut writer, entry) {
                 Ok(Some(appended)) => batches.appended.push((entry.id, appended)),
                 Ok(None) => break,
-                Err(refusal) => {
-                    batches.refusal = Some(refusal);
+                Err(rejection) => {
+                    batches.rejection = Some(rejection);
                     break;
                 }
             }
         }
-        let committed = writer.commit();
+        let written = writer.write_staged();
         drop(writer);
         // A failed commit may have been preceded by one that filled a segment.
         let next_offset = self.log.next_offset();
@@ -122,7 +122,7 @@ impl MemberLog {
                 index.add_batch(Batch { id, first_offset }, last_offset.next());
             }
         }
-        committed.map(|()| batches)
+        written.map(|()| batches)
     }
 }
 
@@ -132,13 +132,13 @@ fn stage(writer: &mut Writer, entry: &Entry<'_>) -> Result<Option<Appended>, Log
         Payload::Control(_) => Ok(None),
         Payload::Batch { records, expected_offset } => {
             let size = writer.check(records.iter(), *expected_offset)?;
-            writer.make_room_for(size)?;
+            writer.roll_if_full(size)?;
             writer.stage(records.iter(), entry.id, size).map(Some)
         }
         Payload::Frames(frames) => {
             let batch = ReceivedBatch::new(frames, entry.id)?;
             writer.check_received(&batch)?;
-            writer.make_room_for(batch.size)?;
+            writer.roll_if_full(batch.size)?;
             writer.stage_received(&batch).map(Some)
         }
     }

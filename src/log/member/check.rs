@@ -17,15 +17,15 @@ const MAX_CHECKED_BYTES: u64 = 64 << 20;
 impl MemberLog {
     /// Checks the whole log, except batches that were on the device long before the crash.
     pub(super) fn check_entries(&self, controls: &ControlLog) -> Result<(), LogError> {
-        let (start, end) = (controls.boundary().next_offset, self.log.next_offset());
+        let (start, end) = (controls.snapshot().next_offset, self.log.next_offset());
         if self.log.lowest_offset() > start || end < start {
-            let index = controls.boundary().last.map_or(0, |last| last.index + 1);
+            let index = controls.snapshot().last.map_or(0, |last| last.index + 1);
             return Err(LogError::EntryMissing { index, offset: start });
         }
         for control in controls.entries().values() {
             let (id, offset) = (control.id, control.next_offset);
-            let before = self.neighbour(controls, id.index.checked_sub(1), offset.0.checked_sub(1));
-            let after = self.neighbour(controls, id.index.checked_add(1), Some(offset.0));
+            let before = self.adjacent(controls, id.index.checked_sub(1), offset.0.checked_sub(1));
+            let after = self.adjacent(controls, id.index.checked_add(1), Some(offset.0));
             // A record that has rotted is no missing entry: other servers have copies.
             let follows = match before {
                 Err(LogError::Corrupt(_)) => true,
@@ -48,22 +48,22 @@ impl MemberLog {
 
     /// The entry next to a control entry: another one with this index, or the batch of the record at this offset. `None` if
     /// there is neither.
-    fn neighbour(
+    fn adjacent(
         &self,
         controls: &ControlLog,
         index: Option<u64>,
         offset: Option<u64>,
     ) -> Result<Option<EntryId>, LogError> {
-        let boundary = controls.boundary();
+        let snapshot = controls.snapshot();
         let Some(index) = index else { return Ok(None) };
         if let Some(control) = controls.entries().get(&index) {
             return Ok(Some(control.id));
         }
-        if let Some(last) = boundary.last.filter(|last| last.index >= index) {
+        if let Some(last) = snapshot.last.filter(|last| last.index >= index) {
             return Ok(Some(last));
         }
         let is_there =
-            |offset: &u64| (boundary.next_offset.0..self.log.next_offset().0).contains(offset);
+            |offset: &u64| (snapshot.next_offset.0..self.log.next_offset().0).contains(offset);
         match offset.filter(is_there) {
             Some(offset) => self.entry_of(Offset(offset)).map(Some),
             None => Ok(None),
@@ -77,15 +77,15 @@ impl MemberLog {
         let n_records = newest.next_offset.since(newest.base_offset);
         let mean_bytes = (newest.store_bytes / n_records.max(1)).max(1);
         let n_checked = n_records.min(MAX_CHECKED_BYTES / mean_bytes);
-        let boundary = controls.boundary();
-        let start = Offset(end.0 - n_checked).max(boundary.next_offset);
-        let mut previous = match start == boundary.next_offset {
-            true => boundary.last.map(|last| (last, BatchFields::default())),
+        let snapshot = controls.snapshot();
+        let start = Offset(end.0 - n_checked).max(snapshot.next_offset);
+        let mut previous = match start == snapshot.next_offset {
+            true => snapshot.last.map(|last| (last, BatchFields::default())),
             false => None,
         };
-        let is_first = previous.is_none() && start == boundary.next_offset;
+        let is_first = previous.is_none() && start == snapshot.next_offset;
         let mut next_index = if is_first { Some(0) } else { None };
-        let mut scan = Scan::with_marks(self.log.view(), start)?;
+        let mut scan = Scan::with_tombstones(self.log.view(), start)?;
         while let Some(record) = scan.next_record() {
             let record = record?;
             let id = entry_id(&record);

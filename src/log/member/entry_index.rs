@@ -44,13 +44,13 @@ pub(super) enum Location {
 
 impl EntryIndex {
     pub(super) fn new(controls: ControlLog, last: Option<EntryId>) -> EntryIndex {
-        let Boundary { last: committed, next_offset, .. } = *controls.boundary();
+        let Boundary { last: committed, next_offset, .. } = *controls.snapshot();
         let recent = VecDeque::new();
         EntryIndex { controls, recent, last, next_offset, committed, n_removals: 0 }
     }
 
-    pub(super) fn boundary(&self) -> &Boundary {
-        self.controls.boundary()
+    pub(super) fn snapshot(&self) -> &Boundary {
+        self.controls.snapshot()
     }
 
     /// The index that the next entry gets.
@@ -60,7 +60,7 @@ impl EntryIndex {
 
     /// The first index after the boundary.
     pub(super) fn first_index(&self) -> u64 {
-        self.boundary().last.map_or(0, |last| last.index + 1)
+        self.snapshot().last.map_or(0, |last| last.index + 1)
     }
 
     pub(super) fn add_batch(&mut self, batch: Batch, next_offset: Offset) {
@@ -92,7 +92,7 @@ impl EntryIndex {
     /// before the batch has the same term.
     pub(super) fn id_without_record(&self, index: u64) -> Option<EntryId> {
         let control = self.controls.entries().range(..index).next_back().map(|(_, entry)| entry.id);
-        let before = control.or(self.boundary().last)?;
+        let before = control.or(self.snapshot().last)?;
         Some(EntryId { index, term: before.term })
     }
 
@@ -103,7 +103,7 @@ impl EntryIndex {
     }
 
     /// Forgets the entries from `index` on, whose records began at `next_offset`. `last` is the one before it.
-    pub(super) fn cut(&mut self, index: u64, last: Option<EntryId>, next_offset: Offset) {
+    pub(super) fn truncate(&mut self, index: u64, last: Option<EntryId>, next_offset: Offset) {
         while self.recent.back().is_some_and(|newest| newest.id.index >= index) {
             self.recent.pop_back();
         }
@@ -111,8 +111,8 @@ impl EntryIndex {
     }
 
     /// Forgets all entries: the log begins again after `boundary`.
-    pub(super) fn restart(&mut self) {
+    pub(super) fn reset(&mut self) {
         self.recent.clear();
-        (self.last, self.next_offset) = (self.boundary().last, self.boundary().next_offset);
+        (self.last, self.next_offset) = (self.snapshot().last, self.snapshot().next_offset);
     }
 }

@@ -63,8 +63,8 @@ impl MemberLog {
         }
         self.identity = Identity { node, cluster, n_starts: 1 };
         self.identity.save(&raft)?;
-        let mark = self.durable_file().mark();
-        *self.durable_file() = DurableFile::create(&raft, self.identity, mark)?;
+        let watermark = self.durable_file().watermark();
+        *self.durable_file() = DurableFile::create(&raft, self.identity, watermark)?;
         self.raise_watermark();
         self.last().map_or(Ok(()), |last| self.commit(last.index))?;
         self.save_committed()?;

@@ -71,22 +71,22 @@ pub(super) fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     losses::check(dir)?;
     let controls = ControlLog::load(&raft)?;
     let seat = seat(&raft, &controls)?;
-    let boundary = controls.boundary();
+    let snapshot = controls.snapshot();
     let view = view(dir)?;
-    let start = boundary.next_offset.max(view.lowest());
+    let start = snapshot.next_offset.max(view.lowest());
     let next_offset = match controls.pending() {
         None => view.next().max(start),
-        Some(Pending::Undo { after }) => end_of(&view, start, after)?,
-        Some(Pending::Wipe) => boundary.next_offset,
+        Some(Pending::Truncate { after }) => end_of(&view, start, after)?,
+        Some(Pending::Wipe) => snapshot.next_offset,
     };
     let last_batch = match next_offset > start {
-        true => Some(view.look_at(Offset(next_offset.0 - 1), entry_id)?),
+        true => Some(view.with_record(Offset(next_offset.0 - 1), entry_id)?),
         false => None,
     };
     let last_control = controls.entries().last_key_value().map(|(_, entry)| entry.id);
-    let last = [boundary.last, last_control, last_batch].into_iter().flatten();
+    let last = [snapshot.last, last_control, last_batch].into_iter().flatten();
     let last = last.max_by_key(|id| id.index);
-    let lowest_offset = controls.floor_at(u64::MAX).max(view.lowest()).min(next_offset);
+    let lowest_offset = controls.log_start_at(u64::MAX).max(view.lowest()).min(next_offset);
     Ok(Summary { seat, last, lowest_offset, next_offset })
 }
 
@@ -95,7 +95,7 @@ fn end_of(view: &View, start: Offset, after: Option<u64>) -> Result<Offset, LogE
     let (mut from, mut to) = (start, view.next().max(start));
     while from < to {
         let middle = Offset(from.0.midpoint(to.0));
-        match Some(view.look_at(middle, entry_id)?.index) <= after {
+        match Some(view.with_record(middle, entry_id)?.index) <= after {
             true => from = middle.next(),
             false => to = middle,
         }

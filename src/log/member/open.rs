@@ -36,9 +36,9 @@ impl MemberLog {
         dir: &Path,
         config: LogConfig,
         (node, cluster): (u64, u64),
-        boundary: &Boundary,
+        snapshot: &Boundary,
     ) -> Result<MemberLog, LogError> {
-        MemberLog::create_on(Arc::new(OsFileSystem), dir, config, (node, cluster), boundary)
+        MemberLog::create_on(Arc::new(OsFileSystem), dir, config, (node, cluster), snapshot)
     }
 
     /// Like [`MemberLog::create`], on a file system that the caller provides.
@@ -50,7 +50,7 @@ impl MemberLog {
         dir: &Path,
         config: LogConfig,
         (node, cluster): (u64, u64),
-        boundary: &Boundary,
+        snapshot: &Boundary,
     ) -> Result<MemberLog, LogError> {
         config.validate()?;
         let dir = LogDir::open_or_create(fs, dir)?;
@@ -65,7 +65,7 @@ impl MemberLog {
         CommittedFile::remove(&raft)?;
         FreshStart::remove(&raft)?;
         Vote::save(None, &raft)?;
-        Journal::create(&raft, boundary.clone())?;
+        Journal::create(&raft, snapshot.clone())?;
         // The last file, since a directory with it belongs to a member.
         Identity { node, cluster, n_starts: 0 }.save(&raft)?;
         MemberLog::recover(dir, lock, config)
@@ -109,7 +109,7 @@ impl MemberLog {
         // Before recovery, which would take what is left of an acknowledged batch for a torn tail.
         losses::check(&dir)?;
         let mut identity = Identity::load(&raft)?;
-        let mark = Watermark::load(&raft, identity)?;
+        let watermark = Watermark::load(&raft, identity)?;
         let vote = Vote::load(&raft)?;
         let journal = Journal::open(&raft)?;
         if journal.state().pending() == Some(Pending::Wipe) {
@@ -117,9 +117,9 @@ impl MemberLog {
                 dir.remove_segment(segment)?;
             }
         }
-        let boundary = journal.state().boundary().clone();
+        let snapshot = journal.state().snapshot().clone();
         let config = LogConfig {
-            initial_offset: boundary.next_offset,
+            initial_offset: snapshot.next_offset,
             sync: SyncPolicy::Always,
             commit: CommitPolicy::Explicit,
             ..config
@@ -129,8 +129,9 @@ impl MemberLog {
         identity.n_starts += 1;
         identity.save(&raft)?;
         let vote_term = vote.map_or(0, |vote| vote.term);
-        let durable_file = DurableFile::create(&raft, identity, Watermark { vote_term, ..mark })?;
-        let index = EntryIndex::new(journal.state().clone(), boundary.last);
+        let durable_file =
+            DurableFile::create(&raft, identity, Watermark { vote_term, ..watermark })?;
+        let index = EntryIndex::new(journal.state().clone(), snapshot.last);
         let files = RaftFiles { dir: raft, journal, vote, failure: None, interruption: None };
         let mut member = MemberLog {
             records: log.committed(),
@@ -180,7 +181,7 @@ impl MemberLog {
     fn end_of_entries(&self, controls: &ControlLog) -> Result<Offset, LogError> {
         let next_offset = self.log.next_offset();
         match controls.pending() {
-            Some(Pending::Undo { after }) => {
+            Some(Pending::Truncate { after }) => {
                 self.first_record_of(after.map_or(0, |after| after + 1), next_offset)
             }
             // A log that is wiped was emptied before it was opened.
@@ -198,10 +199,10 @@ impl MemberLog {
 
     /// Shows users what was committed when that was saved last, as far as the log still has it.
     fn commit_saved(&self) -> Result<(), LogError> {
-        let boundary = self.boundary();
+        let snapshot = self.boundary();
         let saved = CommittedFile::load(&RaftDir::of(self.log.dir()))?.unwrap_or_default();
-        self.log.commit(boundary.next_offset.max(saved.next_offset));
-        self.log.raise_floor(boundary.floor);
+        self.log.commit(snapshot.next_offset.max(saved.next_offset));
+        self.log.raise_log_start(snapshot.floor);
         match saved.next_index.checked_sub(1).map_or(Ok(()), |index| self.commit(index)) {
             // Nobody knows which entry was the last committed one, but users see its records.
             Err(LogError::Corrupt(_)) => Ok(()),

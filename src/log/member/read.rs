@@ -40,9 +40,9 @@ impl MemberLog {
         self.consistently(|| {
             let location = {
                 let entries = self.index();
-                let boundary = entries.boundary().last;
-                if let Some(boundary) = boundary.filter(|boundary| boundary.index >= index) {
-                    return Ok(Some(boundary).filter(|boundary| boundary.index == index));
+                let snapshot = entries.snapshot().last;
+                if let Some(snapshot) = snapshot.filter(|snapshot| snapshot.index >= index) {
+                    return Ok(Some(snapshot).filter(|snapshot| snapshot.index == index));
                 }
                 if index >= entries.next_index() {
                     return Ok(None);
@@ -100,7 +100,7 @@ impl MemberLog {
     /// # Errors
     /// `OutOfRange`, `Corrupt`, or a failed read.
     pub fn entry_of(&self, offset: Offset) -> Result<EntryId, LogError> {
-        self.log.view().look_at(offset, entry_id)
+        self.log.view().with_record(offset, entry_id)
     }
 
     /// The offset that the next record had when the entry `index` was appended: that of its own first record if it's a
@@ -113,7 +113,7 @@ impl MemberLog {
             let location = {
                 let entries = self.index();
                 if index < entries.first_index() {
-                    return Ok(entries.boundary().next_offset);
+                    return Ok(entries.snapshot().next_offset);
                 }
                 if index >= entries.next_index() {
                     return Ok(entries.next_offset);
@@ -138,7 +138,7 @@ impl MemberLog {
         let is_last = |record: &RecordRef<'_>| {
             entry_id(record).index + 1 == index && !record.batch().has_more
         };
-        self.log.view().look_at(Offset(before), is_last).unwrap_or(false)
+        self.log.view().with_record(Offset(before), is_last).unwrap_or(false)
     }
 
     /// The first record below `end` that belongs to entry `index` or a later one; `end` if there is none. `Corrupt` if a
@@ -151,8 +151,8 @@ impl MemberLog {
             match self.entry_of(middle) {
                 Ok(id) if id.index < index => from = middle.next(),
                 Ok(_) => to = middle,
-                Err(LogError::Corrupt(corruption)) => match self.next_sound(middle, to)? {
-                    Some((sound, id)) if id.index < index => from = sound.next(),
+                Err(LogError::Corrupt(corruption)) => match self.next_intact(middle, to)? {
+                    Some((intact, id)) if id.index < index => from = intact.next(),
                     _ => {
                         damage = Some(corruption);
                         to = middle;
@@ -168,8 +168,8 @@ impl MemberLog {
     }
 
     /// The first record in `from..to` that isn't damaged, and its entry.
-    fn next_sound(&self, from: Offset, to: Offset) -> Result<Option<(Offset, EntryId)>, LogError> {
-        let mut scan = Scan::with_marks(self.log.view(), from)?;
+    fn next_intact(&self, from: Offset, to: Offset) -> Result<Option<(Offset, EntryId)>, LogError> {
+        let mut scan = Scan::with_tombstones(self.log.view(), from)?;
         while scan.position() < to {
             match scan.next_record() {
                 Some(Ok(record)) => return Ok(Some((record.offset, entry_id(&record)))),
@@ -255,7 +255,7 @@ impl MemberLog {
     fn read_batch(&self, scan: &mut Option<Scan>, index: u64) -> Result<StoredEntry, LogError> {
         let scan = match scan {
             Some(scan) => scan,
-            None => scan.insert(Scan::with_marks(self.log.view(), self.start_of(index)?)?),
+            None => scan.insert(Scan::with_tombstones(self.log.view(), self.start_of(index)?)?),
         };
         let (mut frames, mut id) = (Vec::new(), None);
         loop {

@@ -153,8 +153,8 @@ fn a_commit_shows_no_record_of_an_entry_that_is_being_appended() {
 fn a_boundary_keeps_what_follows_its_entry_and_wipes_any_other_log() {
     let (dir, member) = with_ten();
     member.commit(9).expect("a commit");
-    let boundary = member.boundary_after(id(5, 1)).expect("an entry");
-    assert_eq!((boundary.last, boundary.next_offset), (Some(id(5, 1)), Offset(10)));
+    let snapshot = member.boundary_after(id(5, 1)).expect("an entry");
+    assert_eq!((snapshot.last, snapshot.next_offset), (Some(id(5, 1)), Offset(10)));
     member.purge(id(5, 1)).expect("a purge");
     assert_eq!(member.records().lowest_offset(), Offset(6), "segments go as a whole");
     assert_eq!(member.entries(5..9, 1).expect_err("purged").code(), "no_such_entry");

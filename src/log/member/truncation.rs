@@ -14,13 +14,13 @@ impl MemberLog {
     pub fn undo_after(&self, index: Option<u64>) -> Result<(), LogError> {
         let mut files = self.files();
         files.check(&self.log)?;
-        let first_undone = index.map_or(0, |index| index + 1);
-        if first_undone >= self.index().next_index() {
+        let first_removed = index.map_or(0, |index| index + 1);
+        if first_removed >= self.index().next_index() {
             return Ok(());
         }
-        let offset = self.start_of(first_undone)?;
+        let offset = self.start_of(first_removed)?;
         let committed = self.committed().map_or(0, |committed| committed.index + 1);
-        if first_undone < committed.max(self.index().first_index()) {
+        if first_removed < committed.max(self.index().first_index()) {
             return Err(LogError::Committed { offset, committed: self.log.committed_offset() });
         }
         let last = match index {
@@ -30,10 +30,10 @@ impl MemberLog {
         {
             let mut durable_file = self.durable_file();
             durable_file.lower(offset)?;
-            files.journal.begin_undo(index)?;
+            files.journal.begin_truncation(index)?;
             let mut entries = self.index();
             entries.begin_removal(files.journal.state().clone());
-            entries.cut(first_undone, last, offset);
+            entries.truncate(first_removed, last, offset);
         }
         self.finish_removal(&mut files)
     }
@@ -43,11 +43,11 @@ impl MemberLog {
     ///
     /// # Errors
     /// Why the log takes no entries, or a failed call.
-    pub fn install(&self, boundary: &Boundary) -> Result<(), LogError> {
+    pub fn install(&self, snapshot: &Boundary) -> Result<(), LogError> {
         let mut files = self.files();
         // Removing records may be what makes room on a full disk.
         files.check_controls(&self.log)?;
-        let Some(id) = boundary.last else { return Ok(()) };
+        let Some(id) = snapshot.last else { return Ok(()) };
         let installed = self.boundary();
         if installed.last.is_some_and(|last| last.index >= id.index) {
             // Some older records may still be there, if removing them has failed.
@@ -56,21 +56,21 @@ impl MemberLog {
         if self.id_at(id.index)? == Some(id) {
             // The boundary is a promise that all before it has been here.
             self.log.sync()?;
-            files.journal.replace(boundary.clone(), Keep::EntriesAfter)?;
+            files.journal.replace(snapshot.clone(), Keep::EntriesAfter)?;
             self.index().begin_removal(files.journal.state().clone());
             self.raise_watermark();
             self.commit(id.index)?;
-            self.log.truncate_before(boundary.next_offset)?;
+            self.log.truncate_before(snapshot.next_offset)?;
             return Ok(());
         }
         files.check(&self.log)?;
         {
             let mut durable_file = self.durable_file();
-            durable_file.lower(boundary.next_offset)?;
-            files.journal.replace(boundary.clone(), Keep::Nothing)?;
+            durable_file.lower(snapshot.next_offset)?;
+            files.journal.replace(snapshot.clone(), Keep::Nothing)?;
             let mut entries = self.index();
             entries.begin_removal(files.journal.state().clone());
-            entries.restart();
+            entries.reset();
         }
         self.finish_removal(&mut files)
     }
@@ -80,8 +80,8 @@ impl MemberLog {
     pub(super) fn finish_removal(&self, files: &mut RaftFiles) -> Result<(), LogError> {
         let next_offset = self.index().next_offset;
         let removed = match files.journal.state().pending() {
-            Some(Pending::Undo { .. }) => self.log.truncate_after(next_offset),
-            Some(Pending::Wipe) => self.wipe(files.journal.state().boundary()),
+            Some(Pending::Truncate { .. }) => self.log.truncate_after(next_offset),
+            Some(Pending::Wipe) => self.wipe(files.journal.state().snapshot()),
             None => Ok(()),
         };
         let finished = removed.and_then(|()| files.journal.finish());
@@ -92,11 +92,11 @@ impl MemberLog {
     }
 
     /// Removes all records, and lets the log begin after the boundary.
-    fn wipe(&self, boundary: &Boundary) -> Result<(), LogError> {
-        self.log.restart_at(boundary.next_offset)?;
-        self.log.raise_floor(boundary.floor);
+    fn wipe(&self, snapshot: &Boundary) -> Result<(), LogError> {
+        self.log.reset_to(snapshot.next_offset)?;
+        self.log.raise_log_start(snapshot.floor);
         // Only now, since who learns of a committed entry goes on to read its records.
-        self.index().committed = boundary.last;
+        self.index().committed = snapshot.last;
         Ok(())
     }
 
@@ -106,11 +106,11 @@ impl MemberLog {
     /// # Errors
     /// `NoSuchEntry`: the log doesn't have it. Why the log takes no entries, or a failed call.
     pub fn purge(&self, id: EntryId) -> Result<(), LogError> {
-        let mut boundary = self.boundary();
-        if boundary.last.is_none_or(|last| last.index < id.index) {
-            boundary = self.boundary_after(id)?;
+        let mut snapshot = self.boundary();
+        if snapshot.last.is_none_or(|last| last.index < id.index) {
+            snapshot = self.boundary_after(id)?;
         }
-        self.install(&boundary)
+        self.install(&snapshot)
     }
 
     /// What another server has to know to continue after this entry.
@@ -119,9 +119,9 @@ impl MemberLog {
     /// `NoSuchEntry`: the log doesn't have it. A failed read.
     pub fn boundary_after(&self, id: EntryId) -> Result<Boundary, LogError> {
         self.consistently(|| {
-            let boundary = self.boundary();
-            if boundary.last == Some(id) {
-                return Ok(boundary);
+            let snapshot = self.boundary();
+            if snapshot.last == Some(id) {
+                return Ok(snapshot);
             }
             if self.id_at(id.index)? != Some(id) {
                 let first = self.index().first_index();
@@ -134,7 +134,7 @@ impl MemberLog {
                 last: Some(id),
                 next_offset,
                 membership: membership.map(|(id, members)| (id, members.to_vec())),
-                floor: entries.controls.floor_at(id.index),
+                floor: entries.controls.log_start_at(id.index),
             })
         })
     }

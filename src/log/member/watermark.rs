@@ -16,25 +16,25 @@ impl MemberLog {
     /// Raises the watermark to the entries that are durable. To be called before they are acknowledged.
     pub(super) fn raise_watermark(&self) {
         let mut file = self.durable_file();
-        let mut mark = file.mark();
+        let mut watermark = file.watermark();
         let (control, next_offset) = {
             let entries = self.index();
             (entries.controls.newest(), entries.next_offset)
         };
         // Read after the index: until an undo is finished, this offset still counts the records that are being removed.
         let durable = self.log.durable_offset();
-        mark.next_offset = mark.next_offset.max(next_offset.min(durable));
-        if let Some(control) = control.filter(|control| mark.is_reached_by(Some(*control))) {
-            (mark.control_index, mark.control_term) = (control.index, control.term);
+        watermark.next_offset = watermark.next_offset.max(next_offset.min(durable));
+        if let Some(control) = control.filter(|control| watermark.is_reached_by(Some(*control))) {
+            (watermark.control_index, watermark.control_term) = (control.index, control.term);
         }
-        file.raise(mark);
+        file.raise(watermark);
     }
 
     /// Notes the term of a vote that is durable.
     pub(super) fn note_vote(&self, vote_term: u64) {
         let mut file = self.durable_file();
-        let mark = Watermark { vote_term, ..file.mark() };
-        file.raise(mark);
+        let watermark = Watermark { vote_term, ..file.watermark() };
+        file.raise(watermark);
     }
 
     /// Saves which records are committed, for readers in other processes. To be called about once a second. Writes nothing if
@@ -46,7 +46,7 @@ impl MemberLog {
         let next_index = self.committed().map_or(0, |committed| committed.index + 1);
         let next_offset = self.records.next_offset();
         // Committed records are never undone, so this copy never has to be lowered.
-        let copy = self.durable_file().mark().up_to(next_offset);
+        let copy = self.durable_file().watermark().up_to(next_offset);
         self.committed_file.store(CommittedEnd { next_offset, next_index }, copy)
     }
 }

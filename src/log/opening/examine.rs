@@ -170,7 +170,7 @@ pub(in crate::log) fn live_extent(
         // The first entry is all zeros, as is unused space, so the frame decides. If its batch goes on,
         // the second entry is missing, so the batch isn't committed.
         let first = RecordPosition { offset: base, position: Position(0) };
-        let frame = sound_frame(store, first, store_len)?;
+        let frame = intact_frame(store, first, store_len)?;
         n_records = u64::from(frame.is_some_and(|frame| !frame.last.has_more));
     }
     if n_records == known.n_records {
@@ -179,23 +179,23 @@ pub(in crate::log) fn live_extent(
     let last = n_records - 1;
     let Some(entry) = index::read_entry(&**index, last)? else { return Ok(None) };
     let at = RecordPosition { offset: base.plus(last), position: entry.position };
-    let frame = sound_frame(store, at, store_len)?;
+    let frame = intact_frame(store, at, store_len)?;
     Ok(frame.map(|frame| SegmentExtent { n_records, end: frame.end }))
 }
 
 /// Where a sound frame ends, and what is needed of its record.
-struct SoundFrame {
+struct IntactFrame {
     end: u64,
     unsynced: u32,
     last: LastRecord,
 }
 
-fn sound_frame(
+fn intact_frame(
     store: &Arc<dyn StorageFile>,
     at: RecordPosition,
     end: u64,
-) -> std::io::Result<Option<SoundFrame>> {
-    let frame = read_frame_at(store, at, end, |record| SoundFrame {
+) -> std::io::Result<Option<IntactFrame>> {
+    let frame = read_frame_at(store, at, end, |record| IntactFrame {
         end: at.position.0 + record.frame_bytes,
         unsynced: record.unsynced,
         last: LastRecord::of(record),
@@ -213,13 +213,13 @@ fn credible_frame(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,
     at: RecordPosition,
-) -> std::io::Result<Option<SoundFrame>> {
-    let frame = sound_frame(store, at, report.store_len)?;
+) -> std::io::Result<Option<IntactFrame>> {
+    let frame = intact_frame(store, at, report.store_len)?;
     if frame.as_ref().is_none_or(|frame| frame.last.checksummed) {
         return Ok(frame);
     }
     let start = RecordPosition { offset: report.base(), position: Position(0) };
-    let first = sound_frame(store, start, report.store_len)?;
+    let first = intact_frame(store, start, report.store_len)?;
     Ok(frame.filter(|_| first.is_none_or(|first| !first.last.checksummed)))
 }
 
@@ -253,22 +253,22 @@ fn walk_start(report: &SegmentReport, files: &Files) -> std::io::Result<RecordPo
     let start = RecordPosition { offset: report.base(), position: Position(0) };
     let Files { store, index: Some(index) } = files else { return Ok(start) };
     let n_entries = index::count_entries(&**index, 0)?;
-    let Some((last, frame)) = last_sound_entry(report, store, index, n_entries)? else {
+    let Some((last, frame)) = last_intact_entry(report, store, index, n_entries)? else {
         return Ok(start);
     };
     let n_synced = last.offset.since(report.base()).saturating_sub(u64::from(frame.unsynced));
-    let synced = last_sound_entry(report, store, index, n_synced)?;
+    let synced = last_intact_entry(report, store, index, n_synced)?;
     Ok(synced.map_or(start, |(found, _)| found))
 }
 
 /// The last of the first `n_entries` index entries that leads to a sound frame. The search goes
 /// back in growing steps.
-fn last_sound_entry(
+fn last_intact_entry(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,
     index: &Arc<dyn StorageFile>,
     n_entries: u64,
-) -> std::io::Result<Option<(RecordPosition, SoundFrame)>> {
+) -> std::io::Result<Option<(RecordPosition, IntactFrame)>> {
     let mut n_entries = n_entries;
     let mut step = 1;
     while n_entries > 1 {

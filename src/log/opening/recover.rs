@@ -35,7 +35,7 @@ pub(in crate::log) struct RecoveryPlan {
     /// Empty segments that have to be removed.
     pub(in crate::log) leftovers: Vec<SegmentFiles>,
     /// For each kept segment, the first offset that is read from it.
-    pub(in crate::log) floors: Vec<Offset>,
+    pub(in crate::log) first_visible: Vec<Offset>,
     pub(in crate::log) recovery: Recovery,
 }
 
@@ -49,15 +49,15 @@ impl RecoveryPlan {
 
     /// The segments as readers see them, without those whose offsets are all in another one.
     /// `sound` makes the way to look up positions in a segment whose index can be relied on.
-    pub(in crate::log) fn into_view(self, dir: &LogDir, sound: fn() -> Lookup) -> View {
+    pub(in crate::log) fn into_view(self, dir: &LogDir, intact: fn() -> Lookup) -> View {
         let shared = Arc::new(dir.clone());
         let lowest = self.kept.first().map_or(Offset(0), SegmentReport::base);
         let next = self.kept.iter().map(SegmentReport::next).max().unwrap_or(lowest);
-        let segments = self.kept.into_iter().zip(self.floors);
-        let segments = segments.filter_map(|(report, floor)| {
-            let is_shadowed = report.extent.n_records > 0 && report.next() <= floor;
-            let mut segment = report.into_segment(&shared, sound())?;
-            segment.floor = floor;
+        let segments = self.kept.into_iter().zip(self.first_visible);
+        let segments = segments.filter_map(|(report, first_visible)| {
+            let is_shadowed = report.extent.n_records > 0 && report.next() <= first_visible;
+            let mut segment = report.into_segment(&shared, intact())?;
+            segment.first_visible = first_visible;
             (!is_shadowed).then(|| Arc::new(segment))
         });
         View::new(&dir.path, segments.collect(), lowest, next)
@@ -69,7 +69,7 @@ pub(in crate::log) fn judge(dir: &LogDir, segments: Vec<SegmentReport>) -> Recov
     let mut plan = RecoveryPlan {
         kept: Vec::new(),
         leftovers: Vec::new(),
-        floors: Vec::new(),
+        first_visible: Vec::new(),
         recovery: Recovery::default(),
     };
     let mut next: Option<Offset> = None;
@@ -84,7 +84,7 @@ pub(in crate::log) fn judge(dir: &LogDir, segments: Vec<SegmentReport>) -> Recov
             plan.recovery.damage.push(misplaced(dir, &plan.kept, &segment, expected));
         }
         note_state(&mut plan.recovery, &segment);
-        plan.floors.push(segment.base().max(expected));
+        plan.first_visible.push(segment.base().max(expected));
         next = Some(expected.max(segment.next()));
         plan.kept.push(segment);
     }

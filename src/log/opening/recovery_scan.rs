@@ -170,7 +170,7 @@ impl RecoveryScan {
         if here.offset < self.claimed {
             return Ok(true);
         }
-        Ok(here.position.0 < self.end && self.cursor.is_vouched_for(self.end)?)
+        Ok(here.position.0 < self.end && self.cursor.was_durable(self.end)?)
     }
 
     fn resync(&mut self) -> io::Result<bool> {

@@ -203,10 +203,10 @@ impl SegmentReport {
 
     /// The segment for readers; `None` without a store. `sound` is the way to look up positions if
     /// the index can be relied on.
-    pub(in crate::log) fn into_segment(self, dir: &Arc<LogDir>, sound: Lookup) -> Option<Segment> {
+    pub(in crate::log) fn into_segment(self, dir: &Arc<LogDir>, intact: Lookup) -> Option<Segment> {
         let base = self.base();
         let lookup = match self.state {
-            State::Clean => sound,
+            State::Clean => intact,
             State::Live => Lookup::Read,
             State::Unclean { sparse, .. } | State::Damaged { sparse, .. } => Lookup::Sparse(sparse),
         };

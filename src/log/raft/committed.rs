@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::dir::RaftDir;
 use super::durable::Watermark;
 use super::item::{self, FileKind};
-use super::message::Flaw;
+use super::message::DecodeError;
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::{LogError, Offset};
 
@@ -75,7 +75,7 @@ impl CommittedFile {
         });
         match read {
             Ok(committed) => Ok(Some(committed)),
-            Err(Flaw::Damage(_)) => Ok(None),
+            Err(DecodeError::Damage(_)) => Ok(None),
             Err(flaw) => Err(dir.error(KIND, flaw)),
         }
     }

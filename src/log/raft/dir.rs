@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::item::{self, FileKind};
-use super::message::{Flaw, MessageReader};
+use super::message::{DecodeError, MessageReader};
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::LogError;
@@ -83,7 +83,8 @@ impl RaftDir {
         kind: FileKind,
         access: Access,
     ) -> Result<Arc<dyn StorageFile>, LogError> {
-        self.open(kind, access)?.ok_or_else(|| self.error(kind, Flaw::Damage("it is missing")))
+        self.open(kind, access)?
+            .ok_or_else(|| self.error(kind, DecodeError::Damage("it is missing")))
     }
 
     pub(super) fn create_file(&self, kind: FileKind) -> Result<Arc<dyn StorageFile>, LogError> {
@@ -143,13 +144,13 @@ impl RaftDir {
     pub(super) fn load<T>(
         &self,
         kind: FileKind,
-        read: impl FnOnce(&mut MessageReader<'_>) -> Result<T, Flaw>,
+        read: impl FnOnce(&mut MessageReader<'_>) -> Result<T, DecodeError>,
     ) -> Result<T, LogError> {
         let file = self.open_required(kind, Access::Read)?;
         let bytes = self.read_item(kind, &*file)?;
         let value = match item::split(&bytes) {
             Some((message, [])) => item::decode(kind, message, read),
-            _ => Err(Flaw::Damage("its checksum is wrong")),
+            _ => Err(DecodeError::Damage("its checksum is wrong")),
         };
         value.map_err(|flaw| self.error(kind, flaw))
     }
@@ -168,11 +169,11 @@ impl RaftDir {
         self.dir.sync()
     }
 
-    pub(super) fn error(&self, kind: FileKind, flaw: Flaw) -> LogError {
+    pub(super) fn error(&self, kind: FileKind, flaw: DecodeError) -> LogError {
         let path = self.path(kind);
         match flaw {
-            Flaw::Newer => LogError::NewerFormat { path },
-            Flaw::Damage(reason) => LogError::MemberDamaged { path, reason },
+            DecodeError::Newer => LogError::NewerFormat { path },
+            DecodeError::Damage(reason) => LogError::MemberDamaged { path, reason },
         }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::dir::RaftDir;
 use super::item::{self, FileKind};
-use super::message::Flaw;
+use super::message::DecodeError;
 use super::types::Identity;
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::{EntryId, LogError, Offset};
@@ -40,10 +40,13 @@ impl Watermark {
             let rest = (0..n_items_before).try_fold(&bytes[..], skip);
             let Some((message, _)) = rest.and_then(item::split) else { continue };
             match Watermark::decode(message) {
-                Ok(mark) if mark.node == identity.node && mark.n_starts >= identity.n_starts => {
-                    return Ok(mark);
+                Ok(watermark)
+                    if watermark.node == identity.node
+                        && watermark.n_starts >= identity.n_starts =>
+                {
+                    return Ok(watermark);
                 }
-                Ok(_) | Err(Flaw::Damage(_)) => {}
+                Ok(_) | Err(DecodeError::Damage(_)) => {}
                 Err(flaw) => return Err(dir.error(kind, flaw)),
             }
         }
@@ -74,7 +77,7 @@ impl Watermark {
         })
     }
 
-    fn decode(message: &[u8]) -> Result<Watermark, Flaw> {
+    fn decode(message: &[u8]) -> Result<Watermark, DecodeError> {
         item::decode(KIND, message, |message| {
             Ok(Watermark {
                 node: message.fixed_64(3)?,
@@ -93,7 +96,7 @@ impl Watermark {
 pub(in crate::log) struct DurableFile {
     dir: RaftDir,
     file: Arc<dyn StorageFile>,
-    mark: Watermark,
+    watermark: Watermark,
     /// Whether the last write has failed, so that the file may not hold `mark`.
     has_failed: bool,
 }
@@ -103,22 +106,22 @@ impl DurableFile {
     pub(in crate::log) fn create(
         dir: &RaftDir,
         Identity { node, n_starts, .. }: Identity,
-        mark: Watermark,
+        watermark: Watermark,
     ) -> Result<DurableFile, LogError> {
-        let mark = Watermark { node, n_starts, ..mark };
-        let file = dir.replace(KIND, &mark.encode()?)?;
-        Ok(DurableFile { dir: dir.clone(), file, mark, has_failed: false })
+        let watermark = Watermark { node, n_starts, ..watermark };
+        let file = dir.replace(KIND, &watermark.encode()?)?;
+        Ok(DurableFile { dir: dir.clone(), file, watermark, has_failed: false })
     }
 
-    pub(in crate::log) fn mark(&self) -> Watermark {
-        self.mark
+    pub(in crate::log) fn watermark(&self) -> Watermark {
+        self.watermark
     }
 
     /// Notes what has become durable. A failed write stops no acknowledgement: an older watermark is still true.
-    pub(in crate::log) fn raise(&mut self, mark: Watermark) {
+    pub(in crate::log) fn raise(&mut self, watermark: Watermark) {
         let had_failed = self.has_failed;
-        if (mark != self.mark || had_failed)
-            && let Err(error) = self.write(mark)
+        if (watermark != self.watermark || had_failed)
+            && let Err(error) = self.write(watermark)
             && !had_failed
         {
             tracing::warn!(%error, "a loss of the newest entries may go unnoticed");
@@ -127,13 +130,13 @@ impl DurableFile {
 
     /// Durably withdraws the claims about entries, except for the records before `end`.
     pub(in crate::log) fn lower(&mut self, end: Offset) -> Result<(), LogError> {
-        self.write(self.mark.up_to(end))?;
+        self.write(self.watermark.up_to(end))?;
         self.file.sync_data().map_err(|error| LogError::io("sync", &self.dir.path(KIND), error))
     }
 
-    fn write(&mut self, mark: Watermark) -> Result<(), LogError> {
-        let written = fs::write_full(&*self.file, &mark.encode()?, 0);
-        (self.mark, self.has_failed) = (mark, written.is_err());
+    fn write(&mut self, watermark: Watermark) -> Result<(), LogError> {
+        let written = fs::write_full(&*self.file, &watermark.encode()?, 0);
+        (self.watermark, self.has_failed) = (watermark, written.is_err());
         written.map_err(|error| LogError::io("write", &self.dir.path(KIND), error))
     }
 }

@@ -3,7 +3,7 @@
 
 use super::dir::RaftDir;
 use super::item::{self, FileKind};
-use super::message::Flaw;
+use super::message::DecodeError;
 use crate::log::system::fs::Access;
 use crate::log::types::LogError;
 
@@ -26,7 +26,7 @@ impl FreshStart {
         }
         let start = dir.load(KIND, |message| {
             let (node, cluster) = (message.number(3)?, message.number(4)?);
-            let members = message.bytes(5)?.ok_or(Flaw::Damage("it names no members"))?;
+            let members = message.bytes(5)?.ok_or(DecodeError::Damage("it names no members"))?;
             Ok(FreshStart { node, cluster, members: members.to_vec() })
         });
         start.map(Some)

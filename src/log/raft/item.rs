@@ -3,7 +3,7 @@
 //! Invariant: an item's length is a multiple of 4. So neither its length prefix nor its checksum ever lies in two sectors
 //! of a disk, and a sector that a power cut has lost shows as zeros where there can't be any.
 
-use super::message::{Flaw, MessageReader, MessageWriter};
+use super::message::{DecodeError, MessageReader, MessageWriter};
 use crate::log::format::checksum;
 use crate::log::types::LogError;
 
@@ -64,14 +64,14 @@ pub(super) fn encode(
 pub(super) fn decode<'a, T>(
     kind: FileKind,
     message: &'a [u8],
-    read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, Flaw>,
-) -> Result<T, Flaw> {
+    read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
+) -> Result<T, DecodeError> {
     let mut message = MessageReader::new(message);
     if message.number(1)? > FORMAT {
-        return Err(Flaw::Newer);
+        return Err(DecodeError::Newer);
     }
     if message.number(2)? != kind as u64 {
-        return Err(Flaw::Damage("it is another file under this name"));
+        return Err(DecodeError::Damage("it is another file under this name"));
     }
     message.read_all(read)
 }
@@ -99,7 +99,7 @@ pub(super) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// Whether these bytes are an item of which only the length prefix is damaged.
-pub(super) fn is_sound_but_for_its_length(bytes: &[u8]) -> bool {
+pub(super) fn is_intact_but_for_its_length(bytes: &[u8]) -> bool {
     let Some((covered, stored)) = bytes.split_last_chunk() else { return false };
     let Some(message) = covered.get(PREFIX_BYTES..) else { return false };
     let possible = message.len().saturating_sub(3)..=message.len();

@@ -60,8 +60,8 @@ impl ControlLog {
 
 impl Journal {
     /// Creates the journal of a new member. One that exists is replaced.
-    pub(in crate::log) fn create(dir: &RaftDir, boundary: Boundary) -> Result<Journal, LogError> {
-        Journal::write_all(dir, ControlLog::new(boundary, false))
+    pub(in crate::log) fn create(dir: &RaftDir, snapshot: Boundary) -> Result<Journal, LogError> {
+        Journal::write_all(dir, ControlLog::new(snapshot, false))
     }
 
     /// Opens the journal. Removes what a crash has left of an item that was being written.
@@ -96,7 +96,7 @@ impl Journal {
 
     /// Notes that all entries after the one with this index are being removed; `None` removes every entry. Nothing can be
     /// added until [`Journal::finish`].
-    pub(in crate::log) fn begin_undo(&mut self, after: Option<u64>) -> Result<(), LogError> {
+    pub(in crate::log) fn begin_truncation(&mut self, after: Option<u64>) -> Result<(), LogError> {
         self.append(ControlItem::Cut { after })
     }
 
@@ -109,13 +109,13 @@ impl Journal {
     /// [`Keep::Nothing`], nothing can be added until [`Journal::finish`].
     pub(in crate::log) fn replace(
         &mut self,
-        boundary: Boundary,
+        snapshot: Boundary,
         keep: Keep,
     ) -> Result<(), LogError> {
         self.check_working()?;
         let state = match keep {
-            Keep::EntriesAfter => self.state.after(boundary).map_err(|rule| self.refused(rule))?,
-            Keep::Nothing => ControlLog::new(boundary, true),
+            Keep::EntriesAfter => self.state.after(snapshot).map_err(|rule| self.rejected(rule))?,
+            Keep::Nothing => ControlLog::new(snapshot, true),
         };
         let replaced = Journal::write_all(&self.dir, state);
         *self = replaced.map_err(|error| match error.is_full_disk() {
@@ -135,12 +135,12 @@ impl Journal {
 
     fn append(&mut self, item: ControlItem) -> Result<(), LogError> {
         self.check_working()?;
-        self.state.check(&item).map_err(|rule| self.refused(rule))?;
+        self.state.check(&item).map_err(|rule| self.rejected(rule))?;
         let bytes = item.encode()?;
         let path = self.dir.path(KIND);
         if let Err(error) = fs::write_full(&*self.file, &bytes, self.end) {
             let error = LogError::io("write", &path, error);
-            return Err(if self.cut_unfinished(&error) { error } else { self.fail(error) });
+            return Err(if self.truncate_unfinished(&error) { error } else { self.fail(error) });
         }
         let synced = self.file.sync_all();
         synced.map_err(|error| self.fail(LogError::io("sync", &path, error)))?;
@@ -151,19 +151,19 @@ impl Journal {
 
     /// Removes what was written of an item for which the disk had no room. Then the journal can go on. The next item is
     /// written only after the sync: a crash could leave parts of both.
-    fn cut_unfinished(&self, error: &LogError) -> bool {
+    fn truncate_unfinished(&self, error: &LogError) -> bool {
         let cut = || self.file.set_len(self.end).and_then(|()| self.file.sync_all());
         error.is_full_disk() && cut().is_ok()
     }
 
     /// Why the journal takes no changes: an earlier one has failed.
-    pub(in crate::log) fn refusal(&self) -> Option<LogError> {
+    pub(in crate::log) fn rejection(&self) -> Option<LogError> {
         let cause = self.failure.clone()?;
         Some(LogError::Failed { cause: Box::new(cause) })
     }
 
     fn check_working(&self) -> Result<(), LogError> {
-        self.refusal().map_or(Ok(()), Err)
+        self.rejection().map_or(Ok(()), Err)
     }
 
     fn fail(&mut self, error: LogError) -> LogError {
@@ -172,7 +172,7 @@ impl Journal {
     }
 
     /// The error for a change that would break a rule of the journal. Nothing was written.
-    fn refused(&self, rule: &'static str) -> LogError {
+    fn rejected(&self, rule: &'static str) -> LogError {
         let error = io::Error::new(ErrorKind::InvalidInput, rule);
         LogError::io("write", &self.dir.path(KIND), error)
     }

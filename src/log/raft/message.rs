@@ -8,17 +8,18 @@ use crate::log::types::CorruptReason;
 
 /// Why a file can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Flaw {
+pub(super) enum DecodeError {
     /// A newer version of proglog has written it.
     Newer,
     /// The reason, as a clause.
     Damage(&'static str),
 }
 
-const MALFORMED: Flaw = Flaw::Damage("its checksum holds, but its content is malformed");
+const MALFORMED: DecodeError =
+    DecodeError::Damage("its checksum holds, but its content is malformed");
 
-impl From<CorruptReason> for Flaw {
-    fn from(_: CorruptReason) -> Flaw {
+impl From<CorruptReason> for DecodeError {
+    fn from(_: CorruptReason) -> DecodeError {
         MALFORMED
     }
 }
@@ -95,11 +96,11 @@ impl<'a> MessageReader<'a> {
     }
 
     /// Reads a number, which is 0 if it is left out.
-    pub(super) fn number(&mut self, field: u8) -> Result<u64, Flaw> {
+    pub(super) fn number(&mut self, field: u8) -> Result<u64, DecodeError> {
         Ok(if self.take(field, VARINT) { self.fields.number_not_zero()? } else { 0 })
     }
 
-    pub(super) fn flag(&mut self, field: u8) -> Result<bool, Flaw> {
+    pub(super) fn flag(&mut self, field: u8) -> Result<bool, DecodeError> {
         match self.number(field)? {
             0 => Ok(false),
             1 => Ok(true),
@@ -107,18 +108,18 @@ impl<'a> MessageReader<'a> {
         }
     }
 
-    pub(super) fn optional_number(&mut self, field: u8) -> Result<Option<u64>, Flaw> {
+    pub(super) fn optional_number(&mut self, field: u8) -> Result<Option<u64>, DecodeError> {
         Ok(if self.take(field, VARINT) { Some(self.fields.varint()?) } else { None })
     }
 
-    pub(super) fn fixed_64(&mut self, field: u8) -> Result<u64, Flaw> {
+    pub(super) fn fixed_64(&mut self, field: u8) -> Result<u64, DecodeError> {
         if !self.take(field, FIXED_64) {
             return Err(MALFORMED);
         }
         Ok(u64::from_le_bytes(self.fields.fixed()?))
     }
 
-    pub(super) fn bytes(&mut self, field: u8) -> Result<Option<&'a [u8]>, Flaw> {
+    pub(super) fn bytes(&mut self, field: u8) -> Result<Option<&'a [u8]>, DecodeError> {
         Ok(if self.take(field, BYTES) { Some(self.fields.bytes()?) } else { None })
     }
 
@@ -126,20 +127,20 @@ impl<'a> MessageReader<'a> {
     pub(super) fn message<T>(
         &mut self,
         field: u8,
-        read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, Flaw>,
-    ) -> Result<Option<T>, Flaw> {
+        read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
+    ) -> Result<Option<T>, DecodeError> {
         self.bytes(field)?.map(|bytes| MessageReader::new(bytes).read_all(read)).transpose()
     }
 
     /// Reads the rest of the message, of which nothing may be left over.
     pub(super) fn read_all<T>(
         mut self,
-        read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, Flaw>,
-    ) -> Result<T, Flaw> {
+        read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
+    ) -> Result<T, DecodeError> {
         let value = read(&mut self)?;
         match self.fields.rest.first() {
             None => Ok(value),
-            Some(tag) if tag >> 3 > self.last_field => Err(Flaw::Newer),
+            Some(tag) if tag >> 3 > self.last_field => Err(DecodeError::Newer),
             Some(_) => Err(MALFORMED),
         }
     }

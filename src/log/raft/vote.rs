@@ -3,7 +3,7 @@
 
 use super::dir::RaftDir;
 use super::item::{self, FileKind};
-use super::message::{Flaw, MessageReader};
+use super::message::{DecodeError, MessageReader};
 use super::types::Vote;
 use crate::log::types::{EntryId, LogError};
 
@@ -32,7 +32,7 @@ impl Vote {
         self.term < entry.term
     }
 
-    fn read(message: &mut MessageReader<'_>) -> Result<Vote, Flaw> {
+    fn read(message: &mut MessageReader<'_>) -> Result<Vote, DecodeError> {
         let (term, node) = (message.number(1)?, message.optional_number(2)?);
         Ok(Vote { term, node, committed: message.flag(3)? })
     }

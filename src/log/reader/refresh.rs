@@ -15,7 +15,7 @@ use crate::log::system::fs::{Access, StorageFile, read_full};
 use crate::log::types::{LogError, Offset, Recovery};
 
 /// How many times a directory is examined if it keeps changing meanwhile.
-const LOOK_ATTEMPTS: u32 = 5;
+const REFRESH_ATTEMPTS: u32 = 5;
 
 impl LogReader {
     /// Looks at the directory again. Returns whether the log's offsets have changed.
@@ -25,33 +25,33 @@ impl LogReader {
     pub fn refresh(&self) -> Result<bool, LogError> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let before = self.view.offsets();
-        let mut look = self.directory_state()?;
-        if look == last.look && !last.has_failed && !self.has_met_a_truncation() {
+        let mut state = self.directory_state()?;
+        if state == last.state && !last.has_failed && !self.has_seen_truncation() {
             // The lengths needn't change while a process writes the log, since it prepares space
             // ahead. Nor do they when a cluster commits more of it.
-            if !look.has_writer || self.extend_last(&mut last.tail)? {
+            if !state.has_writer || self.extend_last(&mut last.tail)? {
                 return Ok(self.view.offsets() != before);
             }
         }
         // If the directory changes from here on, the next call finds it different from `look`.
         last.has_failed = true;
-        let recovery = self.look_until_settled(&mut look.has_writer, &mut last.clean)?;
-        self.has_writer.store(look.has_writer, Ordering::Release);
-        self.judge_end(before.end, look.newest_store == last.look.newest_store);
-        (last.tail, last.recovery, last.look) = (self.tail()?, recovery, look);
+        let recovery = self.examine_until_stable(&mut state.has_writer, &mut last.clean)?;
+        self.has_writer.store(state.has_writer, Ordering::Release);
+        self.settle_end(before.end, state.newest_store == last.state.newest_store);
+        (last.tail, last.recovery, last.state) = (self.tail()?, recovery, state);
         last.has_failed = false;
         Ok(self.view.offsets() != before)
     }
 
     /// Whether a read has found since the last look that the oldest segments were removed.
-    fn has_met_a_truncation(&self) -> bool {
+    fn has_seen_truncation(&self) -> bool {
         let segments = self.view.segments();
-        segments.first().is_some_and(|oldest| oldest.floor < self.view.lowest())
+        segments.first().is_some_and(|oldest| oldest.first_visible < self.view.lowest())
     }
 
     /// Decides whether a log that has become shorter stays so. A writer that is just opening the
     /// same files may not have reached the last records yet; they become visible again then.
-    fn judge_end(&self, next_before: Offset, is_same_store: bool) {
+    fn settle_end(&self, next_before: Offset, is_same_store: bool) {
         let is_sure = !self.has_writer() || !is_same_store;
         if is_sure || self.view.next() < next_before {
             self.view.set_end_sure(is_sure);
@@ -106,7 +106,7 @@ impl LogReader {
             return Ok(true);
         }
         if tail_at(last, last.extent().end)? != *tail {
-            self.view.cut(self.view.next());
+            self.view.truncate(self.view.next());
             return Ok(false);
         }
         // Read before anything is published, so that a failure leaves all of this to the next look.
@@ -134,29 +134,29 @@ impl LogReader {
     /// Examines the log, and repeats it if a writer came or went meanwhile. Damage is checked again
     /// while there is a writer, which may have changed files while they were read. Sets
     /// `has_writer` to whether there is one at the end.
-    fn look_until_settled(
+    fn examine_until_stable(
         &self,
         has_writer: &mut bool,
         clean: &mut Vec<CleanSegment>,
     ) -> Result<Recovery, LogError> {
-        let mut recovery = self.look_closely(*has_writer, clean)?;
-        for _ in 1..LOOK_ATTEMPTS {
+        let mut recovery = self.examine_and_publish(*has_writer, clean)?;
+        for _ in 1..REFRESH_ATTEMPTS {
             let had_writer = mem::replace(has_writer, self.dir.has_writer()?);
             if *has_writer == had_writer && (recovery.damage.is_empty() || !had_writer) {
                 break;
             }
-            recovery = self.look_closely(*has_writer, clean)?;
+            recovery = self.examine_and_publish(*has_writer, clean)?;
         }
         Ok(recovery)
     }
 
-    fn look_closely(
+    fn examine_and_publish(
         &self,
         has_writer: bool,
         clean: &mut Vec<CleanSegment>,
     ) -> Result<Recovery, LogError> {
         let mut examined = self.examine_all(has_writer, clean)?;
-        for _ in 1..LOOK_ATTEMPTS {
+        for _ in 1..REFRESH_ATTEMPTS {
             if !examined.is_empty() || self.dir.list()?.segments.is_empty() {
                 break;
             }
@@ -170,9 +170,9 @@ impl LogReader {
         self.view.set_lowest(view.lowest());
         let next = self.committed(view.next())?;
         if next < self.view.next() {
-            // `judge_end` decides later whether it stays so.
+            // `settle_end` decides later whether it stays so.
             self.view.set_end_sure(false);
-            self.view.cut(next);
+            self.view.truncate(next);
         }
         self.view.set_segments((*view.segments()).clone());
         self.view.set_next(next);

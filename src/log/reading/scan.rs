@@ -24,10 +24,10 @@ pub struct Scan {
     at: Offset,
     current: Option<ScanPosition>,
     /// The view's number of cuts when `current` was opened.
-    n_cuts: u64,
+    n_truncations: u64,
     lost: Vec<Range<Offset>>,
     /// Whether marks are returned like other records.
-    returns_marks: bool,
+    returns_tombstones: bool,
     /// The last record that was returned, or the one before the start of the scan.
     last: Option<Fingerprint>,
 }
@@ -50,14 +50,17 @@ impl Scan {
         if from > view.next() || from < view.lowest() {
             return Err(view.out_of_range(from));
         }
-        let (view, n_cuts) = (Arc::clone(view), view.n_cuts());
-        let (current, lost, returns_marks, last) = (None, Vec::new(), false, None);
-        Ok(Scan { view, at: from, current, n_cuts, lost, returns_marks, last })
+        let (view, n_truncations) = (Arc::clone(view), view.n_truncations());
+        let (current, lost, returns_tombstones, last) = (None, Vec::new(), false, None);
+        Ok(Scan { view, at: from, current, n_truncations, lost, returns_tombstones, last })
     }
 
     /// A scan that returns marks like other records, for callers that need every frame.
-    pub(in crate::log) fn with_marks(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
-        Ok(Scan { returns_marks: true, ..Scan::new(view, from)? })
+    pub(in crate::log) fn with_tombstones(
+        view: &Arc<View>,
+        from: Offset,
+    ) -> Result<Self, LogError> {
+        Ok(Scan { returns_tombstones: true, ..Scan::new(view, from)? })
     }
 
     /// Remembers the record before the start as if the scan had returned it. A reader that waits at
@@ -85,7 +88,7 @@ impl Scan {
     #[inline(always)]
     pub fn next_record(&mut self) -> Option<Result<RecordRef<'_>, LogError>> {
         let held = loop {
-            self.forget_what_was_undone();
+            self.drop_stale_buffer();
             let ready = match &self.current {
                 Some(current) => self.at < current.until,
                 None => false,
@@ -93,16 +96,16 @@ impl Scan {
             if !ready {
                 match self.advance() {
                     // It may have read ahead.
-                    Ok(true) if self.view.n_cuts() != self.n_cuts => continue,
+                    Ok(true) if self.view.n_truncations() != self.n_truncations => continue,
                     Ok(true) => {}
                     Ok(false) => return None,
                     // Records were undone meanwhile, and others may have their offsets by now.
-                    Err(_) if self.view.n_cuts() != self.n_cuts => continue,
+                    Err(_) if self.view.n_truncations() != self.n_truncations => continue,
                     Err(error) => return Some(Err(error)),
                 }
             }
             let held = self.held_record_len();
-            if held.is_some() || (self.reads_before_any_undo() && !self.pass_over_lost()) {
+            if held.is_some() || (self.reads_before_any_truncation() && !self.skip_tombstone()) {
                 break held;
             }
         };
@@ -117,9 +120,10 @@ impl Scan {
     /// Reads the next frame into memory, unless it is there. Returns `false` if records were undone
     /// before it was read: others may have been written over them.
     #[inline]
-    fn reads_before_any_undo(&mut self) -> bool {
+    fn reads_before_any_truncation(&mut self) -> bool {
         let Some(current) = &mut self.current else { return true };
-        current.cursor.holds_or_reads(current.end) || self.view.n_cuts() == self.n_cuts
+        current.cursor.holds_or_reads(current.end)
+            || self.view.n_truncations() == self.n_truncations
     }
 
     /// Length of the next frame, unless it has to be read first or may be a mark.
@@ -150,18 +154,18 @@ impl Scan {
 
     /// Drops the read buffer if records were undone since it was filled: others may have their
     /// offsets by now.
-    fn forget_what_was_undone(&mut self) {
-        let n_cuts = self.view.n_cuts();
-        if n_cuts != self.n_cuts {
-            self.n_cuts = n_cuts;
+    fn drop_stale_buffer(&mut self) {
+        let n_truncations = self.view.n_truncations();
+        if n_truncations != self.n_truncations {
+            self.n_truncations = n_truncations;
             self.current = None;
         }
     }
 
     #[inline]
-    fn pass_over_lost(&mut self) -> bool {
+    fn skip_tombstone(&mut self) -> bool {
         let Some(current) = &mut self.current else { return false };
-        if !current.cursor.stands_at_mark(current.end) || self.returns_marks {
+        if !current.cursor.is_at_tombstone(current.end) || self.returns_tombstones {
             return false;
         }
         match self.lost.last_mut() {
@@ -175,7 +179,7 @@ impl Scan {
     /// Moves to the record at `self.at`. Returns `false` if it isn't visible yet.
     fn advance(&mut self) -> Result<bool, LogError> {
         let next = self.view.next();
-        if self.at > next && self.view.surely_ends_before(self.at, self.n_cuts) {
+        if self.at > next && self.view.surely_ends_before(self.at, self.n_truncations) {
             return Err(self.view.replaced(Offset(self.at.0 - 1)));
         }
         if self.at >= next {
@@ -242,7 +246,12 @@ impl Scan {
         }
         let next = self.view.next();
         let segments = self.view.segments();
-        let behind = || segments.iter().map(|segment| segment.floor).find(|floor| *floor > from);
+        let behind = || {
+            segments
+                .iter()
+                .map(|segment| segment.first_visible)
+                .find(|first_visible| *first_visible > from)
+        };
         self.at = unseen.or_else(behind).unwrap_or(next).min(next).max(from);
         Ok(from..self.at)
     }
@@ -291,7 +300,7 @@ mod tests {
             scope.spawn(|| {
                 while !is_over.load(Ordering::Relaxed) {
                     view.set_end_sure(false);
-                    view.cut(Offset(5));
+                    view.truncate(Offset(5));
                     view.set_next(Offset(10));
                     view.set_end_sure(true);
                 }

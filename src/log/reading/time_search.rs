@@ -37,7 +37,7 @@ fn readable_time(
     from: Offset,
     to: Offset,
 ) -> Result<Option<(Offset, Option<u64>)>, LogError> {
-    match view.read_marked(from) {
+    match view.read_or_tombstone(from) {
         Ok(record) => return Ok(Some((from, record.timestamp_us))),
         Err(LogError::Corrupt(_)) => {}
         Err(error) => return Err(error),

@@ -8,7 +8,7 @@
 //! Invariant: `next` is raised only after the list holds the segments of the new records, and
 //! `lowest` is raised before a segment leaves the list. So a reader that loads `next` first and the
 //! list second finds every offset in between, or learns that it was truncated. Undoing records
-//! lowers `next` and raises `n_cuts`: a reader that finds something odd checks `n_cuts` before it
+//! lowers `next` and raises `n_truncations`: a reader that finds something odd checks `n_truncations` before it
 //! reports an error.
 
 use std::ops::Range;
@@ -46,7 +46,7 @@ pub(in crate::log) struct View {
     shared: Arc<Shared>,
     next: AtomicU64,
     /// No record below this offset is visible, even if it exists. Only raised in a member's log.
-    floor: AtomicU64,
+    log_start: AtomicU64,
     /// The newest timestamp that was appended; 0 if there is none. Only a writer sets it.
     last_timestamp_us: AtomicU64,
     /// Records below this offset are on the device.
@@ -67,7 +67,7 @@ struct Shared {
     lowest: AtomicU64,
     /// How many times records have been undone. What a reader found before the last time may be
     /// gone.
-    n_cuts: AtomicU64,
+    n_truncations: AtomicU64,
 }
 
 impl View {
@@ -80,7 +80,7 @@ impl View {
         let shared = Arc::new(Shared {
             segments: ArcSwap::from_pointee(segments.into()),
             lowest: AtomicU64::new(lowest.0),
-            n_cuts: AtomicU64::new(0),
+            n_truncations: AtomicU64::new(0),
         });
         View::of(dir, shared, next)
     }
@@ -90,7 +90,7 @@ impl View {
             dir: dir.to_path_buf(),
             shared,
             next: AtomicU64::new(next.0),
-            floor: AtomicU64::new(0),
+            log_start: AtomicU64::new(0),
             last_timestamp_us: AtomicU64::new(0),
             durable: AtomicU64::new(next.0),
             is_reopened: false,
@@ -104,13 +104,13 @@ impl View {
     }
 
     pub(in crate::log) fn lowest(&self) -> Offset {
-        let floor = self.floor.load(Ordering::Acquire);
-        Offset(self.shared.lowest.load(Ordering::Acquire).max(floor))
+        let log_start = self.log_start.load(Ordering::Acquire);
+        Offset(self.shared.lowest.load(Ordering::Acquire).max(log_start))
     }
 
     /// Hides the records below `floor`, which the cluster has agreed to remove.
-    pub(in crate::log) fn raise_floor(&self, floor: Offset) {
-        self.floor.fetch_max(floor.0, Ordering::AcqRel);
+    pub(in crate::log) fn raise_log_start(&self, log_start: Offset) {
+        self.log_start.fetch_max(log_start.0, Ordering::AcqRel);
     }
 
     pub(in crate::log) fn next(&self) -> Offset {
@@ -151,24 +151,24 @@ impl View {
         self.durable.store(durable.0, Ordering::Release);
     }
 
-    pub(in crate::log) fn n_cuts(&self) -> u64 {
-        self.shared.n_cuts.load(Ordering::Acquire)
+    pub(in crate::log) fn n_truncations(&self) -> u64 {
+        self.shared.n_truncations.load(Ordering::Acquire)
     }
 
     /// Lowers the next offset, and makes every reader look again.
-    pub(in crate::log) fn cut(&self, next: Offset) {
+    pub(in crate::log) fn truncate(&self, next: Offset) {
         self.set_next(next);
-        self.shared.n_cuts.fetch_add(1, Ordering::AcqRel);
+        self.shared.n_truncations.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Whether the log ends before `offset` for certain. `n_cuts` was loaded before the call.
+    /// Whether the log ends before `offset` for certain. `n_truncations` was loaded before the call.
     ///
     /// A look at the directory may lower the end for a moment. It says first that the end isn't sure,
     /// and counts a cut. So there was no such moment if the end is sure before and after it is loaded,
     /// and no cut was counted.
-    pub(in crate::log) fn surely_ends_before(&self, offset: Offset, n_cuts: u64) -> bool {
+    pub(in crate::log) fn surely_ends_before(&self, offset: Offset, n_truncations: u64) -> bool {
         let is_sure = || self.is_end_sure.load(Ordering::Acquire);
-        is_sure() && self.next() < offset && is_sure() && self.n_cuts() == n_cuts
+        is_sure() && self.next() < offset && is_sure() && self.n_truncations() == n_truncations
     }
 
     pub(in crate::log) fn set_end_sure(&self, is_sure: bool) {
@@ -185,7 +185,7 @@ impl View {
     }
 
     pub(in crate::log) fn read(&self, offset: Offset) -> Result<Record, LogError> {
-        let record = self.read_marked(offset)?;
+        let record = self.read_or_tombstone(offset)?;
         if record.record_type == TYPE_LOST {
             return Err(LogError::Lost { offset });
         }
@@ -193,26 +193,26 @@ impl View {
     }
 
     /// Like `read`, but returns the mark in place of a lost record.
-    pub(in crate::log) fn read_marked(&self, offset: Offset) -> Result<Record, LogError> {
-        self.look_at(offset, |record| record.to_record())
+    pub(in crate::log) fn read_or_tombstone(&self, offset: Offset) -> Result<Record, LogError> {
+        self.with_record(offset, |record| record.to_record())
     }
 
     /// Calls `then` with the record at `offset`, which may be a mark.
-    pub(in crate::log) fn look_at<T>(
+    pub(in crate::log) fn with_record<T>(
         &self,
         offset: Offset,
         then: impl Fn(&RecordRef<'_>) -> T,
     ) -> Result<T, LogError> {
         loop {
-            let n_cuts = self.n_cuts();
-            let result = self.look_once(offset, &then);
-            if n_cuts == self.n_cuts() {
+            let n_truncations = self.n_truncations();
+            let result = self.with_record_once(offset, &then);
+            if n_truncations == self.n_truncations() {
                 return result;
             }
         }
     }
 
-    fn look_once<T>(
+    fn with_record_once<T>(
         &self,
         offset: Offset,
         then: &impl Fn(&RecordRef<'_>) -> T,
@@ -223,9 +223,9 @@ impl View {
         }
         let segments = self.shared.segments.load();
         match segments.holding(offset) {
-            Some(segment) => {
-                segment.look_at(offset, then).map_err(|error| self.unless_removed(offset, error))
-            }
+            Some(segment) => segment
+                .with_record(offset, then)
+                .map_err(|error| self.unless_removed(offset, error)),
             None => Err(self.missing(&segments, offset)),
         }
     }
@@ -255,13 +255,13 @@ impl View {
         }
         // This process raises the lowest offset before it removes a segment. Another process can't.
         if self.is_reopened && self.offsets().contains(&offset) {
-            self.heed_truncation();
+            self.apply_truncation();
         }
         if self.offsets().contains(&offset) { error } else { self.out_of_range(offset) }
     }
 
     /// Raises the lowest offset if another process has removed the oldest segments.
-    fn heed_truncation(&self) {
+    fn apply_truncation(&self) {
         let segments = self.shared.segments.load();
         let Some(first) = segments.first().filter(|first| first.is_removed()) else { return };
         // The oldest segments are removed first, so those that remain are the last ones.
@@ -271,7 +271,7 @@ impl View {
         if !first.is_among_others() || !first.is_removed() {
             return;
         }
-        let lowest = oldest.map_or(self.next(), |segment| segment.floor);
+        let lowest = oldest.map_or(self.next(), |segment| segment.first_visible);
         self.shared.lowest.fetch_max(lowest.0, Ordering::AcqRel);
     }
 
@@ -281,8 +281,8 @@ impl View {
         if !self.offsets().contains(&offset) {
             return self.out_of_range(offset);
         }
-        let (before, behind) = segments.around(|segment| segment.floor <= offset);
-        let next = behind.map_or(self.next(), |behind| behind.floor);
+        let (before, behind) = segments.around(|segment| segment.first_visible <= offset);
+        let next = behind.map_or(self.next(), |behind| behind.first_visible);
         LogError::Corrupt(Corruption {
             segment: before.map_or(self.lowest(), |segment| segment.base),
             offset,

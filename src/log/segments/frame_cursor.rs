@@ -7,7 +7,7 @@ use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
 use super::index::Index;
 use super::window::SCAN_BLOCK_BYTES;
-use crate::log::format::frame::{self, LONGEST_MARK_BYTES, PREFIX_BYTES, VALUE_HEAD_BYTES};
+use crate::log::format::frame::{self, MAX_TOMBSTONE_BYTES, PREFIX_BYTES, VALUE_HEAD_BYTES};
 use crate::log::format::frame_search::find_head;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::system::fs::StorageFile;
@@ -43,7 +43,7 @@ enum SearchOutcome {
     Frame(RecordPosition),
     NoFrame,
     /// So many bytes looked like frames that checking all of them would have taken too long.
-    GaveUp,
+    Aborted,
 }
 
 /// A search may compute checksums of 64 MiB, and of 16 bytes more for each byte that it searches.
@@ -85,7 +85,7 @@ impl FrameCursor {
     #[inline(always)]
     pub(in crate::log) fn held_record_len(&self, end: u64) -> Option<u64> {
         let held = self.reader.held_frame_len(self.position, end);
-        held.filter(|n_bytes| *n_bytes > LONGEST_MARK_BYTES)
+        held.filter(|n_bytes| *n_bytes > MAX_TOMBSTONE_BYTES)
     }
 
     /// [`FrameCursor::next`] for a caller that may know the length of the frame, which the buffer holds then.
@@ -124,23 +124,23 @@ impl FrameCursor {
     /// Whether the next record is a mark that stands for a lost record. Only a frame that is short
     /// enough for a mark is decoded, so this costs almost nothing.
     #[inline(always)]
-    pub(in crate::log) fn stands_at_mark(&mut self, end: u64) -> bool {
+    pub(in crate::log) fn is_at_tombstone(&mut self, end: u64) -> bool {
         match self.reader.held(self.position).first_chunk::<{ PREFIX_BYTES as usize }>() {
-            Some(prefix) => frame::may_be_mark(prefix) && self.is_at_mark(end),
-            None => self.stands_at_distant_mark(end),
+            Some(prefix) => frame::may_be_tombstone(prefix) && self.decodes_as_tombstone(end),
+            None => self.is_at_unbuffered_tombstone(end),
         }
     }
 
-    /// [`FrameCursor::stands_at_mark`] for a frame that isn't in the buffer.
-    fn stands_at_distant_mark(&mut self, end: u64) -> bool {
+    /// [`FrameCursor::is_at_tombstone`] for a frame that isn't in the buffer.
+    fn is_at_unbuffered_tombstone(&mut self, end: u64) -> bool {
         let n_bytes = end.saturating_sub(self.position).min(PREFIX_BYTES) as usize;
         match self.reader.view(self.position, n_bytes, end) {
-            Ok(prefix) if frame::may_be_mark(prefix) => self.is_at_mark(end),
+            Ok(prefix) if frame::may_be_tombstone(prefix) => self.decodes_as_tombstone(end),
             Ok(_) | Err(_) => false,
         }
     }
 
-    fn is_at_mark(&mut self, end: u64) -> bool {
+    fn decodes_as_tombstone(&mut self, end: u64) -> bool {
         let record = self.reader.record(self.position, end, self.expected);
         record.is_ok_and(|record| record.record_type == TYPE_LOST)
     }
@@ -162,7 +162,7 @@ impl FrameCursor {
                 let from = self.search_start(end)?;
                 match self.search(from, end, |record| record.offset < limit)? {
                     SearchOutcome::Frame(next) => Some(next),
-                    SearchOutcome::NoFrame | SearchOutcome::GaveUp => None,
+                    SearchOutcome::NoFrame | SearchOutcome::Aborted => None,
                 }
             }
         };
@@ -200,7 +200,7 @@ impl FrameCursor {
     /// Whether a frame after the bad one shows that the expected record was on the device once: its
     /// field `unsynced` doesn't reach back to that record. Also true if the search gave up, since
     /// such a frame may be there.
-    pub(in crate::log) fn is_vouched_for(&mut self, end: u64) -> io::Result<bool> {
+    pub(in crate::log) fn was_durable(&mut self, end: u64) -> io::Result<bool> {
         let expected = self.expected;
         let from = self.search_start(end)?;
         let vouching = self.search(from, end, |record| {
@@ -272,7 +272,7 @@ impl FrameCursor {
                 Err(FrameError::Io(error)) => return Err(error),
             }
             let Some(left) = budget.checked_sub(self.reader.take_n_hashed()) else {
-                return Ok(SearchOutcome::GaveUp);
+                return Ok(SearchOutcome::Aborted);
             };
             budget = left;
         }

@@ -55,24 +55,24 @@ impl FrameReader {
     ) -> Result<RecordRef<'_>, FrameError> {
         match held {
             Some(n_bytes) => self.expected_record(position, n_bytes, end, expected),
-            None => self.distant_record(position, end, expected),
+            None => self.unbuffered_record(position, end, expected),
         }
     }
 
     /// [`FrameReader::record`] for a frame that isn't in the buffer, or is empty.
     #[inline(never)]
-    fn distant_record(
+    fn unbuffered_record(
         &mut self,
         position: u64,
         end: u64,
         expected: Offset,
     ) -> Result<RecordRef<'_>, FrameError> {
-        let n_bytes = self.bring_in_frame(position, end)?;
+        let n_bytes = self.load_frame(position, end)?;
         if n_bytes == PREFIX_BYTES {
             if !self.is_empty_first_record(position, end, expected)? {
                 return Err(CorruptReason::Zeros.into());
             }
-            self.bring_in_frame(position, end)?;
+            self.load_frame(position, end)?;
         }
         self.expected_record(position, n_bytes, end, expected)
     }
@@ -101,7 +101,7 @@ impl FrameReader {
     ) -> Result<RecordRef<'_>, FrameError> {
         let n_bytes = match self.held_frame_len(position, end) {
             Some(n_bytes) => n_bytes,
-            None => self.bring_in_frame(position, end)?,
+            None => self.load_frame(position, end)?,
         };
         if n_bytes == PREFIX_BYTES {
             return Err(CorruptReason::Zeros.into());
@@ -148,14 +148,14 @@ impl FrameReader {
     #[inline(always)]
     pub(in crate::log) fn holds_or_reads(&mut self, position: u64, end: u64) -> bool {
         self.held_frame_len(position, end).is_some() || {
-            let _ = self.bring_in_frame(position, end);
+            let _ = self.load_frame(position, end);
             false
         }
     }
 
     /// Reads the frame at `position` into the buffer, with the byte after it if that lies before
     /// `end`. Returns the length of the frame.
-    fn bring_in_frame(&mut self, position: u64, end: u64) -> Result<u64, FrameError> {
+    fn load_frame(&mut self, position: u64, end: u64) -> Result<u64, FrameError> {
         let n_bytes = self.frame_len(position, end)?;
         let n_viewed = (n_bytes + 1).min(end - position) as usize;
         self.view(position, n_viewed, end)?;

@@ -18,7 +18,7 @@ use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;
 
 use super::processor_slot::ProcessorSlot;
-use crate::log::format::frame_search::sound_run;
+use crate::log::format::frame_search::intact_run;
 use crate::log::system::fs::{StorageFile, read_full};
 
 /// Bytes of a block. Passing a block to the other thread costs little compared to reading it, and
@@ -185,8 +185,8 @@ impl BlockQueue {
         let n_wanted = (self.end - position).min(BLOCK_BYTES as u64) as usize;
         let content = &mut buffer[HEADROOM_BYTES..][..n_wanted];
         let n_bytes = read_full(&*self.file, content, position)?;
-        let sound = sound_run(&content[..n_bytes]);
-        let checked = position + sound.start as u64..position + sound.end as u64;
+        let intact = intact_run(&content[..n_bytes]);
+        let checked = position + intact.start as u64..position + intact.end as u64;
         Ok(Block { position, buffer, n_bytes, checked })
     }
 }

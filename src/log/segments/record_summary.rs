@@ -46,7 +46,7 @@ impl Segment {
         let files = self.files()?;
         let Some(Range { start, end }) = self.frame_range(&files, offset) else { return Ok(None) };
         if end - start <= MAX_WHOLE_FRAME_BYTES {
-            let summary = self.look_directly_in(&files, offset, &RecordSummary::of);
+            let summary = self.read_indexed_in(&files, offset, &RecordSummary::of);
             return Ok(summary?.flatten());
         }
         let read = |buffer: &mut [u8], position| {

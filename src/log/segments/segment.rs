@@ -44,7 +44,7 @@ pub(in crate::log) struct Segment {
     pub(in crate::log) base: Offset,
     /// The first offset that is read from this segment. It is above `base` only if an earlier
     /// segment holds the first offsets as well, which is damage.
-    pub(in crate::log) floor: Offset,
+    pub(in crate::log) first_visible: Offset,
     dir: Arc<LogDir>,
     lookup: Lookup,
     files: Arc<FileSlot>,
@@ -76,7 +76,7 @@ impl Segment {
     ) -> Self {
         Segment {
             base,
-            floor: base,
+            first_visible: base,
             dir,
             lookup,
             files: Arc::default(),
@@ -176,12 +176,12 @@ impl Segment {
     }
 
     /// Calls `then` with a record that readers see.
-    pub(in crate::log) fn look_at<T>(
+    pub(in crate::log) fn with_record<T>(
         &self,
         offset: Offset,
         then: &impl Fn(&RecordRef<'_>) -> T,
     ) -> Result<T, LogError> {
-        if let Some(result) = self.look_directly(offset, then)? {
+        if let Some(result) = self.read_indexed(offset, then)? {
             return Ok(result);
         }
         let files = self.files()?;
@@ -193,15 +193,15 @@ impl Segment {
         }
     }
 
-    /// Finds a record by its index entry; see [`Segment::look_directly_in`].
-    fn look_directly<T>(
+    /// Finds a record by its index entry; see [`Segment::read_indexed_in`].
+    fn read_indexed<T>(
         &self,
         offset: Offset,
         then: &impl Fn(&RecordRef<'_>) -> T,
     ) -> Result<Option<T>, LogError> {
         match &*self.files.files() {
-            Some(files) => self.look_directly_in(files, offset, then),
-            None => self.look_directly_in(&*self.open()?, offset, then),
+            Some(files) => self.read_indexed_in(files, offset, then),
+            None => self.read_indexed_in(&*self.open()?, offset, then),
         }
     }
 
@@ -220,7 +220,7 @@ impl Segment {
 
     /// Reads a record with a single call, where its index entry says it is. `None` if the record
     /// isn't there, has no checksum, or is too long for this: [`Segment::cursor_at`] finds it.
-    pub(super) fn look_directly_in<T>(
+    pub(super) fn read_indexed_in<T>(
         &self,
         files: &OpenFiles,
         offset: Offset,

@@ -60,7 +60,7 @@ impl SegmentList {
 
     /// The segment that holds `offset`.
     pub(in crate::log) fn holding(&self, offset: Offset) -> Option<&Arc<Segment>> {
-        let (segment, _) = self.around(|segment| segment.floor <= offset);
+        let (segment, _) = self.around(|segment| segment.first_visible <= offset);
         segment.filter(|segment| offset < segment.next())
     }
 

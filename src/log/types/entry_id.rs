@@ -13,7 +13,7 @@ pub struct EntryId {
 
 impl EntryId {
     /// The name of all batches of a stand-alone log under one term. Their frames have no index.
-    pub(in crate::log) const fn stand_alone(term: u64) -> EntryId {
+    pub(in crate::log) const fn standalone(term: u64) -> EntryId {
         EntryId { index: 0, term }
     }
 }

@@ -28,7 +28,7 @@ struct Stop {
 impl BackgroundSync {
     /// Starts the thread. Fails if the system gives none.
     pub(in crate::log) fn start(
-        commit: Arc<GroupCommit>,
+        group_commit: Arc<GroupCommit>,
         interval: Duration,
         observer: Option<ObserverHandle>,
     ) -> io::Result<Self> {
@@ -36,7 +36,7 @@ impl BackgroundSync {
         let its_stop = Arc::clone(&stop);
         let thread = thread::Builder::new().name("proglog-sync".to_owned()).spawn(move || {
             while !its_stop.wait(interval) {
-                sync(&commit, observer.as_ref());
+                sync(&group_commit, observer.as_ref());
             }
         })?;
         Ok(BackgroundSync { stop, thread: Some(thread) })
@@ -63,8 +63,8 @@ impl Stop {
     }
 }
 
-fn sync(commit: &GroupCommit, observer: Option<&ObserverHandle>) {
-    if let Err(failure) = commit.sync(observer) {
+fn sync(group_commit: &GroupCommit, observer: Option<&ObserverHandle>) {
+    if let Err(failure) = group_commit.sync(observer) {
         tracing::error!(error = %failure, "a background sync failed: the log refuses appends");
     }
 }

@@ -16,9 +16,9 @@ pub(in crate::log) fn append_alone(
 ) -> Result<Appended, LogError> {
     let records = batch.records.iter();
     let size = writer.check(records.clone(), batch.expected_offset)?;
-    writer.make_room_for(size)?;
-    let appended = writer.stage(records, EntryId::stand_alone(batch.term), size)?;
-    writer.commit()?;
+    writer.roll_if_full(size)?;
+    let appended = writer.stage(records, EntryId::standalone(batch.term), size)?;
+    writer.write_staged()?;
     Ok(appended)
 }
 
@@ -55,28 +55,28 @@ impl<'w> Group<'w> {
     ) -> Result<Appended, LogError> {
         let size = self.writer.check(records.clone(), expected_offset)?;
         if self.writer.is_full_for(size) {
-            self.commit()?;
+            self.write_staged()?;
             self.writer.roll()?;
         }
-        self.writer.stage(records, EntryId::stand_alone(term), size)
+        self.writer.stage(records, EntryId::standalone(term), size)
     }
 
-    fn commit(&mut self) -> Result<(), LogError> {
-        let committed = self.writer.commit();
-        if let Err(failure) = &committed {
+    fn write_staged(&mut self) -> Result<(), LogError> {
+        let written = self.writer.write_staged();
+        if let Err(failure) = &written {
             for result in self.results[self.n_settled..].iter_mut().filter(|result| result.is_ok())
             {
                 *result = Err(failure.clone());
             }
         }
         self.n_settled = self.results.len();
-        committed
+        written
     }
 
     /// Commits the batches, and returns the result of each, in order.
     pub(in crate::log) fn finish(mut self) -> Vec<Result<Appended, LogError>> {
         // `commit` puts a failure into the results.
-        let _ = self.commit();
+        let _ = self.write_staged();
         self.results
     }
 }

@@ -19,7 +19,7 @@ use std::sync::{Arc, PoisonError};
 
 use super::batch::{Append, WaitingBatch};
 use super::group::{self, Group};
-use super::waiters::{AppendResult, Followers, Wakeup};
+use super::waiters::{AppendResult, Waiters, Wakeup};
 use super::writer::Writer;
 use crate::log::system::threading::{Condvar, Mutex, MutexGuard};
 use crate::log::types::{LogError, ObserverHandle};
@@ -30,17 +30,17 @@ pub(in crate::log) struct GroupCommit {
     writer: Mutex<Writer>,
     queue: Mutex<Queue>,
     /// Signalled when a leader has taken the queue, for threads whose batch didn't fit into it.
-    room: Condvar,
+    has_capacity: Condvar,
     max_waiting_bytes: u64,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
-    has_leader: bool,
+    has_combiner: bool,
     batches: Vec<WaitingBatch>,
     n_bytes: u64,
     /// The threads that wait for `batches` to be written.
-    followers: Arc<Followers>,
+    waiters: Arc<Waiters>,
     /// Threads that wait for room in the queue.
     n_blocked: usize,
 }
@@ -49,7 +49,7 @@ struct Queue {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum WhenBusy {
     Block,
-    Refuse,
+    Reject,
 }
 
 impl GroupCommit {
@@ -57,7 +57,7 @@ impl GroupCommit {
         GroupCommit {
             writer: Mutex::new(writer),
             queue: Mutex::default(),
-            room: Condvar::new(),
+            has_capacity: Condvar::new(),
             max_waiting_bytes,
         }
     }
@@ -78,14 +78,14 @@ impl GroupCommit {
     /// Appends one batch, which may share its write and sync with batches of other threads. If
     /// there is no leader, the batch isn't copied.
     pub(in crate::log) fn append(&self, batch: &Append<'_>, when_busy: WhenBusy) -> AppendResult {
-        if self.take_the_lead() {
-            return self.lead(batch);
+        if self.try_become_combiner() {
+            return self.write_own(batch);
         }
         // The batch is copied before the queue is locked. If the leader is done by then, the copy
         // isn't needed.
         match self.join(batch.to_waiting(), when_busy)? {
-            Some(ticket) => self.follow(&ticket),
-            None => self.lead(batch),
+            Some(ticket) => self.wait_for_result(&ticket),
+            None => self.write_own(batch),
         }
     }
 
@@ -115,15 +115,15 @@ impl GroupCommit {
     }
 
     /// Makes this thread the leader unless there is one.
-    fn take_the_lead(&self) -> bool {
-        !mem::replace(&mut self.queue().has_leader, true)
+    fn try_become_combiner(&self) -> bool {
+        !mem::replace(&mut self.queue().has_combiner, true)
     }
 
     /// Writes the batch of a thread that has just become the leader.
-    fn lead(&self, batch: &Append<'_>) -> AppendResult {
-        let lead = Lead { of: self, followers: None };
+    fn write_own(&self, batch: &Append<'_>) -> AppendResult {
+        let combiner = Combiner { of: self, waiters: None };
         let result = group::append_alone(&mut self.writer(), batch);
-        lead.pass_on();
+        combiner.pass_on();
         result
     }
 
@@ -132,68 +132,67 @@ impl GroupCommit {
     fn join(&self, batch: WaitingBatch, when_busy: WhenBusy) -> Result<Option<Ticket>, LogError> {
         let n_bytes = batch.memory_bytes();
         let mut queue = self.queue();
-        while queue.has_leader
+        while queue.has_combiner
             && queue.n_bytes > 0
             && queue.n_bytes + n_bytes > self.max_waiting_bytes
         {
-            if when_busy == WhenBusy::Refuse {
+            if when_busy == WhenBusy::Reject {
                 return Err(LogError::Busy { waiting_bytes: queue.n_bytes });
             }
             queue.n_blocked += 1;
-            queue = self.room.wait(queue).unwrap_or_else(PoisonError::into_inner);
+            queue = self.has_capacity.wait(queue).unwrap_or_else(PoisonError::into_inner);
             queue.n_blocked -= 1;
         }
-        if !mem::replace(&mut queue.has_leader, true) {
+        if !mem::replace(&mut queue.has_combiner, true) {
             return Ok(None);
         }
-        let ticket =
-            Ticket { followers: Arc::clone(&queue.followers), number: queue.batches.len() };
+        let ticket = Ticket { waiters: Arc::clone(&queue.waiters), number: queue.batches.len() };
         queue.n_bytes += n_bytes;
         queue.batches.push(batch);
         Ok(Some(ticket))
     }
 
     /// Waits until a leader has written this thread's batch. That leader may be this thread.
-    fn follow(&self, ticket: &Ticket) -> AppendResult {
-        while ticket.followers.wait() == Wakeup::Lead {
-            let mut lead = Lead { of: self, followers: None };
-            lead.write_queue();
-            lead.pass_on();
+    fn wait_for_result(&self, ticket: &Ticket) -> AppendResult {
+        while ticket.waiters.wait() == Wakeup::Combine {
+            let mut combiner = Combiner { of: self, waiters: None };
+            combiner.write_queue();
+            combiner.pass_on();
         }
-        ticket.followers.result_of(ticket.number)
+        ticket.waiters.result_of(ticket.number)
     }
 
     /// Takes all batches out of the queue, and the threads that wait for them.
-    fn take_all(&self, queue: &mut Queue) -> (Vec<WaitingBatch>, Arc<Followers>) {
+    fn take_all(&self, queue: &mut Queue) -> (Vec<WaitingBatch>, Arc<Waiters>) {
         queue.n_bytes = 0;
         if queue.n_blocked > 0 {
-            self.room.notify_all();
+            self.has_capacity.notify_all();
         }
         let next_batches = Vec::with_capacity(queue.batches.len());
-        (mem::replace(&mut queue.batches, next_batches), mem::take(&mut queue.followers))
+        (mem::replace(&mut queue.batches, next_batches), mem::take(&mut queue.waiters))
     }
 }
 
 /// A follower's claim to a result: that of batch `number` among those that `followers` wait for.
 #[derive(Debug)]
 struct Ticket {
-    followers: Arc<Followers>,
+    waiters: Arc<Waiters>,
     number: usize,
 }
 
 /// The role of the leader, until it is passed on. Only a panic drops it. Then all followers get an
 /// error, since otherwise they would wait for ever.
-struct Lead<'a> {
+struct Combiner<'a> {
     of: &'a GroupCommit,
     /// The threads whose batches are being written.
-    followers: Option<Arc<Followers>>,
+    waiters: Option<Arc<Waiters>>,
 }
 
-impl Lead<'_> {
+impl Combiner<'_> {
     /// Writes all batches in the queue as one group.
     fn write_queue(&mut self) {
-        let (batches, followers) = self.of.take_all(&mut self.of.queue());
-        self.followers = Some(Arc::clone(&followers));
+        let (batches, waiters) = self.of.take_all(&mut self.of.queue());
+        self.waiters = Some(Arc::clone(&waiters));
         let results = {
             let mut writer = self.of.writer();
             let mut group = Group::new(&mut writer);
@@ -202,36 +201,36 @@ impl Lead<'_> {
             }
             group.finish()
         };
-        self.followers = None;
-        followers.finish(Ok(results));
+        self.waiters = None;
+        waiters.finish(Ok(results));
     }
 
     /// Makes a follower the leader. If there is none, the next thread that appends becomes it.
     fn pass_on(self) {
         let mut queue = self.of.queue();
         if queue.batches.is_empty() {
-            queue.has_leader = false;
+            queue.has_combiner = false;
             if queue.n_blocked > 0 {
-                self.of.room.notify_all();
+                self.of.has_capacity.notify_all();
             }
         } else {
-            let followers = Arc::clone(&queue.followers);
+            let waiters = Arc::clone(&queue.waiters);
             drop(queue);
-            followers.choose_leader();
+            waiters.choose_combiner();
         }
         mem::forget(self);
     }
 }
 
-impl Drop for Lead<'_> {
+impl Drop for Combiner<'_> {
     fn drop(&mut self) {
         let (_, waiting) = {
             let mut queue = self.of.queue();
-            queue.has_leader = false;
+            queue.has_combiner = false;
             self.of.take_all(&mut queue)
         };
-        for followers in self.followers.take().into_iter().chain([waiting]) {
-            followers.finish(Err(LogError::Panicked));
+        for waiters in self.waiters.take().into_iter().chain([waiting]) {
+            waiters.finish(Err(LogError::Panicked));
         }
     }
 }

@@ -28,7 +28,7 @@ impl<'a> ReceivedBatch<'a> {
         frames: &'a [u8],
         entry: EntryId,
     ) -> Result<ReceivedBatch<'a>, LogError> {
-        let refused = |reason: String| LogError::EntryRefused { index: entry.index, reason };
+        let rejected = |reason: String| LogError::EntryRefused { index: entry.index, reason };
         let mut size = BatchSize { n_records: 0, content_bytes: 0, max_content_bytes: 0 };
         let (mut first, mut last): (Option<RecordRef<'a>>, Option<RecordRef<'a>>) = (None, None);
         let (mut first_timestamp_us, mut last_timestamp_us) = (None, 0);
@@ -36,22 +36,22 @@ impl<'a> ReceivedBatch<'a> {
         while let Some((bytes, after)) = split_frame(rest) {
             rest = after;
             let record = frame::decode(bytes).map_err(|reason| {
-                refused(format!("record {} of its batch can't be read: {reason}", size.n_records))
+                rejected(format!("record {} of its batch can't be read: {reason}", size.n_records))
             })?;
             let batch = record.batch();
             let is_named = batch.raft_index != 0;
             if is_named && (batch.raft_index, record.term) != (entry.index, entry.term) {
-                return Err(refused(format!("record {} belongs to another entry", record.offset)));
+                return Err(rejected(format!("record {} belongs to another entry", record.offset)));
             }
             if let Some(last) = last
                 && (record.offset != last.offset.next() || (is_named && !last.batch().has_more))
             {
-                return Err(refused(format!("the record after {} is missing", last.offset)));
+                return Err(rejected(format!("the record after {} is missing", last.offset)));
             }
             if let Some(time) = record.timestamp_us {
                 if time < last_timestamp_us {
                     let offset = record.offset;
-                    return Err(refused(format!(
+                    return Err(rejected(format!(
                         "record {offset} is older than the one before it"
                     )));
                 }
@@ -68,11 +68,11 @@ impl<'a> ReceivedBatch<'a> {
             last = Some(record);
         }
         let Some((first, last)) = first.zip(last) else {
-            return Err(refused("it holds no record".to_owned()));
+            return Err(rejected("it holds no record".to_owned()));
         };
         let is_cut_short = last.batch().has_more && last.batch().raft_index != 0;
         if is_cut_short || !rest.is_empty() {
-            return Err(refused("its batch has no end".to_owned()));
+            return Err(rejected("its batch has no end".to_owned()));
         }
         Ok(ReceivedBatch { frames, entry, size, first_offset: first.offset, first_timestamp_us })
     }

@@ -17,13 +17,13 @@ pub(super) type AppendResult = Result<Appended, LogError>;
 /// All followers sleep.
 const WAITING: u32 = 0;
 /// The next follower to wake becomes the leader.
-const LEADER_WANTED: u32 = 1;
+const COMBINER_WANTED: u32 = 1;
 /// The results are there, and all followers wake.
 const DONE: u32 = 2;
 
 /// The threads whose batches are written as one group: where they sleep, and their results.
 #[derive(Debug, Default)]
-pub(super) struct Followers {
+pub(super) struct Waiters {
     state: Word,
     /// The result of each batch, in the order of the queue, or the error that all of them get.
     results: OnceLock<Result<Vec<AppendResult>, LogError>>,
@@ -33,26 +33,26 @@ pub(super) struct Followers {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wakeup {
     /// This follower, and no other, is the new leader.
-    Lead,
+    Combine,
     /// The group has been written, or has failed.
     Done,
 }
 
-impl Followers {
+impl Waiters {
     /// Sleeps until the group is done, or this thread becomes the leader.
     pub(super) fn wait(&self) -> Wakeup {
         loop {
             match self.state.value.load(Ordering::Acquire) {
                 DONE => return Wakeup::Done,
-                LEADER_WANTED => {
+                COMBINER_WANTED => {
                     let chosen = self.state.value.compare_exchange(
-                        LEADER_WANTED,
+                        COMBINER_WANTED,
                         WAITING,
                         Ordering::AcqRel,
                         Ordering::Acquire,
                     );
                     if chosen.is_ok() {
-                        return Wakeup::Lead;
+                        return Wakeup::Combine;
                     }
                 }
                 _ => threading::wait_while(&self.state, WAITING),
@@ -61,8 +61,8 @@ impl Followers {
     }
 
     /// Makes one follower the leader: one that sleeps, or the first that is about to.
-    pub(super) fn choose_leader(&self) {
-        self.state.value.store(LEADER_WANTED, Ordering::Release);
+    pub(super) fn choose_combiner(&self) {
+        self.state.value.store(COMBINER_WANTED, Ordering::Release);
         threading::wake(&self.state, 1);
     }
 
@@ -74,7 +74,7 @@ impl Followers {
         threading::wake(&self.state, i32::MAX as u32);
     }
 
-    /// The result of batch `number` of the group, after [`Followers::wait`] has returned `Done`.
+    /// The result of batch `number` of the group, after [`Waiters::wait`] has returned `Done`.
     pub(super) fn result_of(&self, number: usize) -> AppendResult {
         match self.results.get() {
             Some(Ok(results)) => results[number].clone(),
@@ -92,23 +92,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exactly_one_follower_leads_and_then_all_get_their_results() {
+    fn exactly_one_waiter_combines_and_then_all_get_their_results() {
         for _ in 0..200 {
-            let followers = Followers::default();
-            let n_leaders = AtomicUsize::new(0);
+            let waiters = Waiters::default();
+            let n_combiners = AtomicUsize::new(0);
             thread::scope(|scope| {
                 for _ in 0..8 {
                     scope.spawn(|| {
-                        while followers.wait() == Wakeup::Lead {
-                            n_leaders.fetch_add(1, Ordering::Relaxed);
-                            followers.finish(Err(LogError::Closed));
+                        while waiters.wait() == Wakeup::Combine {
+                            n_combiners.fetch_add(1, Ordering::Relaxed);
+                            waiters.finish(Err(LogError::Closed));
                         }
-                        assert!(matches!(followers.result_of(0), Err(LogError::Closed)));
+                        assert!(matches!(waiters.result_of(0), Err(LogError::Closed)));
                     });
                 }
-                followers.choose_leader();
+                waiters.choose_combiner();
             });
-            assert_eq!(n_leaders.into_inner(), 1);
+            assert_eq!(n_combiners.into_inner(), 1);
         }
     }
 }

@@ -41,8 +41,8 @@ use crate::log::types::{
     CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
 };
 use early_sync::EarlySync;
-use preallocation::Space;
-use space_needed::Shortage;
+use preallocation::Preallocation;
+use space_needed::SpaceNeeded;
 use write_buffer::WriteBuffer;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};
@@ -70,7 +70,7 @@ pub(in crate::log) struct Writer {
     /// Where the next write goes in the active store.
     position: u64,
     /// The prepared part of the active store, from `position` on.
-    space: Space,
+    preallocation: Preallocation,
     /// Length of the index file. Not a multiple of the entry size from the first append on.
     index_len: u64,
     /// The offset that the next staged record gets.
@@ -89,13 +89,13 @@ pub(in crate::log) struct Writer {
     /// The staged batches.
     buffer: WriteBuffer,
     /// How often records of this log have been undone.
-    n_cuts: u64,
+    n_truncations: u64,
     /// Whether records of the active segment have been undone. Its index is then replaced when it
     /// is sealed, not shortened, since readers may have the old length mapped.
-    was_cut: bool,
+    was_truncated: bool,
     failure: Option<LogError>,
     /// What a full disk had no room for, if that is the only reason for `failure`.
-    shortage: Option<Shortage>,
+    space_needed: Option<SpaceNeeded>,
     closed: bool,
     role: Role,
 }
@@ -104,7 +104,7 @@ pub(in crate::log) struct Writer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum Role {
     /// A log of its own, as its configuration says.
-    StandAlone,
+    Standalone,
     /// The log of a cluster's member: appends are visible to consensus when they are written, and synced later. Only then
     /// do they get index entries, so that an entry always says that its record is on the device.
     Member,
@@ -146,7 +146,7 @@ impl Writer {
             files: active.files()?,
             active,
             position: resume.extent.end,
-            space: Space::unprepared(resume.extent.end),
+            preallocation: Preallocation::none(resume.extent.end),
             index_len: resume.index_len,
             next,
             synced: next,
@@ -155,10 +155,10 @@ impl Writer {
             published_timestamp_us: resume.last_timestamp_us,
             damaged_timestamp_us: 0,
             buffer: WriteBuffer::default(),
-            n_cuts: 0,
-            was_cut: false,
+            n_truncations: 0,
+            was_truncated: false,
             failure: None,
-            shortage: None,
+            space_needed: None,
             closed: false,
             role,
         })
@@ -166,11 +166,11 @@ impl Writer {
 
     /// Whether an append is synced before it is visible.
     fn syncs_appends(&self) -> bool {
-        self.config.sync == SyncPolicy::Always && self.role == Role::StandAlone
+        self.config.sync == SyncPolicy::Always && self.role == Role::Standalone
     }
 
     /// Why appends are refused, if they are.
-    pub(in crate::log) fn refusal(&self) -> Option<LogError> {
+    pub(in crate::log) fn rejection(&self) -> Option<LogError> {
         match &self.failure {
             Some(LogError::Damaged { .. }) => self.failure.clone(),
             Some(cause) => Some(LogError::Failed { cause: Box::new(cause.clone()) }),
@@ -183,7 +183,7 @@ impl Writer {
     /// one, unless that was only a full disk.
     pub(in crate::log) fn latch(&mut self, failure: LogError) -> LogError {
         self.buffer = WriteBuffer::default();
-        if self.shortage.take().is_some() {
+        if self.space_needed.take().is_some() {
             // More room on the disk isn't enough after the new failure.
             self.failure = None;
         }
@@ -195,7 +195,7 @@ impl Writer {
         if self.failure.is_some() { failure } else { self.latch(failure) }
     }
 
-    /// Encodes a batch after those that are staged already. [`Writer::commit`] writes all of them.
+    /// Encodes a batch after those that are staged already. [`Writer::write_staged`] writes all of them.
     ///
     /// `size` is the result of [`Writer::check`], and the active segment must have room for it
     /// ([`Writer::is_full_for`]).
@@ -205,8 +205,8 @@ impl Writer {
         entry: EntryId,
         size: BatchSize,
     ) -> Result<Appended, LogError> {
-        if let Some(refusal) = self.refusal() {
-            return Err(refusal);
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
         }
         let (first_offset, keeps_batches_whole) =
             (self.next, self.role.keeps_batches_whole(&self.config));
@@ -223,9 +223,9 @@ impl Writer {
             stamp.timestamp_us = Some(timestamp_us);
             n_more -= 1;
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;
-            self.buffer.make_room(size.max_frame_bytes());
-            self.buffer.add(self.active.base, self.position, stamp.offset, |room| {
-                frame::encode_into(room, record, &stamp)
+            self.buffer.reserve(size.max_frame_bytes());
+            self.buffer.add(self.active.base, self.position, stamp.offset, |out| {
+                frame::encode_into(out, record, &stamp)
             });
             stamp.offset = stamp.offset.next();
             stamp.unsynced = stamp.unsynced.saturating_add(1);
@@ -252,9 +252,9 @@ impl Writer {
                 unsynced: u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX),
                 batch: BatchFields { has_more: n_more > 0, raft_index },
             };
-            self.buffer.make_room(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
-            self.buffer.add(self.active.base, self.position, record.offset, |room| {
-                frame::encode_again(room, &record, &stamp)
+            self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
+            self.buffer.add(self.active.base, self.position, record.offset, |out| {
+                frame::encode_again(out, &record, &stamp)
             });
             self.next = self.next.next();
             self.last_timestamp_us = record.timestamp_us.unwrap_or(self.last_timestamp_us);

@@ -46,36 +46,32 @@ pub(in crate::log) fn encode(buffer: &mut Vec<u8>, record: &NewRecord<'_>, stamp
 /// Writes the frame of `record` to the start of `room`, and returns its length. `room` needs
 /// [`MAX_OVERHEAD_BYTES`] more than the content of the record.
 #[inline(always)]
-pub(in crate::log) fn encode_into(room: &mut [u8], record: &NewRecord<'_>, stamp: &Stamp) -> usize {
-    let mut end = put_start(room, record.value, record.record_type, stamp);
+pub(in crate::log) fn encode_into(out: &mut [u8], record: &NewRecord<'_>, stamp: &Stamp) -> usize {
+    let mut end = put_start(out, record.value, record.record_type, stamp);
     if record.key.is_some() || !record.headers.is_empty() {
-        end += put_key_and_headers(&mut room[end..], record);
+        end += put_key_and_headers(&mut out[end..], record);
     }
-    put_end(room, end, stamp)
+    put_end(out, end, stamp)
 }
 
 /// Like [`encode_into`], for a record that was decoded from a frame: its headers stay encoded.
-pub(in crate::log) fn encode_again(
-    room: &mut [u8],
-    record: &RecordRef<'_>,
-    stamp: &Stamp,
-) -> usize {
-    let mut end = put_start(room, record.value, record.record_type, stamp);
+pub(in crate::log) fn encode_again(out: &mut [u8], record: &RecordRef<'_>, stamp: &Stamp) -> usize {
+    let mut end = put_start(out, record.value, record.record_type, stamp);
     if let Some(key) = record.key {
-        let mut fields = FieldWriter::new(&mut room[end..]);
+        let mut fields = FieldWriter::new(&mut out[end..]);
         fields.bytes(TAG_KEY, key);
         end += fields.len();
     }
     let (headers, _) = record.headers.split_encoded();
-    room[end..][..headers.len()].copy_from_slice(headers);
-    put_end(room, end + headers.len(), stamp)
+    out[end..][..headers.len()].copy_from_slice(headers);
+    put_end(out, end + headers.len(), stamp)
 }
 
 /// Writes the value and the numbers after it. Returns where they end.
 #[inline(always)]
-fn put_start(room: &mut [u8], value: &[u8], record_type: u32, stamp: &Stamp) -> usize {
-    let end = put_value(room, value);
-    let mut fields = FieldWriter::new(&mut room[end..][..NUMBERS_BYTES]);
+fn put_start(out: &mut [u8], value: &[u8], record_type: u32, stamp: &Stamp) -> usize {
+    let end = put_value(out, value);
+    let mut fields = FieldWriter::new(&mut out[end..][..NUMBERS_BYTES]);
     put_numbers(&mut fields, record_type, stamp.offset, stamp.term);
     if let Some(timestamp_us) = stamp.timestamp_us {
         fields.fixed_64(TAG_TIMESTAMP, timestamp_us);
@@ -87,26 +83,26 @@ fn put_start(room: &mut [u8], value: &[u8], record_type: u32, stamp: &Stamp) -> 
 /// Writes what follows the headers, which end at `end`, and the length prefix. Returns the length of
 /// the frame.
 #[inline(always)]
-fn put_end(room: &mut [u8], mut end: usize, stamp: &Stamp) -> usize {
+fn put_end(out: &mut [u8], mut end: usize, stamp: &Stamp) -> usize {
     if stamp.batch != BatchFields::default() {
-        let mut fields = FieldWriter::new(&mut room[end..]);
+        let mut fields = FieldWriter::new(&mut out[end..]);
         fields.number(TAG_MORE, u64::from(stamp.batch.has_more));
         fields.number_of_cluster(TAG_RAFT_INDEX, stamp.batch.raft_index);
         end += fields.len();
     }
-    room[end] = TAG_CRC;
+    out[end] = TAG_CRC;
     end += 1;
-    set_prefix(room, end + CHECKSUM_BYTES);
-    let checksum = checksum::of(&room[..end]);
-    room[end..][..CHECKSUM_BYTES].copy_from_slice(&checksum.to_le_bytes());
+    set_prefix(out, end + CHECKSUM_BYTES);
+    let checksum = checksum::of(&out[..end]);
+    out[end..][..CHECKSUM_BYTES].copy_from_slice(&checksum.to_le_bytes());
     end + CHECKSUM_BYTES
 }
 
 /// Writes the value after the room for the length prefix. Returns where the value ends.
 #[inline(always)]
-fn put_value(room: &mut [u8], value: &[u8]) -> usize {
+fn put_value(out: &mut [u8], value: &[u8]) -> usize {
     let start = PREFIX_BYTES as usize;
-    let mut fields = FieldWriter::new(&mut room[start..]);
+    let mut fields = FieldWriter::new(&mut out[start..]);
     if !value.is_empty() {
         fields.bytes(TAG_VALUE, value);
     }
@@ -114,8 +110,8 @@ fn put_value(room: &mut [u8], value: &[u8]) -> usize {
 }
 
 #[inline(never)]
-fn put_key_and_headers(room: &mut [u8], record: &NewRecord<'_>) -> usize {
-    let mut fields = FieldWriter::new(room);
+fn put_key_and_headers(out: &mut [u8], record: &NewRecord<'_>) -> usize {
+    let mut fields = FieldWriter::new(out);
     if let Some(key) = record.key {
         fields.bytes(TAG_KEY, key);
     }
@@ -135,7 +131,7 @@ fn put_numbers(fields: &mut FieldWriter<'_>, record_type: u32, offset: Offset, t
 
 /// Writes the length prefix of a frame of `n_bytes`.
 #[inline(always)]
-fn set_prefix(room: &mut [u8], n_bytes: usize) {
+fn set_prefix(out: &mut [u8], n_bytes: usize) {
     let payload_len = n_bytes - PREFIX_BYTES as usize;
-    room[..PREFIX_BYTES as usize].copy_from_slice(&(payload_len as u64).to_be_bytes());
+    out[..PREFIX_BYTES as usize].copy_from_slice(&(payload_len as u64).to_be_bytes());
 }

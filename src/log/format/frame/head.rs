@@ -35,13 +35,13 @@ pub(in crate::log) fn may_start_with(head: &[u8]) -> bool {
 
 /// The longest frame of a mark that stands for a lost record: a mark has numbers only,
 /// and none of a batch.
-pub(in crate::log) const LONGEST_MARK_BYTES: u64 = PREFIX_BYTES + 11 + 11 + 6 + 9 + 6 + 5;
+pub(in crate::log) const MAX_TOMBSTONE_BYTES: u64 = PREFIX_BYTES + 11 + 11 + 6 + 9 + 6 + 5;
 
 /// Whether a frame with this length prefix is short enough for a mark.
 #[inline]
-pub(in crate::log) fn may_be_mark(prefix: &[u8]) -> bool {
+pub(in crate::log) fn may_be_tombstone(prefix: &[u8]) -> bool {
     let prefix = prefix.first_chunk();
-    prefix.is_some_and(|prefix| u64::from_be_bytes(*prefix) <= LONGEST_MARK_BYTES - PREFIX_BYTES)
+    prefix.is_some_and(|prefix| u64::from_be_bytes(*prefix) <= MAX_TOMBSTONE_BYTES - PREFIX_BYTES)
 }
 
 /// Where the value ends in the frame that starts with `head`, counted from the start of the frame.

@@ -119,7 +119,7 @@ fn entries_that_were_being_undone_are_gone_from_a_damaged_log_too() {
     let (dir, member) = with_ten();
     member.commit(4).expect("a commit");
     member.save_committed().expect("a write");
-    member.files().journal.begin_undo(Some(6)).expect("an announcement");
+    member.files().journal.begin_truncation(Some(6)).expect("an announcement");
     drop(member);
     let path = dir.path().join("log");
     flip_bit(&path.join("0.store"), 20);
@@ -177,7 +177,7 @@ fn a_member_goes_on_with_a_damaged_record_next_to_a_control_entry() {
     let path = dir.path().join("log");
     flip_bit(&path.join("0.store"), 12);
     let member = MemberLog::open(&path, small()).expect("the member");
-    assert_eq!(member.refusal().map(|refusal| refusal.to_string()), None);
+    assert_eq!(member.refusal().map(|rejection| rejection.to_string()), None);
     assert_eq!(member.last(), Some(id(19, 1)));
 }
 

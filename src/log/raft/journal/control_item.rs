@@ -1,7 +1,7 @@
 //! The items of the journal, and their fields.
 
 use crate::log::raft::item::{self, FileKind};
-use crate::log::raft::message::{Flaw, MessageReader, MessageWriter};
+use crate::log::raft::message::{DecodeError, MessageReader, MessageWriter};
 use crate::log::raft::types::{Boundary, Control, ControlEntry};
 use crate::log::types::{EntryId, LogError, Offset};
 
@@ -9,7 +9,7 @@ use crate::log::types::{EntryId, LogError, Offset};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::log::raft) enum ControlItem {
     /// The first item, and only that one: where the log begins, and whether everything in it is being removed.
-    Start { boundary: Boundary, wipe: bool },
+    Start { snapshot: Boundary, wipe: bool },
     /// Entries that hold no records.
     Entries(Vec<ControlEntry>),
     /// All entries after this index are being removed; after `None`, every one.
@@ -26,8 +26,8 @@ const DONE: u8 = 6;
 impl ControlItem {
     pub(super) fn encode(&self) -> Result<Vec<u8>, LogError> {
         item::encode(FileKind::Control, |message| match self {
-            ControlItem::Start { boundary, wipe } => {
-                message.message(START, |message| write_start(message, boundary, *wipe));
+            ControlItem::Start { snapshot, wipe } => {
+                message.message(START, |message| write_start(message, snapshot, *wipe));
             }
             ControlItem::Entries(entries) => {
                 for entry in entries {
@@ -41,7 +41,7 @@ impl ControlItem {
         })
     }
 
-    pub(super) fn decode(message: &[u8]) -> Result<ControlItem, Flaw> {
+    pub(super) fn decode(message: &[u8]) -> Result<ControlItem, DecodeError> {
         let fields = item::decode(FileKind::Control, message, |message| {
             let start = message.message(START, read_start)?;
             let mut entries = Vec::new();
@@ -56,35 +56,39 @@ impl ControlItem {
             (None, entries, None, false) if !entries.is_empty() => ControlItem::Entries(entries),
             (None, entries, Some(after), false) if entries.is_empty() => ControlItem::Cut { after },
             (None, entries, None, true) if entries.is_empty() => ControlItem::Done,
-            _ => return Err(Flaw::Damage("it has an item that says nothing, or several things")),
+            _ => {
+                return Err(DecodeError::Damage(
+                    "it has an item that says nothing, or several things",
+                ));
+            }
         })
     }
 }
 
-fn write_start(message: &mut MessageWriter, boundary: &Boundary, wipe: bool) {
-    if let Some(last) = boundary.last {
+fn write_start(message: &mut MessageWriter, snapshot: &Boundary, wipe: bool) {
+    if let Some(last) = snapshot.last {
         message.message(1, |message| write_id(message, last));
     }
-    message.number(2, boundary.next_offset.0);
-    if let Some((id, members)) = &boundary.membership {
+    message.number(2, snapshot.next_offset.0);
+    if let Some((id, members)) = &snapshot.membership {
         message.message(3, |message| write_id(message, *id));
         message.bytes(4, members);
     }
-    message.number(5, boundary.floor.0);
+    message.number(5, snapshot.floor.0);
     message.number(6, wipe.into());
 }
 
-fn read_start(message: &mut MessageReader<'_>) -> Result<ControlItem, Flaw> {
+fn read_start(message: &mut MessageReader<'_>) -> Result<ControlItem, DecodeError> {
     let last = message.message(1, read_id)?;
     let next_offset = Offset(message.number(2)?);
     let membership = match (message.message(3, read_id)?, message.bytes(4)?) {
         (Some(id), Some(members)) => Some((id, members.to_vec())),
         (None, None) => None,
-        _ => return Err(Flaw::Damage("it has half a membership")),
+        _ => return Err(DecodeError::Damage("it has half a membership")),
     };
     let floor = Offset(message.number(5)?);
-    let boundary = Boundary { last, next_offset, membership, floor };
-    Ok(ControlItem::Start { boundary, wipe: message.flag(6)? })
+    let snapshot = Boundary { last, next_offset, membership, floor };
+    Ok(ControlItem::Start { snapshot, wipe: message.flag(6)? })
 }
 
 fn write_entry(message: &mut MessageWriter, entry: &ControlEntry) {
@@ -101,8 +105,10 @@ fn write_entry(message: &mut MessageWriter, entry: &ControlEntry) {
     }
 }
 
-fn read_entry(message: &mut MessageReader<'_>) -> Result<ControlEntry, Flaw> {
-    let id = message.message(1, read_id)?.ok_or(Flaw::Damage("it has an entry without a name"))?;
+fn read_entry(message: &mut MessageReader<'_>) -> Result<ControlEntry, DecodeError> {
+    let id = message
+        .message(1, read_id)?
+        .ok_or(DecodeError::Damage("it has an entry without a name"))?;
     let next_offset = Offset(message.number(2)?);
     let (members, floor) = (message.bytes(3)?, message.optional_number(4)?);
     let void = message.message(5, |message| Ok((message.number(1)?, message.number(2)?)))?;
@@ -113,7 +119,7 @@ fn read_entry(message: &mut MessageReader<'_>) -> Result<ControlEntry, Flaw> {
         (None, None, Some((expected, next))) => {
             Control::Void { expected: Offset(expected), next: Offset(next) }
         }
-        _ => return Err(Flaw::Damage("it has an entry that says several things")),
+        _ => return Err(DecodeError::Damage("it has an entry that says several things")),
     };
     Ok(ControlEntry { id, next_offset, control })
 }
@@ -123,6 +129,6 @@ fn write_id(message: &mut MessageWriter, id: EntryId) {
     message.number(2, id.term);
 }
 
-fn read_id(message: &mut MessageReader<'_>) -> Result<EntryId, Flaw> {
+fn read_id(message: &mut MessageReader<'_>) -> Result<EntryId, DecodeError> {
     Ok(EntryId { index: message.number(1)?, term: message.number(2)? })
 }

@@ -11,7 +11,7 @@ use crate::log::types::{EntryId, Offset};
 /// A member's entries without records, from the boundary of its log on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::log) struct ControlLog {
-    boundary: Boundary,
+    snapshot: Boundary,
     entries: BTreeMap<u64, ControlEntry>,
     pending: Option<Pending>,
 }
@@ -20,19 +20,19 @@ pub(in crate::log) struct ControlLog {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum Pending {
     /// All entries after the one with this index; after `None`, every one.
-    Undo { after: Option<u64> },
+    Truncate { after: Option<u64> },
     /// All records. What the log holds has nothing to do with its boundary.
     Wipe,
 }
 
 impl ControlLog {
     /// A log that begins at `boundary`, with nothing in it. With `wipe`, records are still to be removed.
-    pub(super) fn new(boundary: Boundary, wipe: bool) -> ControlLog {
-        ControlLog { boundary, entries: BTreeMap::new(), pending: wipe.then_some(Pending::Wipe) }
+    pub(super) fn new(snapshot: Boundary, wipe: bool) -> ControlLog {
+        ControlLog { snapshot, entries: BTreeMap::new(), pending: wipe.then_some(Pending::Wipe) }
     }
 
-    pub(in crate::log) fn boundary(&self) -> &Boundary {
-        &self.boundary
+    pub(in crate::log) fn snapshot(&self) -> &Boundary {
+        &self.snapshot
     }
 
     /// The entries without records by index. Those that are being removed are left out.
@@ -42,7 +42,7 @@ impl ControlLog {
 
     /// The newest entry without records, or else the boundary's entry.
     pub(in crate::log) fn newest(&self) -> Option<EntryId> {
-        self.entries.last_key_value().map(|(_, entry)| entry.id).or(self.boundary.last)
+        self.entries.last_key_value().map(|(_, entry)| entry.id).or(self.snapshot.last)
     }
 
     /// The entries without records whose indexes are in `range`, in order.
@@ -70,17 +70,17 @@ impl ControlLog {
             Control::Membership(members) => Some((entry.id, &members[..])),
             _ => None,
         });
-        let before = || self.boundary.membership.as_ref().map(|(id, members)| (*id, &members[..]));
+        let before = || self.snapshot.membership.as_ref().map(|(id, members)| (*id, &members[..]));
         newest.or_else(before)
     }
 
     /// The lowest offset that is still kept, as of the entry with this index.
-    pub(in crate::log) fn floor_at(&self, index: u64) -> Offset {
+    pub(in crate::log) fn log_start_at(&self, index: u64) -> Offset {
         let newest = self.up_to(index).find_map(|entry| match entry.control {
             Control::Floor(floor) => Some(floor),
             _ => None,
         });
-        newest.unwrap_or(self.boundary.floor)
+        newest.unwrap_or(self.snapshot.floor)
     }
 
     /// The entries up to an index, the newest first.
@@ -89,15 +89,15 @@ impl ControlLog {
     }
 
     /// The same entries with a later boundary, without those up to there.
-    pub(super) fn after(&self, boundary: Boundary) -> Result<ControlLog, &'static str> {
+    pub(super) fn after(&self, snapshot: Boundary) -> Result<ControlLog, &'static str> {
         if self.pending.is_some() {
             return Err(PENDING);
         }
-        let last = boundary.last.map(|last| last.index);
-        if last < self.boundary.last.map(|last| last.index) {
+        let last = snapshot.last.map(|last| last.index);
+        if last < self.snapshot.last.map(|last| last.index) {
             return Err("the boundary doesn't go back");
         }
-        let mut moved = ControlLog::new(boundary, false);
+        let mut moved = ControlLog::new(snapshot, false);
         let kept = self.entries.values().filter(|entry| Some(entry.id.index) > last);
         let kept = ControlItem::Entries(kept.cloned().collect());
         moved.check(&kept)?;
@@ -108,7 +108,7 @@ impl ControlLog {
     /// The items of a new journal that says the same. Has to be called while nothing is being undone.
     pub(super) fn to_items(&self) -> impl Iterator<Item = ControlItem> {
         let wipe = self.pending == Some(Pending::Wipe);
-        let start = ControlItem::Start { boundary: self.boundary.clone(), wipe };
+        let start = ControlItem::Start { snapshot: self.snapshot.clone(), wipe };
         let entries = self.entries.values().map(|entry| ControlItem::Entries(vec![entry.clone()]));
         iter::once(start).chain(entries)
     }
@@ -120,7 +120,7 @@ impl ControlLog {
             ControlItem::Done if self.pending.is_none() => Err("nothing is being removed"),
             ControlItem::Done => Ok(()),
             _ if self.pending.is_some() => Err(PENDING),
-            ControlItem::Cut { after } if *after < self.boundary.last.map(|last| last.index) => {
+            ControlItem::Cut { after } if *after < self.snapshot.last.map(|last| last.index) => {
                 Err("entries up to the boundary can't be undone")
             }
             ControlItem::Cut { .. } => Ok(()),
@@ -142,13 +142,13 @@ impl ControlLog {
     /// Makes the change that an item says. It has to have passed the check.
     pub(super) fn apply(&mut self, item: ControlItem) {
         match item {
-            ControlItem::Start { boundary, wipe } => *self = ControlLog::new(boundary, wipe),
+            ControlItem::Start { snapshot, wipe } => *self = ControlLog::new(snapshot, wipe),
             ControlItem::Entries(entries) => {
                 self.entries.extend(entries.into_iter().map(|entry| (entry.id.index, entry)));
             }
             ControlItem::Cut { after } => {
                 self.entries.retain(|index, _| Some(*index) <= after);
-                self.pending = Some(Pending::Undo { after });
+                self.pending = Some(Pending::Truncate { after });
             }
             ControlItem::Done => self.pending = None,
         }

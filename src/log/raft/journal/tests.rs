@@ -5,7 +5,7 @@ use std::fs;
 use super::control_log::Pending;
 use super::*;
 use crate::log::raft::item;
-use crate::log::raft::message::Flaw;
+use crate::log::raft::message::DecodeError;
 use crate::log::raft::tests::{flipped, id, raft_dir};
 use crate::log::raft::types::Control;
 use crate::log::types::Offset;
@@ -22,7 +22,7 @@ fn beginning() -> Boundary {
     Boundary { last: None, next_offset: Offset(0), membership: None, floor: Offset(0) }
 }
 
-fn boundary(index: u64, term: u64) -> Boundary {
+fn snapshot(index: u64, term: u64) -> Boundary {
     Boundary {
         last: Some(id(index, term)),
         next_offset: Offset(70),
@@ -37,7 +37,7 @@ fn reopened(dir: &RaftDir) -> Journal {
 
 /// Makes each kind of change. Returns what the journal says after each, and where it ended then.
 fn history(dir: &RaftDir) -> Vec<(ControlLog, usize)> {
-    let mut journal = Journal::create(dir, boundary(3, 1)).expect("created");
+    let mut journal = Journal::create(dir, snapshot(3, 1)).expect("created");
     let mut states = Vec::new();
     let mut step = |journal: &mut Journal,
                     change: &dyn Fn(&mut Journal) -> Result<(), LogError>| {
@@ -53,7 +53,7 @@ fn history(dir: &RaftDir) -> Vec<(ControlLog, usize)> {
     step(&mut journal, &|_| Ok(()));
     step(&mut journal, &|journal| journal.add_entries(&blank));
     step(&mut journal, &|journal| journal.add_entries(&others));
-    step(&mut journal, &|journal| journal.begin_undo(Some(10)));
+    step(&mut journal, &|journal| journal.begin_truncation(Some(10)));
     step(&mut journal, &|journal| journal.finish());
     step(&mut journal, &|journal| journal.add_entries(&[entry(11, 4, members("abc"))]));
     states
@@ -70,7 +70,7 @@ fn the_newest_membership_and_floor_up_to_an_entry_are_found() {
     assert_eq!(state.membership_at(4), Some((id(2, 1), &b"a"[..])), "that of the boundary");
     assert_eq!(state.membership_at(10), Some((id(5, 2), &b"ab"[..])));
     assert_eq!(state.membership_at(11), Some((id(11, 4), &b"abc"[..])));
-    assert_eq!((state.floor_at(8), state.floor_at(9)), (Offset(4), Offset(0)));
+    assert_eq!((state.log_start_at(8), state.log_start_at(9)), (Offset(4), Offset(0)));
 }
 
 #[test]
@@ -78,20 +78,20 @@ fn what_is_being_removed_is_known_until_it_is_gone() {
     let (_temporary, dir) = raft_dir();
     let mut journal = Journal::create(&dir, beginning()).expect("created");
     journal.add_entries(&[entry(0, 0, members("a"))]).expect("added");
-    journal.begin_undo(None).expect("begun");
+    journal.begin_truncation(None).expect("begun");
     let mut journal = reopened(&dir);
-    assert_eq!(journal.state().pending(), Some(Pending::Undo { after: None }));
+    assert_eq!(journal.state().pending(), Some(Pending::Truncate { after: None }));
     assert!(journal.state().entries().is_empty());
     journal.add_entries(&[entry(0, 1, Control::Blank)]).expect_err("the records may be there");
-    journal.replace(boundary(7, 3), Keep::EntriesAfter).expect_err("nor is it known what is kept");
+    journal.replace(snapshot(7, 3), Keep::EntriesAfter).expect_err("nor is it known what is kept");
     journal.finish().expect("finished");
 
     journal.add_entries(&[entry(0, 1, Control::Blank)]).expect("added");
-    journal.replace(boundary(7, 3), Keep::Nothing).expect("replaced");
+    journal.replace(snapshot(7, 3), Keep::Nothing).expect("replaced");
     let mut journal = reopened(&dir);
-    assert_eq!(journal.state(), &ControlLog::new(boundary(7, 3), true));
+    assert_eq!(journal.state(), &ControlLog::new(snapshot(7, 3), true));
     journal.finish().expect("finished");
-    assert_eq!(reopened(&dir).state(), &ControlLog::new(boundary(7, 3), false));
+    assert_eq!(reopened(&dir).state(), &ControlLog::new(snapshot(7, 3), false));
 }
 
 #[test]
@@ -99,12 +99,12 @@ fn entries_after_a_new_boundary_are_kept() {
     let (_temporary, dir) = raft_dir();
     history(&dir);
     let mut journal = reopened(&dir);
-    journal.replace(boundary(5, 2), Keep::EntriesAfter).expect("replaced");
+    journal.replace(snapshot(5, 2), Keep::EntriesAfter).expect("replaced");
     journal.add_entries(&[entry(13, 4, Control::Blank)]).expect("added");
     assert_eq!(reopened(&dir).state(), journal.state());
     assert_eq!(journal.state().entries().keys().copied().collect::<Vec<_>>(), [9, 11, 13]);
-    assert_eq!(journal.state().boundary(), &boundary(5, 2));
-    journal.replace(boundary(4, 2), Keep::EntriesAfter).expect_err("a boundary before it");
+    assert_eq!(journal.state().snapshot(), &snapshot(5, 2));
+    journal.replace(snapshot(4, 2), Keep::EntriesAfter).expect_err("a boundary before it");
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn a_change_that_breaks_a_rule_is_refused_and_costs_nothing() {
     journal.add_entries(&[entry(14, 3, Control::Blank)]).expect_err("a lower term");
     let descending = [entry(15, 5, Control::Blank), entry(14, 5, Control::Blank)];
     journal.add_entries(&descending).expect_err("out of order");
-    journal.begin_undo(Some(2)).expect_err("before the boundary");
+    journal.begin_truncation(Some(2)).expect_err("before the boundary");
     journal.finish().expect_err("nothing is being removed");
     assert_eq!(journal.state(), &before);
     journal.add_entries(&[entry(14, 4, Control::Blank)]).expect("it still works");
@@ -131,7 +131,7 @@ fn after_a_failed_write_the_journal_has_to_be_opened_again() {
     let blank = [entry(0, 1, Control::Blank)];
     assert_eq!(journal.add_entries(&blank).expect_err("not writable").code(), "io");
     assert_eq!(journal.add_entries(&blank).expect_err("refused").code(), "failed");
-    let replaced = journal.replace(boundary(7, 3), Keep::Nothing);
+    let replaced = journal.replace(snapshot(7, 3), Keep::Nothing);
     assert_eq!(replaced.expect_err("refused").code(), "failed");
     reopened(&dir).add_entries(&blank).expect("added");
 }
@@ -170,7 +170,7 @@ fn each_flipped_bit_is_found() {
 #[test]
 fn any_sectors_that_a_power_cut_has_lost_are_a_torn_tail() {
     for (before, written) in (0..260).step_by(2).zip((0..1200).step_by(7).cycle()) {
-        let start = ControlItem::Start { boundary: boundary(3, 1), wipe: false };
+        let start = ControlItem::Start { snapshot: snapshot(3, 1), wipe: false };
         let void = |index, len| {
             let control = Control::Membership(vec![0xA5; len]);
             ControlItem::Entries(vec![entry(index, 1, control)]).encode().expect("encoded")
@@ -213,12 +213,12 @@ fn what_a_newer_version_has_added_is_no_damage() {
 
 #[test]
 fn sound_items_that_contradict_each_other_are_damage() {
-    let start = ControlItem::Start { boundary: beginning(), wipe: false };
+    let start = ControlItem::Start { snapshot: beginning(), wipe: false };
     let entries =
         ControlItem::Entries(vec![entry(2, 1, Control::Blank), entry(1, 1, Control::Blank)]);
     for item in [&start, &entries, &ControlItem::Done] {
         let items = [&start, item].map(|item| item.encode().expect("encoded"));
-        let Err(Flaw::Damage(reason)) = replay(&items.concat()) else { panic!("{item:?}") };
+        let Err(DecodeError::Damage(reason)) = replay(&items.concat()) else { panic!("{item:?}") };
         assert_eq!(reason, "its items contradict each other");
     }
 }

@@ -17,7 +17,7 @@ pub(super) fn is_torn(rest: &[u8], position: usize) -> bool {
 
 fn is_cut_short(rest: &[u8]) -> bool {
     let is_short = item::claimed_bytes(rest).is_none_or(|claimed| claimed > rest.len());
-    is_short && !item::is_sound_but_for_its_length(rest)
+    is_short && !item::is_intact_but_for_its_length(rest)
 }
 
 fn lacks_a_sector(rest: &[u8], position: usize) -> bool {

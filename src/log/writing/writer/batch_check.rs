@@ -18,8 +18,8 @@ impl Writer {
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>>,
         expected: Option<Offset>,
     ) -> Result<BatchSize, LogError> {
-        if let Some(refusal) = self.refusal() {
-            return Err(refusal);
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
         }
         if let Some(expected) = expected.filter(|expected| *expected != self.next) {
             return Err(LogError::OffsetMismatch { expected, next: self.next });
@@ -53,28 +53,28 @@ impl Writer {
 
     /// Refuses a received batch that doesn't follow the last record.
     pub(in crate::log) fn check_received(&self, batch: &ReceivedBatch<'_>) -> Result<(), LogError> {
-        if let Some(refusal) = self.refusal() {
-            return Err(refusal);
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
         }
-        let refused = |reason| Err(LogError::EntryRefused { index: batch.entry.index, reason });
+        let rejected = |reason| Err(LogError::EntryRefused { index: batch.entry.index, reason });
         if batch.first_offset != self.next {
             let (first, next) = (batch.first_offset, self.next);
-            return refused(format!(
+            return rejected(format!(
                 "its first record has offset {first}, but the next one is {next}"
             ));
         }
         // Recovery doesn't believe a frame that is older than the one before it.
         if batch.first_timestamp_us.is_some_and(|time| time < self.last_timestamp_us) {
-            return refused("it is older than the record before it".to_owned());
+            return rejected("it is older than the record before it".to_owned());
         }
         Ok(())
     }
 
     /// Starts the next segment if the active one has no room for a batch of this size. Commits the
     /// staged batches first.
-    pub(in crate::log) fn make_room_for(&mut self, size: BatchSize) -> Result<(), LogError> {
+    pub(in crate::log) fn roll_if_full(&mut self, size: BatchSize) -> Result<(), LogError> {
         if self.is_full_for(size) {
-            self.commit()?;
+            self.write_staged()?;
             self.roll()?;
         }
         Ok(())

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::space_needed::Shortage;
+use super::space_needed::SpaceNeeded;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::system::fs;
 use crate::log::types::LogError;
@@ -15,37 +15,37 @@ use crate::log::writing::writer::Writer;
 impl Writer {
     /// Refuses all further appends because of `failure`. If that is a full disk, [`Writer::resume`]
     /// can take them again once there is room for `shortage`.
-    pub(super) fn latch_with_shortage(
+    pub(super) fn latch_until_space(
         &mut self,
         failure: LogError,
-        shortage: Shortage,
+        space_needed: SpaceNeeded,
     ) -> LogError {
         let is_full = matches!(failure, LogError::DiskFull { .. });
         let failure = self.latch(failure);
-        self.shortage = is_full.then_some(shortage);
+        self.space_needed = is_full.then_some(space_needed);
         failure
     }
 
     /// Why appends are refused until the log is opened again. `None` if they are accepted, or if
     /// only a full disk is the reason. Removing old segments may help then.
-    pub(in crate::log) fn lasting_refusal(&self) -> Option<LogError> {
-        let lacks_room = self.shortage.is_some() && !self.closed;
-        self.refusal().filter(|_| !lacks_room)
+    pub(in crate::log) fn permanent_rejection(&self) -> Option<LogError> {
+        let needs_space = self.space_needed.is_some() && !self.closed;
+        self.rejection().filter(|_| !needs_space)
     }
 
     /// Makes sure that refused batches don't appear when the log is opened again, also after a power
     /// cut. What follows the content was cut off when they were refused, but that may have failed,
     /// and it wasn't synced.
-    pub(in crate::log) fn forget_refused(&mut self) -> Result<(), LogError> {
-        let Some(Shortage::Bytes(_)) = self.shortage else { return Ok(()) };
+    pub(in crate::log) fn discard_rejected(&mut self) -> Result<(), LogError> {
+        let Some(SpaceNeeded::Bytes(_)) = self.space_needed else { return Ok(()) };
         let cut = self.files.store.set_len(self.position);
         cut.map_err(|error| self.store_error("shorten", error))?;
-        self.space.restart(self.position);
-        self.sync_or_refuse()
+        self.preallocation.reset(self.position);
+        self.sync_or_latch()
     }
 
     /// Syncs the store. After a failure nothing is taken until the log is opened again.
-    fn sync_or_refuse(&mut self) -> Result<(), LogError> {
+    fn sync_or_latch(&mut self) -> Result<(), LogError> {
         let synced = self.files.sync(|store| store.sync_all());
         synced.map_err(|error| {
             let failure = self.store_error("sync", error);
@@ -57,24 +57,24 @@ impl Writer {
     /// The room for the refused batches is filled first: otherwise the log would take appends, and
     /// the next one might fail again.
     pub(in crate::log) fn resume(&mut self) -> Result<(), LogError> {
-        let Some(refusal) = self.refusal() else { return Ok(()) };
+        let Some(rejection) = self.rejection() else { return Ok(()) };
         self.finish_early_sync().map_err(|failure| self.latch(failure))?;
-        match self.shortage.filter(|_| !self.closed) {
-            Some(Shortage::Bytes(n_bytes)) => self.resume_store(n_bytes)?,
-            Some(Shortage::Segment) => return self.resume_roll(),
-            Some(Shortage::Cut(offset)) => {
-                (self.failure, self.shortage) = (None, None);
-                return self.cut(offset);
+        match self.space_needed.filter(|_| !self.closed) {
+            Some(SpaceNeeded::Bytes(n_bytes)) => self.resume_store(n_bytes)?,
+            Some(SpaceNeeded::Segment) => return self.resume_roll(),
+            Some(SpaceNeeded::Truncation(offset)) => {
+                (self.failure, self.space_needed) = (None, None);
+                return self.remove_tail(offset);
             }
-            Some(Shortage::FirstSegment(offset)) => {
+            Some(SpaceNeeded::FirstSegment(offset)) => {
                 // As after a roll, one of its files may be there.
                 self.dir.remove_segment(SegmentFiles::whole(offset))?;
-                (self.failure, self.shortage) = (None, None);
-                return self.restart_at(offset);
+                (self.failure, self.space_needed) = (None, None);
+                return self.reset_to(offset);
             }
-            None => return Err(refusal),
+            None => return Err(rejection),
         }
-        (self.failure, self.shortage) = (None, None);
+        (self.failure, self.space_needed) = (None, None);
         self.write_held_entries(self.synced)
     }
 
@@ -88,20 +88,20 @@ impl Writer {
                 let _ = store.set_len(self.position);
                 return Err(self.store_error("make room in", error));
             }
-            self.space.restart(self.position);
-            self.space.note_zeros(end);
+            self.preallocation.reset(self.position);
+            self.preallocation.note_zeros(end);
         }
         // Index entries of the refused batches may be there without the first one. With the next
         // append they would count.
         let n_kept = self.active.extent().n_records;
-        let n_refused = self.next.since(self.active.next());
-        let cleared = self.mapped()?.clear(n_kept, n_kept + n_refused);
+        let n_rejected = self.next.since(self.active.next());
+        let cleared = self.mapped()?.clear(n_kept, n_kept + n_rejected);
         cleared.map_err(|error| self.index_error("write to", error))?;
         // Linux may not have reported yet that writing back earlier pages failed. This sync would
         // report it.
-        self.sync_or_refuse()?;
+        self.sync_or_latch()?;
         // A sync that is still under way was to cover the refused batches.
-        self.n_cuts += 1;
+        self.n_truncations += 1;
         self.next = self.active.next();
         self.last_timestamp_us = self.published_timestamp_us;
         self.set_synced(self.next);
@@ -111,7 +111,7 @@ impl Writer {
     /// Starts the segment that couldn't be started. One of its files may be there, and is empty.
     fn resume_roll(&mut self) -> Result<(), LogError> {
         self.dir.remove_segment(SegmentFiles::whole(self.next))?;
-        (self.failure, self.shortage) = (None, None);
+        (self.failure, self.space_needed) = (None, None);
         self.start_next_segment()
     }
 
@@ -119,7 +119,7 @@ impl Writer {
     /// next segment.
     pub(super) fn start_next_segment(&mut self) -> Result<(), LogError> {
         let rolled = self.roll();
-        self.shortage = self.shortage.map(|_| Shortage::Segment);
+        self.space_needed = self.space_needed.map(|_| SpaceNeeded::Segment);
         rolled
     }
 }

@@ -37,7 +37,7 @@ const MAX_ZEROED_WRITE_BYTES: u64 = MAX_ZEROED_BYTES / 128;
 
 /// How far the active store is prepared.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Space {
+pub(super) struct Preallocation {
     /// The end of the zeros. Not above the content if there are none.
     zeroed: u64,
     /// The end of the reserved blocks; `u64::MAX` if no more are to be reserved in this segment.
@@ -47,15 +47,18 @@ pub(super) struct Space {
     is_shared: bool,
 }
 
-impl Space {
+impl Preallocation {
     /// A store whose file and blocks end at `position`.
-    pub(super) const fn unprepared(position: u64) -> Self {
-        Space { zeroed: position, reserved: position, n_synced_writes: 0, is_shared: false }
+    pub(super) const fn none(position: u64) -> Self {
+        Preallocation { zeroed: position, reserved: position, n_synced_writes: 0, is_shared: false }
     }
 
     /// Notes that the file and its blocks end at `position` now.
-    pub(super) fn restart(&mut self, position: u64) {
-        *self = Space { n_synced_writes: self.n_synced_writes, ..Space::unprepared(position) };
+    pub(super) fn reset(&mut self, position: u64) {
+        *self = Preallocation {
+            n_synced_writes: self.n_synced_writes,
+            ..Preallocation::none(position)
+        };
     }
 
     /// Whether the file or its blocks may reach past `position`.
@@ -81,7 +84,7 @@ impl Space {
         if store.reserve_ahead(to).is_err() {
             // The call may have taken the last free blocks of the disk. No more are reserved in this
             // segment.
-            self.give_back(store, position);
+            self.release(store, position);
         }
     }
 
@@ -98,18 +101,18 @@ impl Space {
     /// Frees the zeros and the reserved blocks after `position`, since something else needs their room, and reserves no more
     /// in this segment. Returns whether there may be more room now. Each later call cuts the store again, since an earlier
     /// cut may have failed.
-    pub(super) fn give_back(&mut self, store: &dyn StorageFile, position: u64) -> bool {
-        let is_cut = self.reaches_past(position) && store.set_len(position).is_ok();
-        if is_cut {
+    pub(super) fn release(&mut self, store: &dyn StorageFile, position: u64) -> bool {
+        let is_truncated = self.reaches_past(position) && store.set_len(position).is_ok();
+        if is_truncated {
             self.zeroed = position;
         }
         self.reserved = u64::MAX;
-        is_cut
+        is_truncated
     }
 
     /// Writes zeros after `position` if they pay, but none after `end`, where the segment is full. The `n_just_written`
     /// bytes before `position` are about to be synced, and the zeros are synced with them.
-    pub(super) fn prepare(
+    pub(super) fn zero_fill(
         &mut self,
         store: &dyn StorageFile,
         position: u64,
@@ -130,7 +133,7 @@ impl Space {
         if fs::write_zeros(store, position.max(self.zeroed), to).is_ok() {
             self.zeroed = to;
         } else if store.set_len(position).is_ok() {
-            self.restart(position);
+            self.reset(position);
         }
     }
 }

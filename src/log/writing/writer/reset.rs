@@ -1,7 +1,7 @@
 //! Removes all segments, and starts the first one of an empty log.
 
 use super::active_segment::start_segment;
-use super::space_needed::Shortage;
+use super::space_needed::SpaceNeeded;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::writer::Writer;
@@ -9,8 +9,8 @@ use crate::log::writing::writer::Writer;
 impl Writer {
     /// Removes all segments, the newest first, and starts one at `offset`. The caller has hidden all records from
     /// readers.
-    pub(in crate::log) fn restart_at(&mut self, offset: Offset) -> Result<(), LogError> {
-        self.n_cuts += 1;
+    pub(in crate::log) fn reset_to(&mut self, offset: Offset) -> Result<(), LogError> {
+        self.n_truncations += 1;
         self.replace_all(offset).map_err(|failure| self.latch_once(failure))
     }
 
@@ -21,8 +21,9 @@ impl Writer {
             self.dir.remove_segment(SegmentFiles::whole(newest.base))?;
         }
         let started = start_segment(&self.dir, &self.config, offset);
-        let segment = started
-            .map_err(|failure| self.latch_with_shortage(failure, Shortage::FirstSegment(offset)))?;
+        let segment = started.map_err(|failure| {
+            self.latch_until_space(failure, SpaceNeeded::FirstSegment(offset))
+        })?;
         (self.last_timestamp_us, self.published_timestamp_us) = (0, 0);
         self.view.set_last_timestamp_us(0);
         self.next = offset;

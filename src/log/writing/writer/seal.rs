@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::active_segment::start_segment;
 use super::early_sync::EarlySync;
-use super::space_needed::Shortage;
+use super::space_needed::SpaceNeeded;
 use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::segments::segment::Segment;
 use crate::log::types::{LogError, Stopwatch};
@@ -15,13 +15,13 @@ use crate::log::writing::writer::Writer;
 impl Writer {
     /// Seals the active segment and starts the next one. There must be no staged batches.
     pub(in crate::log) fn roll(&mut self) -> Result<(), LogError> {
-        if let Some(refusal) = self.refusal() {
-            return Err(refusal);
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
         }
         self.seal().map_err(|failure| self.latch_once(failure))?;
         let started = start_segment(&self.dir, &self.config, self.next);
         let segment =
-            started.map_err(|failure| self.latch_with_shortage(failure, Shortage::Segment))?;
+            started.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Segment))?;
         self.append_to(segment)
     }
 
@@ -40,8 +40,8 @@ impl Writer {
         self.files = files;
         (self.position, self.index_len) = (0, 0);
         self.early_sync = EarlySync::after(0, self.config.segment_bytes);
-        self.space.restart(0);
-        self.was_cut = false;
+        self.preallocation.reset(0);
+        self.was_truncated = false;
         Ok(())
     }
 
@@ -49,17 +49,17 @@ impl Writer {
     fn seal(&mut self) -> Result<(), LogError> {
         self.finish_early_sync()?;
         let store = Arc::clone(&self.files.store);
-        if self.space.reaches_past(self.position) {
+        if self.preallocation.reaches_past(self.position) {
             store.set_len(self.position).map_err(|error| self.store_error("cut", error))?;
-            self.space.restart(self.position);
+            self.preallocation.reset(self.position);
         }
         self.observed_sync(|| self.files.sync(|store| store.sync_all()))?;
         self.write_held_entries(self.next)?;
         self.set_synced(self.next);
         let index_len = self.next.since(self.active.base) * ENTRY_BYTES;
-        if self.was_cut {
+        if self.was_truncated {
             let replaced = self.replace_index(index_len);
-            replaced.map_err(|failure| self.latch_with_shortage(failure, Shortage::Bytes(0)))?;
+            replaced.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Bytes(0)))?;
         } else {
             let file = Arc::clone(self.mapped()?.file());
             file.set_len(index_len).map_err(|error| self.index_error("cut", error))?;
@@ -87,7 +87,7 @@ impl Writer {
         }
         match &self.failure {
             Some(LogError::Damaged { .. }) => return Ok(()),
-            Some(_) => return self.refusal().map_or(Ok(()), Err),
+            Some(_) => return self.rejection().map_or(Ok(()), Err),
             None => {}
         }
         // Nothing was appended, so there is nothing to cut or sync.

@@ -4,14 +4,14 @@ use crate::log::types::Offset;
 
 /// What the log needs room for before it can take appends again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Shortage {
+pub(super) enum SpaceNeeded {
     /// The index entries of all staged batches, and this many bytes after the content of the active store; none if nothing was
     /// staged.
     Bytes(u64),
     /// The files of the next segment. Nothing may be added to the active one.
     Segment,
     /// What it takes to remove the records from this offset on, which are being undone.
-    Cut(Offset),
+    Truncation(Offset),
     /// The files of the first segment of a log that was emptied, and begins at this offset.
     FirstSegment(Offset),
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::space_needed::Shortage;
+use super::space_needed::SpaceNeeded;
 use super::sync_task::SyncTask;
 use super::{Role, Writer};
 use crate::log::types::{LogError, Offset, SyncPolicy};
@@ -14,7 +14,7 @@ impl Writer {
             files: Arc::clone(&self.files),
             store_path: self.active.store_path(),
             up_to: self.next,
-            n_cuts: self.n_cuts,
+            n_truncations: self.n_truncations,
         };
         (self.synced < self.next).then(task)
     }
@@ -22,7 +22,7 @@ impl Writer {
     /// Notes that a sync has succeeded. If records were undone meanwhile, it is ignored: others may
     /// have their offsets.
     pub(in crate::log) fn note_synced(&mut self, task: &SyncTask) -> Result<(), LogError> {
-        if task.n_cuts == self.n_cuts {
+        if task.n_truncations == self.n_truncations {
             self.write_held_entries(task.up_to)?;
             self.set_synced(self.synced.max(task.up_to));
         }
@@ -31,14 +31,14 @@ impl Writer {
 
     /// Writes the index entries that waited for the records below `synced` to be on the device.
     pub(super) fn write_held_entries(&mut self, synced: Offset) -> Result<(), LogError> {
-        if self.role == Role::StandAlone || self.failure.is_some() {
+        if self.role == Role::Standalone || self.failure.is_some() {
             return Ok(());
         }
         let written = self.mapped()?.write_held(synced.since(self.active.base));
         written.map_err(|error| {
             // They are still held.
             let failure = self.index_error("write to", error);
-            self.latch_with_shortage(failure, Shortage::Bytes(0))
+            self.latch_until_space(failure, SpaceNeeded::Bytes(0))
         })
     }
 

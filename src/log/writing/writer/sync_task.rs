@@ -15,7 +15,7 @@ pub(in crate::log) struct SyncTask {
     pub(super) up_to: Offset,
     /// How often records had been undone by then. If that has happened again, others may have these
     /// offsets.
-    pub(super) n_cuts: u64,
+    pub(super) n_truncations: u64,
 }
 
 impl SyncTask {

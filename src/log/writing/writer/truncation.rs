@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::active_segment::reopen_active;
 use super::early_sync::EarlySync;
-use super::space_needed::Shortage;
+use super::space_needed::SpaceNeeded;
 use crate::log::segments::index::{ENTRY_BYTES, Index};
 use crate::log::segments::open_files::OpenFiles;
 use crate::log::segments::segment::SegmentExtent;
@@ -24,31 +24,31 @@ impl Writer {
         offset: Offset,
         committing: MutexGuard<'_, ()>,
     ) -> Result<(), LogError> {
-        if let Some(refusal) = self.refusal() {
-            return Err(refusal);
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
         }
         self.finish_early_sync().map_err(|failure| self.latch(failure))?;
-        self.view.cut(offset);
+        self.view.truncate(offset);
         drop(committing);
-        self.cut(offset)
+        self.remove_tail(offset)
     }
 
     /// Removes the records from `offset` on, which no reader sees. After a full disk this can be repeated.
-    pub(super) fn cut(&mut self, offset: Offset) -> Result<(), LogError> {
-        self.n_cuts += 1;
-        let cut = self.cut_suffix(offset);
-        let cuts_batch =
-            cut.map_err(|failure| self.latch_with_shortage(failure, Shortage::Cut(offset)))?;
-        if !cuts_batch {
+    pub(super) fn remove_tail(&mut self, offset: Offset) -> Result<(), LogError> {
+        self.n_truncations += 1;
+        let cut = self.truncate_segments(offset);
+        let splits_batch = cut
+            .map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Truncation(offset)))?;
+        if !splits_batch {
             return Ok(());
         }
         self.start_next_segment()
     }
 
     /// Returns whether the last record that is kept isn't the last one of its batch.
-    fn cut_suffix(&mut self, offset: Offset) -> Result<bool, LogError> {
+    fn truncate_segments(&mut self, offset: Offset) -> Result<bool, LogError> {
         // The next record may have any timestamp that isn't below that of the last one that is kept.
-        let (last_timestamp_us, cuts_batch) = self.record_before(offset)?;
+        let (last_timestamp_us, splits_batch) = self.record_before(offset)?;
         let mut segments = (*self.view.segments()).clone();
         while segments.iter().nth(1).is_some()
             && segments.last().is_some_and(|last| last.base >= offset)
@@ -65,16 +65,16 @@ impl Writer {
             self.files = self.active.files()?;
             self.index_len = self.active.extent().n_records * ENTRY_BYTES;
         }
-        if cuts_batch {
-            self.close_before_cut(offset)?;
+        if splits_batch {
+            self.close_before_truncation(offset)?;
         }
-        self.cut_active(offset)?;
+        self.truncate_active(offset)?;
         segments.push(Arc::clone(&self.active));
         self.view.set_segments(segments);
         (self.last_timestamp_us, self.published_timestamp_us) =
             (last_timestamp_us, last_timestamp_us);
         self.view.set_last_timestamp_us(last_timestamp_us);
-        Ok(cuts_batch)
+        Ok(splits_batch)
     }
 
     /// The timestamp of the record before `offset`, 0 if that has none or was removed; and whether its batch goes on.
@@ -82,9 +82,9 @@ impl Writer {
         let mut before = offset;
         while before > self.view.lowest() {
             before = Offset(before.0 - 1);
-            let found = self.view.look_at(before, |record| {
-                let cuts_batch = record.batch().has_more && before.next() == offset;
-                (record.timestamp_us.unwrap_or(0), cuts_batch)
+            let found = self.view.with_record(before, |record| {
+                let splits_batch = record.batch().has_more && before.next() == offset;
+                (record.timestamp_us.unwrap_or(0), splits_batch)
             });
             match found {
                 // The next record that is received isn't older than an earlier one, but may be older than an undone one.
@@ -100,7 +100,7 @@ impl Writer {
 
     /// Makes the index say that the segment was closed at `offset`, which lies inside of a batch. Otherwise a crash would
     /// make the first records of the batch look like those of one that was never acknowledged.
-    fn close_before_cut(&mut self, offset: Offset) -> Result<(), LogError> {
+    fn close_before_truncation(&mut self, offset: Offset) -> Result<(), LogError> {
         let synced = self.files.sync(|store| store.sync_all());
         synced.map_err(|error| self.store_error("sync", error).into_unknown())?;
         self.replace_index(offset.since(self.active.base) * ENTRY_BYTES)
@@ -109,22 +109,22 @@ impl Writer {
     /// Cuts the active segment at `offset`. The index entries are cleared and synced before the
     /// store gets shorter, since an entry must never say that a missing record is committed. The
     /// index file keeps its length, since readers have it mapped.
-    fn cut_active(&mut self, offset: Offset) -> Result<(), LogError> {
+    fn truncate_active(&mut self, offset: Offset) -> Result<(), LogError> {
         let extent = self.active.extent();
         let n_kept = offset.since(self.active.base);
         let position = self.active.cursor_at(&self.files, offset)?.position();
         self.active.publish(SegmentExtent { n_records: n_kept, end: position });
         let files = Arc::clone(&self.files);
         let Index::Mapped(index) = &files.index else { return Err(self.not_mapped()) };
-        let cut_index = || {
+        let truncate_index = || {
             index.forget_held(n_kept);
             let synced = self.config.sync == SyncPolicy::Always;
             let index_len = index.reserve(self.index_len, extent.n_records, synced)?;
             index.clear(n_kept, extent.n_records)?;
             Ok(index_len)
         };
-        self.was_cut = true;
-        self.index_len = cut_index().map_err(|error| {
+        self.was_truncated = true;
+        self.index_len = truncate_index().map_err(|error| {
             // The next attempt has to clear the same entries.
             self.active.publish(extent);
             self.index_error("shorten", error)
@@ -132,7 +132,7 @@ impl Writer {
         let synced = index.file().sync_all();
         synced.map_err(|error| self.index_error("sync", error).into_unknown())?;
         self.position = position;
-        self.space.restart(position);
+        self.preallocation.reset(position);
         self.early_sync = EarlySync::after(position, self.config.segment_bytes);
         self.next = offset;
         let shortened = shorten(&files, extent.end, position);

@@ -7,7 +7,7 @@ use crate::log::types::{Offset, Position, RelativeOffset};
 const MAX_IDLE_BYTES: usize = 4 << 20;
 
 /// The buffer grows by multiples of this many bytes.
-const ROOM_BYTES: usize = 64 << 10;
+const GROWTH_BYTES: usize = 64 << 10;
 
 /// The batches that the next write takes to the store.
 #[derive(Debug, Default)]
@@ -25,10 +25,10 @@ pub(super) struct WriteBuffer {
 impl WriteBuffer {
     /// Makes room for a frame of up to `n_bytes`, before it is added.
     #[inline]
-    pub(super) fn make_room(&mut self, n_bytes: u64) {
+    pub(super) fn reserve(&mut self, n_bytes: u64) {
         let most = self.n_bytes + n_bytes as usize;
         if self.frames.len() < most {
-            self.frames.resize(most.next_multiple_of(ROOM_BYTES), 0);
+            self.frames.resize(most.next_multiple_of(GROWTH_BYTES), 0);
         }
     }
 

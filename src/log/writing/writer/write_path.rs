@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::info_span;
 
-use super::space_needed::Shortage;
+use super::space_needed::SpaceNeeded;
 use super::{Role, Writer};
 use crate::log::segments::segment::SegmentExtent;
 use crate::log::system::fs;
@@ -13,18 +13,18 @@ use crate::log::types::{Commit, LogError, Offset, SPANS, Stopwatch, SyncPolicy};
 
 impl Writer {
     /// Writes the staged batches with the durability of the log's policy, and makes them visible.
-    pub(in crate::log) fn commit(&mut self) -> Result<(), LogError> {
+    pub(in crate::log) fn write_staged(&mut self) -> Result<(), LogError> {
         if self.buffer.bytes().is_empty() {
             return Ok(());
         }
         self.poll_early_sync().map_err(|failure| self.latch(failure))?;
         // This comes first, so that a full disk is usually noticed before anything of the group is written.
-        self.reserve_index().map_err(|error| self.refuse_staged(error))?;
+        self.reserve_index().map_err(|error| self.reject_staged(error))?;
         let mut stopwatch = Stopwatch::start(self.config.observer.as_ref());
         self.write_frames()?;
         let times = self.sync_frames(&mut stopwatch).map_err(|failure| self.latch(failure))?;
         self.write_entries()?;
-        self.show(times);
+        self.finish_write(times);
         self.start_early_sync();
         Ok(())
     }
@@ -32,7 +32,7 @@ impl Writer {
     /// Reserves room for the index entries of all records up to the staged ones.
     pub(super) fn reserve_index(&mut self) -> Result<(), LogError> {
         let mut result = self.try_to_reserve_index();
-        if result.is_err() && self.space.give_back(&*self.files.store, self.position) {
+        if result.is_err() && self.preallocation.release(&*self.files.store, self.position) {
             result = self.try_to_reserve_index();
         }
         self.index_len = result?;
@@ -48,10 +48,10 @@ impl Writer {
 
     /// Refuses the staged batches, of which nothing is written yet. A log of its own takes further ones. A member takes none
     /// until there is room for these, so that its server knows that the disk is full, and when that is over.
-    fn refuse_staged(&mut self, error: LogError) -> LogError {
+    fn reject_staged(&mut self, error: LogError) -> LogError {
         if self.role == Role::Member && error.is_full_disk() {
             let n_bytes = self.buffer.bytes().len() as u64;
-            return self.latch_with_shortage(error, Shortage::Bytes(n_bytes));
+            return self.latch_until_space(error, SpaceNeeded::Bytes(n_bytes));
         }
         self.next = Offset(self.next.0 - self.buffer.entries().len() as u64);
         self.buffer.clear();
@@ -62,7 +62,7 @@ impl Writer {
     fn write_frames(&mut self) -> Result<(), LogError> {
         let n_bytes = self.buffer.bytes().len() as u64;
         let store = &*self.files.store;
-        self.space.reserve(store, self.position, n_bytes, self.config.segment_bytes);
+        self.preallocation.reserve(store, self.position, n_bytes, self.config.segment_bytes);
         let _writing = info_span!(target: SPANS, "write", n_bytes).entered();
         fs::write_full(store, self.buffer.bytes(), self.position).map_err(|error| {
             // The refused records must not appear when the log is opened again, since the caller
@@ -70,7 +70,7 @@ impl Writer {
             // may.
             let _ = self.files.store.set_len(self.position);
             let failure = self.store_error("write to", error);
-            self.latch_with_shortage(failure, Shortage::Bytes(n_bytes))
+            self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes))
         })
     }
 
@@ -86,10 +86,10 @@ impl Writer {
         if syncs || self.role == Role::Member {
             // One batch of a member may hold the records of many clients.
             if self.buffer.n_batches() > 1 || self.role == Role::Member {
-                self.space.note_shared();
+                self.preallocation.note_shared();
             }
             let end = self.config.segment_bytes;
-            self.space.prepare(&*self.files.store, self.position, n_bytes, end);
+            self.preallocation.zero_fill(&*self.files.store, self.position, n_bytes, end);
         }
         let write = stopwatch.lap();
         if syncs {
@@ -117,11 +117,11 @@ impl Writer {
         let cut = self.files.store.set_len(self.position);
         let _ = cut.and_then(|()| self.files.sync(|store| store.sync_all()));
         let failure = self.index_error("write to", error);
-        Err(self.latch_with_shortage(failure, Shortage::Bytes(n_bytes)))
+        Err(self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes)))
     }
 
     /// Makes the group visible and reports it to the observer.
-    fn show(&mut self, (write, sync): (Duration, Option<Duration>)) {
+    fn finish_write(&mut self, (write, sync): (Duration, Option<Duration>)) {
         let n_bytes = self.buffer.bytes().len() as u64;
         let n_records = self.buffer.entries().len() as u64;
         let n_batches = self.buffer.n_batches();
