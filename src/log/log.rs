@@ -47,7 +47,7 @@ pub struct Log {
     config: LogConfig,
     /// The committed records. With `CommitPolicy::OnAppend` that is all of `view`.
     committed: Arc<View>,
-    /// Locked while the committed offset is raised, or records above it are hidden to be undone.
+    /// Held while the committed offset is raised, or while records above it are hidden for a tail truncation.
     committing: Mutex<()>,
     /// Locked during a sync that [`Log::sync`] has asked for, so that all callers that wait share
     /// the next one.
@@ -77,7 +77,7 @@ impl Log {
         self.group_commit.writer()
     }
 
-    /// Hides the records below `floor` from those who see only committed ones.
+    /// Raises the log start offset: hides the records below it from readers of committed records.
     pub(in crate::log) fn raise_log_start(&self, log_start: Offset) {
         self.committed.raise_log_start(log_start);
     }
@@ -94,39 +94,37 @@ impl Log {
         &self.recovery
     }
 
-    /// Why appends are refused: damage found when opening, a failed call since then, or a close.
-    /// `None` if they are accepted.
+    /// Why appends are rejected: damage found when opening, an I/O error since then, or a close. `None` if they are
+    /// accepted.
     #[must_use]
     pub fn refusal(&self) -> Option<LogError> {
         self.group_commit.writer().rejection()
     }
 
-    /// Why appends are refused until the log is opened again, if they are. See [`Log::resume`].
+    /// Why appends are rejected until the log is opened again, if they are. See [`Log::resume`].
     pub(in crate::log) fn permanent_rejection(&self) -> Option<LogError> {
         self.group_commit.writer().permanent_rejection()
     }
 
-    /// Accepts appends again after a full disk, once there is room for what didn't fit. Every other
-    /// failure needs a new [`Log::open`]. Batches that were refused are not in the log. Does
-    /// nothing if appends aren't refused.
+    /// Accepts appends again after a full disk, once there is space for what didn't fit. Any other failure needs a new
+    /// [`Log::open`]. Rejected batches are not in the log. Does nothing if appends are accepted.
     ///
     /// # Errors
-    /// Why appends are still refused: `DiskFull`, or another failure.
+    /// Why appends are still rejected: `DiskFull`, or another failure.
     pub fn resume(&self) -> Result<(), LogError> {
         self.group_commit.writer().resume()
     }
 
     /// Appends one batch. Returns once it has the durability of the log's policy.
     ///
-    /// Blocks while more than [`LogConfig::max_waiting_bytes`] are waiting.
+    /// Applies backpressure: blocks while more than [`LogConfig::max_waiting_bytes`] are waiting.
     ///
     /// # Errors
     /// - `OffsetMismatch`, `RecordTooLarge`, `BatchTooLarge`, `ReservedType`, `EmptyBatch`,
     ///   `Damaged`, `Closed`: nothing was appended.
-    /// - `DiskFull`, `Io`: the log may later hold all of the batch or none. It refuses all further
-    ///   appends with `Failed` until it's opened again, or resumed after a full disk
-    ///   ([`Log::resume`]). If there was no room for index entries, nothing was appended, and further
-    ///   appends are tried.
+    /// - `DiskFull`, `Io`: the log may later hold all of the batch or none. It rejects all further appends with
+    ///   `Failed` until it's opened again, or resumed after a full disk ([`Log::resume`]). If there was no space for
+    ///   index entries, nothing was appended, and further appends are tried.
     pub fn append(&self, batch: &Append<'_>) -> Result<Appended, LogError> {
         self.append_as(batch, WhenBusy::Block)
     }
@@ -156,8 +154,8 @@ impl Log {
     /// Reads one record.
     ///
     /// # Errors
-    /// `OutOfRange`, `Corrupt` if its bytes aren't what was written, `Lost` if a repair gave the
-    /// record up, or a failed read.
+    /// `OutOfRange`, `Corrupt` if its bytes aren't what was written, `Lost` if a repair discarded the record, or a
+    /// failed read.
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
         self.view.read(offset)
     }
@@ -170,7 +168,7 @@ impl Log {
         Scan::new(&self.view, from)
     }
 
-    /// The first offset that is still kept.
+    /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
         self.view.lowest()
@@ -190,24 +188,22 @@ impl Log {
         Some(self.view.last_timestamp_us()).filter(|time| *time > 0)
     }
 
-    /// The end of the records that are on the device: a power failure can't undo those below it.
-    /// With [`SyncPolicy::Always`](crate::log::SyncPolicy::Always) it's the next offset.
+    /// The end of the durable records: those below it survive a power failure. With
+    /// [`SyncPolicy::Always`](crate::log::SyncPolicy::Always) it's the next offset.
     #[must_use]
     pub fn durable_offset(&self) -> Offset {
         self.view.durable()
     }
 
-    /// Returns once all records that were appended before the call are on the device, and returns
-    /// the end of those that are. Callers that wait share a sync. For logs that don't sync each
-    /// append.
+    /// Makes all records that were appended before the call durable (fsync), and returns the durable offset. Concurrent
+    /// callers share a sync. For logs that don't sync each append.
     ///
     /// # Errors
-    /// The failed call. The log then refuses appends until it's opened again.
+    /// An I/O error. The log then rejects appends until it's opened again.
     pub fn sync(&self) -> Result<Offset, LogError> {
         let target = self.view.next();
         let _syncing = self.syncing.lock().unwrap_or_else(PoisonError::into_inner);
-        // Records may be undone meanwhile, and others appended: then a sync that has begun before
-        // doesn't count.
+        // The tail may be truncated and rewritten meanwhile. A sync that began before that doesn't count.
         while self.view.durable() < target.min(self.view.next()) {
             if let Some(rejection) = self.refusal() {
                 return Err(rejection);
@@ -217,9 +213,8 @@ impl Log {
         Ok(self.view.durable())
     }
 
-    /// The end of the committed records, as defined by [`CommitPolicy`]: [`Log::truncate_after`]
-    /// refuses to undo those below it. See [`Log::durable_offset`] for what a power failure can
-    /// undo.
+    /// The end of the committed records, as defined by [`CommitPolicy`]: [`Log::truncate_after`] never removes those
+    /// below it. [`Log::durable_offset`] says what survives a power failure.
     #[must_use]
     pub fn committed_offset(&self) -> Offset {
         self.committed.next()
@@ -276,14 +271,13 @@ impl Log {
         offset_at_time(&self.view, timestamp_us)
     }
 
-    /// Removes the segments that lie wholly below `offset`, but never the active one, and returns
-    /// the new lowest offset. A scan that is reading a removed segment continues to the end of that
-    /// segment. Appends continue meanwhile. Works also while appends are refused because the disk
-    /// is full.
+    /// Removes the segments that lie wholly below `offset`, but never the active one, and returns the new lowest
+    /// offset. A scan that is reading a removed segment continues to the end of that segment. Appends continue
+    /// meanwhile. Works also while appends are rejected because the disk is full.
     ///
     /// # Errors
-    /// `OutOfRange` if `offset` is past the end, `Damaged`, `Closed`, or a failed call. Segments
-    /// that were removed before the failure stay removed.
+    /// `OutOfRange` if `offset` is past the end, `Damaged`, `Closed`, or an I/O error. Segments that were removed
+    /// before the failure stay removed.
     pub fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
         let mut lock = self.removing.lock().unwrap_or_else(PoisonError::into_inner);
         if offset > self.view.next() {
@@ -293,23 +287,22 @@ impl Log {
         Ok(self.view.lowest())
     }
 
-    /// Seals the active segment and starts the next one, so that [`Log::truncate_before`] can remove it. Does nothing if it
-    /// is empty.
+    /// Seals the active segment and starts the next one, so that [`Log::truncate_before`] can remove it. Does nothing
+    /// if it is empty.
     ///
     /// # Errors
-    /// `Damaged`, `Closed`, or a failed call, after which the log refuses appends.
+    /// `Damaged`, `Closed`, or an I/O error, after which the log rejects appends.
     pub fn seal(&self) -> Result<(), LogError> {
         let mut writer = self.group_commit.writer();
         if writer.is_active_empty() { Ok(()) } else { writer.roll() }
     }
 
-    /// Undoes the records from `offset` on, for consensus layers.
+    /// Truncates the tail: removes the records from `offset` on. For consensus layers.
     ///
     /// # Errors
-    /// `Committed` if one of them is committed, `OutOfRange` if `offset` is not in the log,
-    /// `Damaged`, `Closed`, or a failed call. If a call fails once records have been undone, the
-    /// log refuses appends until it's opened again; after a full disk [`Log::resume`] undoes the
-    /// rest.
+    /// `Committed` if one of them is committed, `OutOfRange` if `offset` is not in the log, `Damaged`, `Closed`, or an
+    /// I/O error. After an I/O error in mid-truncation, the log rejects appends until it's opened again; after a full
+    /// disk [`Log::resume`] finishes the truncation.
     pub fn truncate_after(&self, offset: Offset) -> Result<(), LogError> {
         let mut lock = self.removing.lock().unwrap_or_else(PoisonError::into_inner);
         // After a failed `truncate_before` the list still begins with the segment that was being
@@ -340,14 +333,12 @@ impl Log {
         self.tailing_readers.wait(timeout, || self.view.next() > offset)
     }
 
-    /// Syncs the log, cuts its files to their content and refuses all further appends. Reads still
-    /// work.
+    /// Syncs the log, truncates its files to their content and rejects all further appends. Reads still work.
     ///
     /// Dropping the log does the same, but can't report a failure.
     ///
     /// # Errors
-    /// The first failed call. Acknowledged records are safe all the same, within the durability of
-    /// the log's policy.
+    /// The first I/O error. Acknowledged records are safe all the same, within the durability of the log's policy.
     pub fn close(&self) -> Result<(), LogError> {
         let background_sync =
             self.background_sync.lock().unwrap_or_else(PoisonError::into_inner).take();

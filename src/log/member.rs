@@ -1,14 +1,14 @@
-//! `MemberLog`: the log of a cluster's member, as a consensus layer sees it: a sequence of entries.
+//! `MemberLog`: the Raft log of a cluster node, as a sequence of entries.
 //!
 //! An entry is a batch of records, which lies in the log's segments, or a control entry, which lies in the journal
 //! `raft/control`. Users see the records of committed entries ([`MemberLog::records`]), here and in other processes.
 //!
 //! Invariants
-//! - A control entry is written when all records before it are on the device, and is there itself before a later record is
+//! - A control entry is written only once all earlier records are durable, and is durable before any later record is
 //!   written. So a missing entry is damage, never a torn tail.
-//! - What is undone or wiped is announced in the journal first. After a crash, opening finishes it.
-//! - Nothing is acknowledged, and no vote saved, before everything written until then is on the device.
-//! - What is acknowledged is noted in `raft/durable` first. A log that holds less than that doesn't open.
+//! - A tail truncation or wipe is recorded in the journal first. After a crash, opening finishes it.
+//! - Nothing is acknowledged, and no vote saved, until everything written before it is durable.
+//! - The watermark in `raft/durable` is raised before an acknowledgement. A log that holds less than that doesn't open.
 //! - Only records of committed entries are visible to users, and only whole batches.
 
 mod append;
@@ -41,17 +41,16 @@ use crate::log::raft::{CommittedFile, DurableFile, Journal, RaftDir};
 pub use crate::log::types::EntryId;
 use crate::log::types::{LogError, Recovery};
 
-/// The log of one server of a cluster. Threads share it by reference or in an `Arc`.
+/// The Raft log of one cluster node. Threads share it by reference or in an `Arc`.
 ///
 /// Calls that write wait for each other, but not for [`MemberLog::sync`], which runs while others append.
 #[derive(Debug)]
 pub struct MemberLog {
     log: Log,
     records: CommittedLog,
-    /// Where the entries are. Locked for a moment only, never during a call to the system. If both are locked, `files` is
-    /// locked first.
+    /// Where the entries are. Held briefly, never across a system call. If both are locked, `files` is locked first.
     index: Mutex<EntryIndex>,
-    /// Locked while entries are written or undone.
+    /// Locked while entries are written or truncated.
     files: Mutex<RaftFiles>,
     /// Locked after `files`, and before `index`.
     durable_file: Mutex<DurableFile>,
@@ -65,10 +64,10 @@ struct RaftFiles {
     dir: RaftDir,
     journal: Journal,
     vote: Option<Vote>,
-    /// Why this server may neither vote nor acknowledge anything.
+    /// Why this node may neither vote nor acknowledge anything.
     failure: Option<LogError>,
-    /// Why a removal isn't finished that the journal has announced: the disk was full. Entries that were appended now would be
-    /// removed at the next start.
+    /// The disk-full error that interrupted a journaled removal. Entries appended now would be removed at the next
+    /// start.
     interruption: Option<LogError>,
 }
 
@@ -81,21 +80,21 @@ impl MemberLog {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Who this server is.
+    /// This node's ID, cluster ID and incarnation.
     #[must_use]
     pub fn identity(&self) -> Identity {
         self.identity
     }
 
-    /// Why the log takes no entries and no votes: damage, or a failed call. Entries can still be read. `None` if it takes
+    /// Why the log rejects entries and votes: damage, or an I/O error. Entries can still be read. `None` if it accepts
     /// them.
     #[must_use]
     pub fn refusal(&self) -> Option<LogError> {
         self.files().rejection(&self.log)
     }
 
-    /// Why the log takes no entries and no votes until it is opened again. `None` if it takes them, or if only a full disk is
-    /// the reason: then [`MemberLog::resume`] helps, as soon as there is room.
+    /// Why the log rejects entries and votes until it is reopened. `None` if it accepts them, or if the only cause is a
+    /// full disk: then [`MemberLog::resume`] helps once there is free space.
     #[must_use]
     pub fn lasting_refusal(&self) -> Option<LogError> {
         self.files().failure().or_else(|| self.log.permanent_rejection())
@@ -127,13 +126,13 @@ impl MemberLog {
         &self.records
     }
 
-    /// The entry after which the log begins, and what is known of everything up to it.
+    /// The snapshot after which the log begins.
     #[must_use]
     pub fn boundary(&self) -> Boundary {
         self.index().snapshot().clone()
     }
 
-    /// The newest entry, on the device or not. That of the boundary if there is none after it.
+    /// The newest entry, durable or not. The snapshot's last entry if none follows it.
     #[must_use]
     pub fn last(&self) -> Option<EntryId> {
         self.index().last
@@ -145,11 +144,11 @@ impl MemberLog {
         self.files().vote
     }
 
-    /// Saves a vote. Returns when it is on the device, and before it everything that was appended: a leader takes a vote as
-    /// proof of that.
+    /// Saves a vote durably, after syncing everything that was appended: a leader takes a vote as proof that those
+    /// entries are durable.
     ///
     /// # Errors
-    /// Why the log takes no votes, or a failed call. After `DiskFull`, see [`MemberLog::resume`].
+    /// Why the log rejects votes, or an I/O error. After `DiskFull`, see [`MemberLog::resume`].
     pub fn save_vote(&self, vote: Vote) -> Result<(), LogError> {
         let mut files = self.files();
         files.check(&self.log)?;
@@ -166,11 +165,11 @@ impl MemberLog {
         Ok(())
     }
 
-    /// Returns once everything that was appended before the call is on the device, and returns the newest entry that is.
-    /// Callers that wait share a sync.
+    /// Makes everything that was appended before the call durable, and returns the newest durable entry. Concurrent
+    /// callers share a sync.
     ///
     /// # Errors
-    /// The failed call, or an earlier one. The log takes no entries until it's opened again, or resumed.
+    /// An I/O error, now or earlier. The log rejects entries until it's opened again, or resumed.
     pub fn sync(&self) -> Result<Option<EntryId>, LogError> {
         self.log.sync()?;
         let durable = self.last_durable()?;
@@ -178,10 +177,11 @@ impl MemberLog {
         Ok(durable)
     }
 
-    /// Shows users the records of all entries up to `index`, which the cluster has committed. Waits for no write or sync.
+    /// Advances the commit index to `index`, which makes the records of the entries up to it visible. Waits for no
+    /// write or sync.
     ///
     /// # Errors
-    /// A failed read, which only an entry needs that isn't among the newest.
+    /// A failed read. Only old entries need a read.
     pub fn commit(&self, index: u64) -> Result<(), LogError> {
         let Some(last) = self.last() else { return Ok(()) };
         let index = index.min(last.index);
@@ -191,27 +191,27 @@ impl MemberLog {
         let Some(id) = self.id_at(index)? else { return Ok(()) };
         let next_offset = self.start_of(index + 1)?;
         let log_start = self.index().controls.log_start_at(index);
-        // In this order, since the floor may be as high as the end of the committed records.
+        // In this order, since the log start offset may be as high as the committed offset.
         self.log.commit(next_offset);
         self.log.raise_log_start(log_start);
-        // Last, since who learns of a committed entry goes on to read its records.
+        // Last, since a caller that sees a committed entry reads its records next.
         let mut entries = self.index();
         let is_newer = entries.committed.is_none_or(|committed| committed.index < index);
         entries.committed = if is_newer { Some(id) } else { entries.committed };
         Ok(())
     }
 
-    /// The newest entry that is known to be committed. After opening that may be an older one, since it is saved only now
-    /// and then.
+    /// The newest entry that is known to be committed. After opening that may be an older one, since it is saved only
+    /// periodically.
     #[must_use]
     pub fn committed(&self) -> Option<EntryId> {
         self.index().committed
     }
 
-    /// Takes entries and votes again after a full disk, as [`Log::resume`] does.
+    /// Accepts entries and votes again after a full disk, as [`Log::resume`] does.
     ///
     /// # Errors
-    /// Why the log still takes none.
+    /// Why the log still rejects them.
     pub fn resume(&self) -> Result<(), LogError> {
         let mut files = self.files();
         self.log.resume()?;
@@ -224,7 +224,7 @@ impl MemberLog {
     /// Syncs everything, and closes the log as [`Log::close`] does.
     ///
     /// # Errors
-    /// The first failed call.
+    /// The first I/O error.
     pub fn close(&self) -> Result<(), LogError> {
         let _files = self.files();
         let closed = self.log.close();
@@ -242,7 +242,8 @@ impl RaftFiles {
         self.failure().or_else(|| self.interruption.clone()).or_else(|| log.refusal())
     }
 
-    /// Like [`RaftFiles::check`], for what writes no records: a disk that is too full for them may have room for it.
+    /// Like [`RaftFiles::check`], for changes that write no records: they may fit on a disk that is too full for
+    /// records.
     fn check_controls(&self, log: &Log) -> Result<(), LogError> {
         let rejection = self.failure().or_else(|| self.interruption.clone());
         rejection.or_else(|| log.permanent_rejection()).map_or(Ok(()), Err)
@@ -252,8 +253,8 @@ impl RaftFiles {
         self.rejection(log).map_or(Ok(()), Err)
     }
 
-    /// Refuses entries and votes until a removal is finished: by [`MemberLog::resume`] if it only lacked room, otherwise at the
-    /// next start.
+    /// Rejects entries and votes until a removal is finished: by [`MemberLog::resume`] after a full disk, otherwise at
+    /// the next start.
     fn interrupt(&mut self, failure: LogError, log: &Log) -> LogError {
         let has_failed = self.journal.rejection().is_some() || log.permanent_rejection().is_some();
         if has_failed || !failure.is_full_disk() {
@@ -262,7 +263,7 @@ impl RaftFiles {
         self.interruption.insert(failure).clone()
     }
 
-    /// Refuses entries and votes from now on.
+    /// Rejects entries and votes from now on.
     fn latch(&mut self, failure: LogError) -> LogError {
         self.failure.get_or_insert(failure).clone()
     }

@@ -1,4 +1,4 @@
-//! The log: bytes on disk, in a directory of segments. Synchronous; knows no network.
+//! The storage engine: a log as a directory of segments. Synchronous, and without networking.
 //!
 //! A [`Log`] is the one writer of a directory; any number of threads append to it and read from it.
 //! A [`LogReader`] reads while another process writes. `docs/format.md` specifies the bytes.
@@ -9,11 +9,11 @@
 //! types      offsets, errors, configuration: plain data
 //! system     files, mappings, locks, the log's directory
 //! format     a record's bytes: fields, checksum, frame
-//! raft       what a server of a cluster keeps besides records
+//! raft       a cluster node's persistent Raft state, apart from records
 //! segments   one store and its index
 //! reading    all segments as readers see them
-//! opening    what a crash left, and what is done about it
-//! writing    appends, syncs, new segments
+//! opening    crash recovery
+//! writing    group commit, syncs, new segments, tail truncation
 //! checking   verify, repair, dump
 //! ```
 //!

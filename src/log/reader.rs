@@ -2,13 +2,12 @@
 //! does.
 //!
 //! Invariants
-//! - It never changes a file, and maps none: a writer may cut files at any time.
-//! - Files are opened by name at each look, so they may belong to another log by then. Scans
-//!   notice, since they compare the last record that they returned.
-//! - While a process writes the log, only records with an index entry are visible: they have the
-//!   durability of that process's policy. The first entry of a segment looks like unused space, so
-//!   a single record at its start is visible as soon as it is written. Without a writer all sound
-//!   records are visible, as for an `open` for writing.
+//! - It never changes a file, and maps none: a writer may truncate files at any time.
+//! - Files are opened by name at each refresh, so they may belong to another log by then. Scans notice, since they
+//!   compare the last record that they returned.
+//! - While a process writes the log, only records with an index entry are visible: they have the durability of that
+//!   process's policy. The first entry of a segment looks like unused space, so a single record at its start is visible
+//!   as soon as it is written. Without a writer all intact records are visible, as for an `open` for writing.
 
 mod refresh;
 
@@ -28,7 +27,7 @@ use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{FileId, FileSystem, OsFileSystem};
 use crate::log::types::{LogError, Offset, Recovery};
 
-/// The first and the longest pause between two looks for new records of another process.
+/// The initial and the maximum interval of polling for another process's new records.
 const MIN_POLL: Duration = Duration::from_millis(1);
 const MAX_POLL: Duration = Duration::from_millis(25);
 
@@ -41,12 +40,11 @@ pub struct LogReader {
     last: Mutex<LastRefresh>,
 }
 
-/// What the last look at the directory found.
+/// What the last refresh found.
 #[derive(Debug, Default)]
 struct LastRefresh {
     state: DirectoryState,
-    /// Whether a look has failed since then. The next one then examines the directory whatever it
-    /// finds.
+    /// Whether a refresh has failed since then. The next one then examines the directory whatever it finds.
     has_failed: bool,
     recovery: Recovery,
     tail: RecordTail,
@@ -63,15 +61,15 @@ struct DirectoryState {
     newest_store: Option<FileId>,
 }
 
-/// The last bytes of the newest record's frame, which hold its checksum. If they change, records
-/// were undone and others were appended.
+/// The last bytes of the newest record's frame, which hold its checksum. If they change, the tail was truncated and
+/// rewritten.
 type RecordTail = [u8; 5];
 
 impl LogReader {
     /// Opens the log in `dir`. Damage is no error: [`LogReader::recovery`] reports it.
     ///
     /// # Errors
-    /// `NoSuchLog`, `NotADirectory`, or a failed call.
+    /// `NoSuchLog`, `NotADirectory`, or an I/O error.
     pub fn open(dir: &Path) -> Result<LogReader, LogError> {
         LogReader::open_on(Arc::new(OsFileSystem), dir)
     }
@@ -94,7 +92,7 @@ impl LogReader {
         Ok(reader)
     }
 
-    /// Whether another process had the log open for writing at the last look.
+    /// Whether another process had the log open for writing at the last refresh.
     #[must_use]
     pub fn has_writer(&self) -> bool {
         self.has_writer.load(Ordering::Acquire)
@@ -128,7 +126,7 @@ impl LogReader {
         Ok(scan)
     }
 
-    /// The first offset that is still kept.
+    /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
         self.view.lowest()
@@ -169,11 +167,11 @@ impl LogReader {
         offset_at_time(&self.view, timestamp_us)
     }
 
-    /// Waits until the log holds `offset`, and returns `true`; `false` if the timeout ends first.
-    /// Another process can't wake this thread, so it looks at the directory at least every 25 ms.
+    /// Waits until the log holds `offset`, and returns `true`; `false` if the timeout ends first. Another process can't
+    /// wake this thread, so it polls the directory at least every 25 ms.
     ///
     /// # Errors
-    /// A failed call.
+    /// An I/O error.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> Result<bool, LogError> {
         let deadline = Instant::now().checked_add(timeout);
         let mut pause = MIN_POLL;

@@ -247,7 +247,7 @@ mod tests {
         note.wait("b doesn't answer".to_owned());
         let refusal = log.unready().expect("a refusal");
         assert_eq!(refusal.code(), "starting");
-        assert_eq!(refusal.to_string(), "this server waits for its cluster: b doesn't answer");
+        assert_eq!(refusal.to_string(), "this node waits for its cluster: b doesn't answer");
     }
 
     #[tokio::test]

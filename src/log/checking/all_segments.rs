@@ -10,8 +10,7 @@ use crate::log::segments::processor_slot::ProcessorSlot;
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::types::LogError;
 
-/// Checks all segments, with a thread for each processor. Returns the results in the order of the
-/// segments.
+/// Checks all segments, with a thread for each CPU. Returns the results in the order of the segments.
 pub(super) fn check_all(
     dir: &LogDir,
     live_writer: bool,
@@ -22,8 +21,8 @@ pub(super) fn check_all(
     let n_threads = thread::available_parallelism().map_or(1, usize::from).min(segments.len());
     let unchecked = Mutex::new(VecDeque::from(segments));
     let checks = Mutex::new(Vec::new());
-    // All slots are taken before any thread starts. Otherwise the first thread could start
-    // read-ahead on the processor that the second one needs.
+    // All slots are taken before any thread starts. Otherwise the first thread could start read-ahead on the CPU that
+    // the second one needs.
     let _slots: Vec<ProcessorSlot> = (0..n_threads).map_while(|_| ProcessorSlot::take()).collect();
     let work = || {
         while let Some(files) = pop(&unchecked) {

@@ -26,7 +26,7 @@ pub struct DumpedEntry {
     pub relative: RelativeOffset,
     /// The position in the entry.
     pub position: Position,
-    /// Length of the frame at that position, if it is sound.
+    /// Length of the frame at that position, if it is intact.
     pub frame_bytes: Option<u64>,
     /// The frame's checksum, if it has one.
     pub checksum: Option<u32>,
@@ -50,7 +50,7 @@ pub enum EntryState {
 /// [`EntryState::Missing`].
 ///
 /// # Errors
-/// `NoSuchLog`, `NotADirectory`, `NoSuchSegment`, or a failed call.
+/// `NoSuchLog`, `NotADirectory`, `NoSuchSegment`, or an I/O error.
 pub fn dump_index(
     dir: &Path,
     only: Option<Offset>,
@@ -81,7 +81,7 @@ fn dump_segment(
     let open = |there: bool, path| there.then(|| dir.open_file(path, Access::Read)).transpose();
     let frames = match open(files.has_store, &store_path)? {
         Some(store) => {
-            let len = store.len().map_err(|error| LogError::io("look at", &store_path, error))?;
+            let len = store.len().map_err(|error| LogError::io("stat", &store_path, error))?;
             Some(Frames { reader: FrameReader::new(store, SCAN_BLOCK_BYTES), len })
         }
         None => None,
@@ -105,7 +105,7 @@ fn dump_segment(
 struct Dump<'a> {
     base: Offset,
     frames: Option<Frames>,
-    /// The end of the last sound frame that an entry led to.
+    /// The end of the last intact frame that an entry led to.
     end: Position,
     on_entry: &'a mut dyn FnMut(DumpedEntry) -> ControlFlow<()>,
 }

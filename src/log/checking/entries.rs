@@ -1,5 +1,5 @@
-//! Checks the log of a cluster's member as a whole: the files of `raft/`, and that records and control entries make one
-//! sequence without a gap.
+//! Checks a cluster node's log as a whole: the files in `raft/`, and that batches and control entries form one sequence
+//! without gaps.
 
 use super::entry_order::{EntryOrder, Jump};
 use super::finding::{Finding, FindingKind};
@@ -9,9 +9,9 @@ use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote};
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, Offset};
 
-/// What is wrong with a member's files and with the order of its entries.
+/// Findings about a node's Raft files and the order of its entries.
 ///
-/// While a writer is at work neither the order nor losses are checked, since it may be undoing entries.
+/// Order and losses aren't checked while a writer is running, since it may be truncating the tail.
 pub(super) fn findings(
     dir: &LogDir,
     checks: &[SegmentCheck],
@@ -54,7 +54,7 @@ fn old_vote(raft: &RaftDir, checks: &[SegmentCheck]) -> Result<Option<Finding>, 
     Ok(newest.any(|entry| vote.is_older_than(entry)).then(|| losses::of_file(losses::OLD_VOTE)))
 }
 
-/// Whether a member was emptying its log when it was ended. The next start removes the rest, so nothing in it is damage.
+/// Whether the node stopped while wiping its log. The next start finishes the wipe, so nothing left in it is damage.
 pub(super) fn are_being_removed(dir: &LogDir) -> Result<bool, LogError> {
     let raft = RaftDir::of(dir);
     let controls = if raft.is_member()? { ControlLog::load(&raft).ok() } else { None };

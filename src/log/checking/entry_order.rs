@@ -1,4 +1,4 @@
-//! The order of the entries that a segment's records belong to, in the log of a cluster's member.
+//! The order of the entries that a segment's records belong to, in the log of a cluster node.
 
 use crate::log::format::frame::BatchFields;
 use crate::log::format::record::RecordRef;
@@ -35,7 +35,7 @@ impl EntryOrder {
     pub(super) fn record(&mut self, record: &RecordRef<'_>) {
         let its_batch = record.batch();
         if self.last.is_none() && its_batch.raft_index == 0 && record.term == 0 {
-            // It's older than the cluster.
+            // The record predates the cluster.
             return;
         }
         let id = EntryId { index: its_batch.raft_index, term: record.term };

@@ -2,7 +2,7 @@
 
 use crate::log::types::{Offset, Position};
 
-/// One thing that a check found wrong.
+/// A problem that a check found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// The kind of finding.
@@ -40,7 +40,7 @@ pub enum FindingKind {
     TimeWentBack,
     /// The field `unsynced` of a record counts more records than there can be.
     ImpossibleBatch,
-    /// A file that the server of a cluster keeps in the folder `raft` is missing, damaged or an old copy.
+    /// One of a cluster node's files in the folder `raft` is missing, damaged or stale.
     MemberFile,
     /// Entries of a cluster's log are missing: between two records, or at one of its ends.
     MissingEntry,

@@ -104,7 +104,7 @@ impl Records {
         } else if self.has_no_segment && identity.n_starts > 0 {
             (start, "all segments are missing".to_owned())
         } else if self.last_batch.is_some_and(is_overwritten) {
-            (next, "the newest store is an old copy, with records that were undone".to_owned())
+            (next, "the newest store is an old copy, with records that were truncated".to_owned())
         } else {
             return None;
         };
@@ -116,7 +116,7 @@ impl Records {
 pub(in crate::log) fn view(dir: &LogDir) -> Result<View, LogError> {
     let examine = |files| examine::examine(dir, files, OtherWriter::None, &mut |_, _| {});
     let examined = dir.list()?.segments.into_iter().map(examine).collect::<Result<_, _>>()?;
-    let mut plan = recover::judge(dir, examined);
+    let mut plan = recover::make_plan(dir, examined);
     if !plan.recovery.damage.is_empty() {
         return Err(LogError::Corrupt(plan.recovery.damage.swap_remove(0)));
     }

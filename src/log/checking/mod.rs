@@ -1,5 +1,5 @@
-//! Checks and repairs a log: `verify` reports what is wrong, `repair` mends it with the user's
-//! consent, `dump` shows the entries of an index.
+//! Checks and repairs a log: `verify` reports what is wrong, `repair` fixes it with the user's consent, `dump` shows
+//! the entries of an index.
 
 mod all_segments;
 pub(in crate::log) mod dump;

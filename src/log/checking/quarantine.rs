@@ -29,7 +29,7 @@ impl Quarantine {
         let resolved = resolved.map_err(|error| LogError::io("resolve", &log.path, error))?;
         // What is next to a volume may vanish with its container.
         let is_volume = log.fs.is_mount_point(&resolved);
-        if !is_volume.map_err(|error| LogError::io("look at", &resolved, error))? {
+        if !is_volume.map_err(|error| LogError::io("stat", &resolved, error))? {
             let mut name = resolved.file_name().map_or_else(OsString::new, OsString::from);
             name.push(".quarantine");
             match Quarantine::create_in(&resolved.with_file_name(name), log) {

@@ -2,9 +2,8 @@
 //!
 //! Invariants
 //! - Without [`Consent::AcceptLoss`] nothing is removed that was ever acknowledged.
-//! - With it, the files of all segments that have to be rewritten are first copied to the
-//!   quarantine folder, and synced there. A mark takes the place of each lost
-//!   record, so that offsets stay dense and no offset is used twice.
+//! - With it, the files of all segments that have to be rewritten are first copied to the quarantine folder, and synced
+//!   there. A tombstone replaces each lost record, so that offsets stay dense and no offset is used twice.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,7 +24,7 @@ use crate::log::types::LogError;
 pub enum Consent {
     /// Only steps that lose no data.
     Lossless,
-    /// Also steps that give up damaged records.
+    /// Also steps that discard damaged records.
     AcceptLoss,
 }
 
@@ -43,24 +42,23 @@ pub struct Repaired {
 /// Plans a repair, and changes nothing.
 ///
 /// # Errors
-/// `InUse` if a writer has the log, `ClusterMember`: a server of a cluster has to be replaced, since
-/// its log must not differ from the others; `NoSuchLog`, `NotADirectory`, or a failed call.
+/// `InUse` if a writer has the log, `ClusterMember`: a cluster node has to be replaced, since its log must not differ
+/// from the others; `NoSuchLog`, `NotADirectory`, or an I/O error.
 pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
     let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
-    RaftDir::refuse_member(&dir)?;
+    RaftDir::reject_member(&dir)?;
     if dir.has_writer()? {
         return Err(LogError::InUse { dir: dir.path });
     }
-    let judged = check(&dir)?;
-    Ok(Plan { steps: plan(&judged) })
+    let planned = check(&dir)?;
+    Ok(Plan { steps: plan(&planned) })
 }
 
 /// Repairs a log by the steps that `consent` allows. Files with damage are first copied to a numbered folder in
 /// `DIR.quarantine`; in `DIR/quarantine` if `DIR` is a mount point or nothing may be created next to it.
 ///
 /// # Errors
-/// As [`plan_repair`]. A failed call leaves no more damage than there was, so the repair can be run
-/// again.
+/// As [`plan_repair`]. An I/O error leaves no more damage than there was, so the repair can be run again.
 pub fn repair(dir: &Path, consent: Consent) -> Result<Repaired, LogError> {
     repair_on(Arc::new(OsFileSystem), dir, consent)
 }
@@ -94,33 +92,32 @@ fn carry_out(
     consent: Consent,
     quarantine: Option<&Path>,
 ) -> Result<Repaired, LogError> {
-    RaftDir::refuse_member(&dir)?;
+    RaftDir::reject_member(&dir)?;
     let mut lock = WriterLock::take(&dir)?;
-    // Again, since a member may have been created while this waited for the lock.
-    RaftDir::refuse_member(&dir)?;
-    let mut judged = check(&dir)?;
-    let steps = plan(&judged);
+    // Again, since a node may have been created while this waited for the lock.
+    RaftDir::reject_member(&dir)?;
+    let mut planned = check(&dir)?;
+    let steps = plan(&planned);
     let mut repaired = Repaired::default();
     let (lossy, lossless): (Vec<_>, Vec<_>) = steps.into_iter().partition(RepairStep::loses_data);
     if consent == Consent::Lossless || lossy.is_empty() {
         // Segments with damage stay as they are.
-        recover::apply(&dir, &mut judged)?;
+        recover::apply(&dir, &mut planned)?;
         (repaired.done, repaired.left) = (lossless, lossy);
         return Ok(repaired);
     }
     let mut quarantine = Quarantine::create(&dir, quarantine)?;
-    // Empty segments go before anything is rewritten: after a mark they would look as if records
-    // were missing.
-    for files in judged.leftovers.drain(..) {
+    // Empty segments go before anything is rewritten: after a tombstone they would look as if records were missing.
+    for files in planned.leftovers.drain(..) {
         dir.remove_segment(files)?;
     }
-    rewrite::rewrite_damaged(&dir, &judged, &mut quarantine)?;
+    rewrite::rewrite_damaged(&dir, &planned, &mut quarantine)?;
     lock.cover(&dir)?;
     repaired.quarantine = Some(quarantine.into_path());
     // Rewritten segments have no index yet, and those that weren't closed still need recovery.
-    let mut judged = check(&dir)?;
-    recover::apply(&dir, &mut judged)?;
-    (repaired.done, repaired.left) = (lossless, plan(&judged));
+    let mut planned = check(&dir)?;
+    recover::apply(&dir, &mut planned)?;
+    (repaired.done, repaired.left) = (lossless, plan(&planned));
     repaired.done.extend(lossy);
     Ok(repaired)
 }
@@ -129,5 +126,5 @@ fn carry_out(
 /// damage.
 fn check(dir: &LogDir) -> Result<RecoveryPlan, LogError> {
     let checks = check_all(dir, false, &|_| {})?;
-    Ok(recover::judge(dir, checks.into_iter().map(|check| check.examined).collect()))
+    Ok(recover::make_plan(dir, checks.into_iter().map(|check| check.examined).collect()))
 }

@@ -15,7 +15,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Whether any step gives up data.
+    /// Whether any step discards data.
     #[must_use]
     pub fn loses_data(&self) -> bool {
         self.steps.iter().any(RepairStep::loses_data)
@@ -32,7 +32,7 @@ impl Plan {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RepairStep {
-    /// Cut bytes that were never acknowledged.
+    /// Truncate bytes that were never acknowledged.
     CutTornTail(TornTail),
     /// Write a new index from the store.
     RebuildIndex {
@@ -44,16 +44,16 @@ pub enum RepairStep {
         /// Base offset of the segment.
         segment: Offset,
     },
-    /// Give up records whose bytes are damaged or missing. A mark takes the place of each.
+    /// Discard records whose bytes are damaged or missing. A tombstone replaces each.
     GiveUp {
         /// Base offset of the segment.
         segment: Offset,
         /// Offsets of the records.
         offsets: Range<Offset>,
-        /// Bytes of the store that are given up.
+        /// Bytes of the store that are discarded.
         bytes: u64,
     },
-    /// Give up the records of further ranges, which are too many to list.
+    /// Discard the records of further ranges, which are too many to list.
     GiveUpMore {
         /// Base offset of the segment.
         segment: Offset,
@@ -61,7 +61,7 @@ pub enum RepairStep {
         ranges: u64,
         /// Number of records in them.
         records: u64,
-        /// Bytes of the store that are given up.
+        /// Bytes of the store that are discarded.
         bytes: u64,
     },
     /// Remove the part of a segment whose offsets an earlier segment holds as well. The rest stays.
@@ -74,7 +74,7 @@ pub enum RepairStep {
 }
 
 impl RepairStep {
-    /// Whether the step gives up data.
+    /// Whether the step discards data.
     #[must_use]
     pub fn loses_data(&self) -> bool {
         match self {
@@ -102,11 +102,11 @@ impl RepairStep {
                 format!("segment {segment}: remove it, since it is empty")
             }
             RepairStep::GiveUp { segment, offsets, bytes } => format!(
-                "segment {segment}: give up the records from offset {} up to, not including, {} ({bytes} bytes)",
+                "segment {segment}: discard the records from offset {} up to, not including, {} ({bytes} bytes)",
                 offsets.start, offsets.end
             ),
             RepairStep::GiveUpMore { segment, ranges, records, bytes } => format!(
-                "segment {segment}: give up {records} more records, in {ranges} ranges ({bytes} bytes)"
+                "segment {segment}: discard {records} more records, in {ranges} ranges ({bytes} bytes)"
             ),
             RepairStep::Quarantine { segment, bytes } => format!(
                 "segment {segment}: quarantine it ({bytes} bytes), an earlier segment holds its offsets too"
@@ -115,13 +115,13 @@ impl RepairStep {
     }
 }
 
-pub(super) fn plan(judged: &RecoveryPlan) -> Vec<RepairStep> {
+pub(super) fn plan(planned: &RecoveryPlan) -> Vec<RepairStep> {
     let mut steps = Vec::new();
-    for files in &judged.leftovers {
+    for files in &planned.leftovers {
         steps.push(RepairStep::RemoveEmpty { segment: files.base });
     }
-    for (number, segment) in judged.kept.iter().enumerate() {
-        let lossy = lossy_steps(judged, number);
+    for (number, segment) in planned.kept.iter().enumerate() {
+        let lossy = lossy_steps(planned, number);
         if let State::Unclean { torn_tail, .. } = &segment.state
             && lossy.is_empty()
         {
@@ -134,11 +134,11 @@ pub(super) fn plan(judged: &RecoveryPlan) -> Vec<RepairStep> {
 }
 
 /// The steps for segment `number` that lose data.
-fn lossy_steps(judged: &RecoveryPlan, number: usize) -> Vec<RepairStep> {
-    let segment = &judged.kept[number];
+fn lossy_steps(planned: &RecoveryPlan, number: usize) -> Vec<RepairStep> {
+    let segment = &planned.kept[number];
     let base = segment.base();
     let mut steps = Vec::new();
-    if judged.first_visible[number] > base {
+    if planned.first_visible[number] > base {
         steps.push(RepairStep::Quarantine { segment: base, bytes: segment.store_len });
     }
     if let Some(damage) = segment.damage() {
@@ -152,7 +152,7 @@ fn lossy_steps(judged: &RecoveryPlan, number: usize) -> Vec<RepairStep> {
         let more = RepairStep::GiveUpMore { segment: base, ranges, records, bytes };
         steps.extend((n_ranges > 0).then_some(more));
     }
-    let gap = judged.gap_behind(number);
+    let gap = planned.gap_behind(number);
     steps.extend(gap.map(|offsets| RepairStep::GiveUp { segment: base, offsets, bytes: 0 }));
     steps
 }

@@ -1,5 +1,4 @@
-//! Rewrites a damaged segment: sound records are kept byte for byte, and marks take the place of
-//! lost ones.
+//! Rewrites a damaged segment: intact records are kept byte for byte, and tombstones replace lost ones.
 
 use std::io;
 use std::ops::Range;
@@ -17,7 +16,7 @@ use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{Access, StorageFile, write_full};
 use crate::log::types::{LogError, Offset, Position};
 
-/// The most lost records that get marks, each of which takes about 28 bytes.
+/// The most lost records that get tombstones, each of which takes about 28 bytes.
 const MAX_TOMBSTONES: u64 = 100_000_000;
 
 const WRITE_BLOCK_BYTES: usize = 1 << 20;
@@ -29,10 +28,10 @@ const WRITE_BLOCK_BYTES: usize = 1 << 20;
 /// gets a new name. A newer segment may have that name until it is rewritten itself.
 pub(in crate::log) fn rewrite_damaged(
     dir: &LogDir,
-    judged: &RecoveryPlan,
+    planned: &RecoveryPlan,
     quarantine: &mut Quarantine,
 ) -> Result<(), LogError> {
-    let rewrites = rewrites(judged)?;
+    let rewrites = rewrites(planned)?;
     for rewrite in &rewrites {
         copy_files(dir, rewrite.segment, quarantine)?;
     }
@@ -57,14 +56,14 @@ struct Rewrite<'a> {
     previous: PreviousRecord,
 }
 
-fn rewrites(judged: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
+fn rewrites(planned: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
     let mut rewrites = Vec::new();
     let mut last_timestamp_us = 0;
-    for (number, segment) in judged.kept.iter().enumerate() {
+    for (number, segment) in planned.kept.iter().enumerate() {
         let previous = PreviousRecord { timestamp_us: last_timestamp_us, term: 0 };
         last_timestamp_us = last_timestamp_us.max(segment.last.timestamp_us);
-        let first_visible = judged.first_visible[number];
-        let gap = judged.gap_behind(number);
+        let first_visible = planned.first_visible[number];
+        let gap = planned.gap_behind(number);
         let is_damaged = matches!(segment.state, State::Damaged { .. });
         if !is_damaged && first_visible == segment.base() && gap.is_none() {
             continue;
@@ -112,7 +111,7 @@ fn write_store(
     written.map(drop)
 }
 
-/// Copies the sound records among `offsets`, and writes a mark for each of the others.
+/// Copies the intact records among `offsets`, and writes a tombstone for each of the others.
 fn copy_records(
     segment: &SegmentReport,
     files: Option<&Files>,
@@ -156,7 +155,7 @@ struct StoreWriter {
     previous: PreviousRecord,
 }
 
-/// Timestamp and term of the last record. A mark takes them over, since they may not decrease.
+/// Timestamp and term of the last record. A tombstone inherits them, since they may not decrease.
 #[derive(Clone, Copy, Debug)]
 struct PreviousRecord {
     timestamp_us: u64,
@@ -164,7 +163,7 @@ struct PreviousRecord {
 }
 
 impl StoreWriter {
-    /// Copies a sound frame as it is, unless it lacks a checksum and needs one here.
+    /// Copies an intact frame as it is, unless it lacks a checksum and needs one here.
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let record = frame::decode_with(bytes, true).map_err(|_| io::ErrorKind::InvalidData)?;
         self.previous = PreviousRecord {
@@ -183,7 +182,7 @@ impl StoreWriter {
         self.flush_if_full()
     }
 
-    /// Writes marks for lost records.
+    /// Writes tombstones for lost records.
     fn put_tombstones(&mut self, lost: Range<Offset>) -> io::Result<()> {
         let mut offset = lost.start;
         while offset < lost.end {

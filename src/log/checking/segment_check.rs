@@ -22,7 +22,7 @@ use crate::log::types::{LogError, Offset, Position};
 /// Progress is reported after about this many bytes.
 const PROGRESS_BYTES: u64 = 1 << 20;
 
-/// Everything that a check has learnt about one segment.
+/// The result of checking one segment.
 #[derive(Debug)]
 pub(in crate::log) struct SegmentCheck {
     pub(in crate::log) examined: SegmentReport,
@@ -38,7 +38,7 @@ pub(in crate::log) struct SegmentCheck {
     pub(super) raft_entries: EntryOrder,
 }
 
-/// Numbers of sound records in a segment.
+/// Numbers of intact records in a segment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::log) struct Counts {
     pub(in crate::log) n_records: u64,
@@ -46,7 +46,7 @@ pub(in crate::log) struct Counts {
     pub(in crate::log) n_bytes: u64,
     /// Records without a checksum, from the Go original.
     pub(in crate::log) n_unchecksummed: u64,
-    /// Marks that stand for lost records.
+    /// Tombstones of lost records.
     pub(in crate::log) n_lost: u64,
 }
 
@@ -165,10 +165,8 @@ impl Checker {
         self.last_timestamp_us = Some(time);
     }
 
-    /// Checks the number of records that weren't on the device when this one was written. From one
-    /// record to the next it grows by one at most, and there can't be more than all records before
-    /// this one. After a mark only the latter is checked: the number in the lost record isn't
-    /// known.
+    /// Checks the field `unsynced`. It grows by at most one per record, and can't exceed the number of earlier records.
+    /// After a tombstone only the latter is checked, since the lost record's value is unknown.
     fn check_unsynced(&mut self, record: &RecordRef<'_>) {
         let is_known = |previous: &&PreviousRecord| {
             previous.offset.next() == record.offset && !previous.is_tombstone

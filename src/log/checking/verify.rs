@@ -20,7 +20,7 @@ use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position, T
 pub struct Report {
     /// Number of segments.
     pub segments: u64,
-    /// Number of sound records, including marks for lost ones.
+    /// Number of intact records, including tombstones.
     pub records: u64,
     /// Bytes of their frames.
     pub store_bytes: u64,
@@ -30,7 +30,7 @@ pub struct Report {
     pub next_offset: Offset,
     /// Number of records without a checksum, which the Go original wrote.
     pub unchecksummed: u64,
-    /// Number of marks for records that a repair has given up.
+    /// Number of tombstones: records that a repair has discarded.
     pub lost: u64,
     /// Whether a writer had the log open. Records that it hadn't committed yet weren't checked.
     pub live_writer: bool,
@@ -43,7 +43,7 @@ pub struct Report {
 /// The conclusion from a [`Report`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Nothing is wrong.
+    /// The log is intact.
     Sound,
     /// No record is damaged, but the log needs recovery: by the next open for writing, or a repair.
     NeedsRecovery,
@@ -52,8 +52,7 @@ pub enum Verdict {
 }
 
 impl Report {
-    /// The conclusion from the worst finding. A stray file is a finding, but the log is sound with
-    /// it.
+    /// The verdict of the worst finding. A stray file is a finding, but leaves the log intact.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         let is_stray = |finding: &Finding| finding.kind == FindingKind::StrayFile;
@@ -71,7 +70,7 @@ impl Report {
 /// read since the last call.
 ///
 /// # Errors
-/// `NoSuchLog`, `NotADirectory`, or a failed call. Damage is a finding, not an error.
+/// `NoSuchLog`, `NotADirectory`, or an I/O error. Damage is a finding, not an error.
 pub fn verify(dir: &Path, progress: &(dyn Fn(u64) + Sync)) -> Result<Report, LogError> {
     verify_on(Arc::new(OsFileSystem), dir, progress)
 }
@@ -105,13 +104,13 @@ pub fn verify_on(
         untold += check.n_unlisted;
         examined.push(check.examined);
     }
-    let judged = recover::judge(&dir, examined);
-    findings.extend(judged_findings(&dir, &judged));
+    let planned = recover::make_plan(&dir, examined);
+    findings.extend(planned_findings(&dir, &planned));
     if !live_writer && entries::are_being_removed(&dir)? {
         findings.retain(|finding| !finding.kind.is_damage());
     }
     findings.extend(of_node);
-    let lowest_offset = judged.kept.first().map_or(Offset(0), |first| first.base());
+    let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));
     Ok(Report {
@@ -119,12 +118,12 @@ pub fn verify_on(
         records: sum(|counts| counts.n_records),
         store_bytes: sum(|counts| counts.n_bytes),
         lowest_offset,
-        next_offset: judged.kept.iter().map(|kept| kept.next()).max().unwrap_or(lowest_offset),
+        next_offset: planned.kept.iter().map(|kept| kept.next()).max().unwrap_or(lowest_offset),
         unchecksummed: sum(|counts| counts.n_unchecksummed),
         lost: sum(|counts| counts.n_lost),
         live_writer,
         findings,
-        untold: untold + judged.recovery.damage_untold,
+        untold: untold + planned.recovery.damage_untold,
     })
 }
 
@@ -147,11 +146,11 @@ fn findings_between_segments(dir: &LogDir, checks: &[SegmentCheck]) -> Vec<Findi
 }
 
 /// Findings from looking at all segments together, as opening does.
-fn judged_findings(dir: &LogDir, judged: &RecoveryPlan) -> Vec<Finding> {
-    let recovery = &judged.recovery;
+fn planned_findings(dir: &LogDir, planned: &RecoveryPlan) -> Vec<Finding> {
+    let recovery = &planned.recovery;
     let mut findings: Vec<Finding> = recovery.damage.iter().map(damage).collect();
     findings.extend(recovery.torn_tails.iter().map(|tail| torn_tail(dir, tail)));
-    findings.extend(judged.leftovers.iter().map(|files| Finding {
+    findings.extend(planned.leftovers.iter().map(|files| Finding {
         kind: FindingKind::EmptyLeftover,
         segment: files.base,
         offset: files.base,
@@ -161,7 +160,7 @@ fn judged_findings(dir: &LogDir, judged: &RecoveryPlan) -> Vec<Finding> {
             dir.store_path(files.base).display()
         ),
     }));
-    for segment in &judged.kept {
+    for segment in &planned.kept {
         let State::Unclean { torn_tail: None, .. } = segment.state else { continue };
         let index_path = dir.index_path(segment.base());
         let (kind, what) = if !segment.files.has_index {

@@ -15,8 +15,8 @@ pub(in crate::log) fn of(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }
 
-/// Continues a checksum: `before` is that of the bytes so far, 0 if there are none, and the result
-/// covers `bytes` as well.
+/// Extends a checksum: `before` is that of the bytes so far, 0 if there are none, and the result covers `bytes` as
+/// well.
 pub(in crate::log) fn extend(before: u32, bytes: &[u8]) -> u32 {
     #[cfg(target_arch = "x86_64")]
     if let Some(checksum) = lanes::extend(before, bytes) {
@@ -25,7 +25,7 @@ pub(in crate::log) fn extend(before: u32, bytes: &[u8]) -> u32 {
     extend_portably(before, bytes)
 }
 
-/// [`extend`] for any processor.
+/// [`extend`] for any CPU.
 fn extend_portably(before: u32, bytes: &[u8]) -> u32 {
     let mut digest = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, u64::from(!before));
     digest.update(bytes);

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::frame::{self, HEAD_BYTES, PREFIX_BYTES};
 
-/// Limits of a search for sound frames: the bytes that are searched, and the positions that only
-/// look like the start of one.
+/// Limits of a search for intact frames: the bytes that are searched, and the positions that only look like the start
+/// of one.
 const MAX_SEARCHED_BYTES: usize = 16 << 10;
 const MAX_FALSE_STARTS: usize = 4;
 
@@ -19,8 +19,8 @@ pub(in crate::log) fn find_head(block: &[u8]) -> Option<usize> {
     found.map(|at| skipped + at)
 }
 
-/// The first run of consecutive frames in `block` whose checksums hold. Empty if the search gives
-/// up. The frames may lie in the value of a longer frame.
+/// The first run of consecutive frames in `block` whose checksums hold. Empty if the search hits its limits. The frames
+/// may lie in the value of a longer frame.
 pub(in crate::log) fn intact_run(block: &[u8]) -> Range<usize> {
     let searched = &block[..block.len().min(MAX_SEARCHED_BYTES)];
     let mut start = 0;

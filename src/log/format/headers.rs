@@ -22,8 +22,9 @@ pub struct Header {
 /// a list.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Headers<'a> {
-    /// Header fields with their tags, which [`check`] has found valid, and the fields of the batch after them. Those are
-    /// here because the fields of a `RecordRef` are public: programs may name all of them, so it can't get another one.
+    /// Header fields with their tags, which [`check`] has found valid, and the fields of the batch after them. Those
+    /// are here because the fields of a `RecordRef` are public: programs may name all of them, so it can't get another
+    /// one.
     encoded: &'a [u8],
     /// Headers that follow the encoded ones.
     listed: &'a [Header],

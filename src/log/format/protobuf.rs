@@ -4,7 +4,7 @@
 
 use crate::log::types::CorruptReason;
 
-/// Why a record with an unknown field is refused. If its checksum is right, [`CorruptReason::Newer`] takes its place.
+/// Why a record with an unknown field is rejected. If its checksum is right, [`CorruptReason::Newer`] takes its place.
 pub(in crate::log) const UNKNOWN_FIELD: CorruptReason = CorruptReason::Malformed("unknown field");
 
 /// Length of a field with `len` bytes: tag, length and content.
@@ -19,10 +19,9 @@ pub(in crate::log) fn varint_len(number: u64) -> usize {
     (significant_bits * 9 + 64) / 64
 }
 
-/// The most bytes that one call copies. For more, glibc uses the processor's string instruction. On
-/// AMD's Zen 3 and 4 that is up to twenty times slower if the target lies a few bytes further into
-/// its page than the source, as it does here, after a length prefix and a tag. See
-/// <https://lunnova.dev/articles/ryzen-slow-short-rep-mov/>.
+/// The most bytes that one `memcpy` copies. For more, glibc uses `rep movsb`. On AMD's Zen 3 and 4 that is many times
+/// slower if the target lies a few bytes further into its page than the source, as it does here, after a length prefix
+/// and a tag. See <https://lunnova.dev/articles/ryzen-slow-short-rep-mov/>.
 const COPY_BYTES: usize = 2048;
 
 #[inline(never)]
@@ -105,8 +104,9 @@ impl<'a> FieldWriter<'a> {
         }
     }
 
-    /// [`FieldWriter::number`] for a field that only records of a cluster have, the same in all of a batch. Only the check
-    /// for 0 is inlined. The encoding is a call, or the compiler would do it before the loop over the records even for 0.
+    /// [`FieldWriter::number`] for a field that only records of a cluster have, the same in all of a batch. Only the
+    /// check for 0 is inlined. The encoding is a call, or the compiler would do it before the loop over the records
+    /// even for 0.
     #[inline(always)]
     pub(in crate::log) fn number_of_cluster(&mut self, tag: u8, number: u64) {
         if number != 0 {
@@ -195,9 +195,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Decodes a varint. There is a branch for each length, since a field mostly has the same
-    /// length from record to record: the processor predicts the branch, and decodes the next field
-    /// before it has finished this one.
+    /// Decodes a varint. There is a branch for each length, since a field mostly has the same length from record to
+    /// record: the CPU predicts the branch, and decodes the next field before it has finished this one.
     #[inline(always)]
     pub(in crate::log) fn varint(&mut self) -> Result<u64, CorruptReason> {
         let (number, n_bytes) = match *self.rest {

@@ -7,10 +7,10 @@ use crate::log::types::{Offset, Position};
 /// The record type of ordinary data. The Go original's Raft log uses others.
 pub const TYPE_DATA: u32 = 0;
 
-/// The type of the marks that `repair` writes in place of lost records, so that offsets stay dense.
+/// The type of the tombstones that `repair` writes in place of lost records, so that offsets stay dense.
 ///
-/// A mark has no value. Reading it by offset returns
-/// [`LogError::Lost`](crate::log::LogError::Lost), and a scan skips it.
+/// A tombstone has no value. Reading it by offset returns [`LogError::Lost`](crate::log::LogError::Lost), and a scan
+/// skips it.
 pub const TYPE_LOST: u32 = 0x4C4F_5354;
 
 /// A record to be appended. Its bytes are borrowed: the log copies them once, into its write
@@ -54,7 +54,7 @@ pub struct Record {
     pub value: Vec<u8>,
     /// Its offset.
     pub offset: Offset,
-    /// The Raft term under which it was appended; 0 in a stand-alone log.
+    /// The Raft term under which it was appended; 0 in a standalone log.
     pub term: u64,
     /// [`TYPE_DATA`], or a type that a consensus layer has chosen.
     pub record_type: u32,
@@ -74,7 +74,7 @@ pub struct RecordRef<'a> {
     pub value: &'a [u8],
     /// Its offset.
     pub offset: Offset,
-    /// The Raft term under which it was appended; 0 in a stand-alone log.
+    /// The Raft term under which it was appended; 0 in a standalone log.
     pub term: u64,
     /// [`TYPE_DATA`], [`TYPE_LOST`], or a type that a consensus layer has chosen.
     pub record_type: u32,
@@ -85,8 +85,7 @@ pub struct RecordRef<'a> {
     pub key: Option<&'a [u8]>,
     /// The headers, still encoded.
     pub headers: Headers<'a>,
-    /// The number of records right before this one that weren't known to be on the device when this
-    /// one was written.
+    /// The number of records right before this one that weren't known to be durable when this one was written.
     pub unsynced: u32,
     /// The CRC-32C of the frame; `None` for records of the Go original, which has no checksums.
     pub checksum: Option<u32>,

@@ -11,8 +11,8 @@ use crate::log::reading::time_search::offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
 use crate::log::types::{LogError, Offset};
 
-/// A log of which only committed records are visible. None of them is ever undone, while a consensus layer may still undo
-/// the newest records of a [`Log`].
+/// A view of a log's committed records. They are never rolled back, whereas a consensus layer may still truncate the
+/// tail of a [`Log`].
 ///
 /// Cheap to clone. It may outlive its [`Log`].
 ///
@@ -44,7 +44,7 @@ impl CommittedLog {
         Scan::new(&self.view, from)
     }
 
-    /// The first offset that is still kept.
+    /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
         self.view.lowest()
@@ -84,8 +84,8 @@ impl CommittedLog {
         offset_at_time(&self.view, timestamp_us)
     }
 
-    /// Blocks until the record at `offset` is committed, and returns `true`. Returns `false` if the timeout ends or the log
-    /// is closed first.
+    /// Blocks until the record at `offset` is committed, and returns `true`. Returns `false` if the timeout ends or the
+    /// log is closed first.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
         self.tailing_readers.wait(timeout, || self.view.next() > offset)
     }

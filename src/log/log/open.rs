@@ -28,13 +28,12 @@ const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;
 impl Log {
     /// Opens the log in `dir` and recovers it. Creates the directory if it's missing.
     ///
-    /// A damaged log opens for reading only: appends are refused, and [`Log::refusal`] and
-    /// [`Log::recovery`] describe the damage.
+    /// A damaged log opens for reading only: appends are rejected, and [`Log::refusal`] and [`Log::recovery`] describe
+    /// the damage.
     ///
     /// # Errors
-    /// `InUse` if another writer has the log open, `ClusterMember` if only a server of a cluster may
-    /// write to it, `NotADirectory`, `Config`, or a failed call; `Damaged` only if no segment has a
-    /// store.
+    /// `InUse` if another writer has the log open, `ClusterMember` if only a cluster node may write to it,
+    /// `NotADirectory`, `Config`, or an I/O error; `Damaged` only if no segment has a store.
     pub fn open(dir: &Path, config: LogConfig) -> Result<Log, LogError> {
         Log::open_on(Arc::new(OsFileSystem), dir, config)
     }
@@ -50,10 +49,10 @@ impl Log {
     ) -> Result<Log, LogError> {
         config.validate()?;
         let dir = LogDir::open_or_create(fs, dir)?;
-        RaftDir::refuse_member(&dir)?;
+        RaftDir::reject_member(&dir)?;
         let lock = WriterLock::take(&dir)?;
-        // Again, since a member may have been created while this waited for the lock.
-        RaftDir::refuse_member(&dir)?;
+        // Again, since a node may have been created while this waited for the lock.
+        RaftDir::reject_member(&dir)?;
         Log::recover(dir, lock, config, Role::Standalone)
     }
 
@@ -90,7 +89,7 @@ impl Log {
             writer.latch(damaged);
             lock.share(&dir)?;
         } else if ends_in_part_of_batch {
-            // The rest of the batch was undone. The next append must not look like it.
+            // The rest of the batch was truncated. The next append must not look like its continuation.
             writer.roll()?;
         }
         let group_commit = Arc::new(GroupCommit::new(writer, config.max_waiting_bytes));
@@ -138,7 +137,7 @@ fn recover_all(dir: &LogDir, config: &LogConfig) -> Result<RecoveryPlan, LogErro
         Ok(report)
     };
     let examined: Result<Vec<_>, LogError> = (0..).zip(segments).map(examine).collect();
-    let mut plan = recover::judge(dir, examined?);
+    let mut plan = recover::make_plan(dir, examined?);
     if plan.recovery.damage.is_empty() {
         recover::apply(dir, &mut plan)?;
         sync_names(dir, config, &plan)?;
@@ -159,8 +158,8 @@ fn sync_names(dir: &LogDir, config: &LogConfig, plan: &RecoveryPlan) -> Result<(
     if plan.kept.iter().all(is_empty) {
         dir.sync_parent()?;
     }
-    // The last writer may have ended after it had removed a segment to undo its records, and before it synced that. After
-    // a power cut the segment would be back, behind a gap.
+    // The last writer may have stopped between removing a segment in a tail truncation and syncing the directory. After
+    // a power cut the segment would reappear, behind a gap.
     let may_be_truncated = config.commit == CommitPolicy::Explicit;
     if may_be_truncated || plan.kept.last().is_none_or(is_empty) || !plan.recovery.is_clean() {
         dir.sync()?;

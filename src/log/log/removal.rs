@@ -50,9 +50,8 @@ impl Log {
         drop(previous);
     }
 
-    /// Removes the files of the oldest segments, up to [`MAX_REMOVED_TOGETHER`], and counts them in
-    /// `n_removed`. A segment leaves the list only once its files are gone, so that the next call
-    /// tries again if they can't be removed.
+    /// Removes the files of the oldest segments, up to [`MAX_REMOVED_TOGETHER`], and counts them in `n_removed`. A
+    /// segment leaves the list only once its files are gone, so that the next call retries if they can't be removed.
     fn remove_oldest(
         &self,
         offset: Offset,

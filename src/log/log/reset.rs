@@ -6,8 +6,8 @@ use crate::log::log::Log;
 use crate::log::types::{LogError, Offset};
 
 impl Log {
-    /// Removes all records, and lets the log continue at `offset`. A crash may leave the older segments. The caller has to
-    /// have noted on the device that all of them have to go.
+    /// Removes all records, and lets the log continue at `offset`. A crash may leave the older segments, so the caller
+    /// must have recorded the wipe durably first.
     pub(in crate::log) fn reset_to(&self, offset: Offset) -> Result<(), LogError> {
         let mut lock = self.removing.lock().unwrap_or_else(PoisonError::into_inner);
         let mut writer = self.group_commit.writer();
@@ -15,8 +15,8 @@ impl Log {
             return Err(rejection);
         }
         let committing = self.committing.lock().unwrap_or_else(PoisonError::into_inner);
-        // Until the segments are gone, users see an empty log that begins there: the records before it were removed, and none is
-        // still to come.
+        // Until the segments are gone, users see an empty log that begins there: the records before it were removed,
+        // and none is still to come.
         self.committed.raise_log_start(offset);
         self.committed.truncate(offset);
         self.view.truncate(self.view.lowest());

@@ -1,4 +1,4 @@
-//! Wakes threads that wait for new records.
+//! Wakes tailing readers: threads that wait for new records.
 
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;

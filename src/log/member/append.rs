@@ -14,21 +14,21 @@ use crate::log::writing::writer::{Appended, Writer};
 #[derive(Default)]
 struct Batches {
     appended: Vec<(EntryId, Appended)>,
-    /// Why the next batch was refused.
+    /// Why the next batch was rejected.
     rejection: Option<LogError>,
 }
 
 impl MemberLog {
-    /// Appends entries, and returns what became of each. They can be read at once, but only [`MemberLog::sync`] brings them
-    /// to the device.
+    /// Appends entries, and returns the result of each. They can be read at once, but are durable only after
+    /// [`MemberLog::sync`].
     ///
     /// # Errors
     /// - `EntryRefused`: it doesn't follow the last entry, or isn't a whole batch; `RecordTooLarge`, `BatchTooLarge`,
     ///   `ReservedType`, `EmptyBatch`. Those before it were appended.
-    /// - Why the log takes no entries, or a failed call. Then it takes none until it's opened again, or resumed.
+    /// - Why the log rejects entries, or an I/O error. Then it rejects entries until it's opened again, or resumed.
     pub fn append(&self, entries: &[Entry<'_>]) -> Result<Vec<Stored>, LogError> {
         let mut files = self.files();
-        // There may be room for a control entry, though none for records. Batches are checked later.
+        // A control entry may fit on a disk that is too full for records. Batches are checked later.
         files.check_controls(&self.log)?;
         self.check_order(entries)?;
         let mut stored = Vec::with_capacity(entries.len());
@@ -79,8 +79,8 @@ impl MemberLog {
         Ok(())
     }
 
-    /// Writes control entries. First brings all earlier records to the device, and removes what is left of refused batches:
-    /// those may have the same indexes.
+    /// Writes control entries. First syncs all earlier records, and discards what is left of rejected batches: those
+    /// may have the same indexes.
     fn append_controls(
         &self,
         files: &mut RaftFiles,
@@ -98,7 +98,7 @@ impl MemberLog {
         Ok(())
     }
 
-    /// Writes the batches at the start of `entries` with one call, up to the first one that is refused.
+    /// Writes the batches at the start of `entries` with one call, up to the first one that is rejected.
     fn append_batches(&self, entries: &[Entry<'_>]) -> Result<Batches, LogError> {
         let mut batches = Batches::default();
         let mut writer = self.log.writer();
@@ -114,7 +114,7 @@ impl MemberLog {
         }
         let written = writer.write_staged();
         drop(writer);
-        // A failed commit may have been preceded by one that filled a segment.
+        // Before a write failed, an earlier one may have filled a segment.
         let next_offset = self.log.next_offset();
         let mut index = self.index();
         for &(id, Appended { first_offset, last_offset, .. }) in &batches.appended {

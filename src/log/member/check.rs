@@ -1,8 +1,8 @@
-//! Checks, when a member's log is opened, that no entry is missing.
+//! Checks, when a node's log is opened, that no entry is missing.
 //!
-//! Records are dense, which the segments ensure. What could be missing is a control entry, or the records next to one. So
-//! what lies on both sides of each control entry has to continue its index. Among the newest records, which a crash may have
-//! hurt, every batch is checked.
+//! Records are dense, which the segments ensure. What could be missing is a control entry, or the records next to one.
+//! So what lies on both sides of each control entry has to continue its index. Among the newest records, which a crash
+//! may have damaged, every batch is checked.
 
 use super::MemberLog;
 use super::read::entry_id;
@@ -11,11 +11,11 @@ use crate::log::raft::ControlLog;
 use crate::log::reading::scan::Scan;
 use crate::log::types::{EntryId, LogError, Offset};
 
-/// How many bytes of the newest records are read: more than can have been on their way to the device.
+/// How many bytes of the newest records are read: more than can have been in flight at a crash.
 const MAX_CHECKED_BYTES: u64 = 64 << 20;
 
 impl MemberLog {
-    /// Checks the whole log, except batches that were on the device long before the crash.
+    /// Checks the whole log, except batches that were durable long before the crash.
     pub(super) fn check_entries(&self, controls: &ControlLog) -> Result<(), LogError> {
         let (start, end) = (controls.snapshot().next_offset, self.log.next_offset());
         if self.log.lowest_offset() > start || end < start {
@@ -26,7 +26,7 @@ impl MemberLog {
             let (id, offset) = (control.id, control.next_offset);
             let before = self.adjacent(controls, id.index.checked_sub(1), offset.0.checked_sub(1));
             let after = self.adjacent(controls, id.index.checked_add(1), Some(offset.0));
-            // A record that has rotted is no missing entry: other servers have copies.
+            // A record with bit rot is not a missing entry: other nodes have copies.
             let follows = match before {
                 Err(LogError::Corrupt(_)) => true,
                 before => before?.map_or(id.index == 0, |before| {
@@ -46,8 +46,8 @@ impl MemberLog {
         self.check_newest(controls, end)
     }
 
-    /// The entry next to a control entry: another one with this index, or the batch of the record at this offset. `None` if
-    /// there is neither.
+    /// The entry next to a control entry: another one with this index, or the batch of the record at this offset.
+    /// `None` if there is neither.
     fn adjacent(
         &self,
         controls: &ControlLog,

@@ -7,7 +7,7 @@ use crate::log::types::{EntryId, Offset};
 /// An entry to be appended.
 #[derive(Clone, Debug)]
 pub struct Entry<'a> {
-    /// Its name. The index is one more than that of the entry before it.
+    /// Its ID. The index is one more than that of the entry before it.
     pub id: EntryId,
     /// What it holds.
     pub payload: Payload<'a>,
@@ -17,21 +17,23 @@ pub struct Entry<'a> {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Payload<'a> {
-    /// No records, but something that all members have to know.
+    /// A control entry, which holds no records.
     Control(Control),
-    /// A batch that was given to the leader. The log gives its records their offsets, and timestamps to those without one.
+    /// A batch that was given to the leader. The log gives its records their offsets, and timestamps to those without
+    /// one.
     Batch {
         /// The records, at least one.
         records: &'a [NewRecord<'a>],
-        /// The offset that the first record has to get. If it gets another one, the log stores a [`Control::Void`] instead.
+        /// The offset that the first record has to get. If it gets another one, the log stores a [`Control::Void`]
+        /// instead.
         expected_offset: Option<Offset>,
     },
-    /// A batch that another server has sent: its frames, as [`StoredPayload::Frames`] has them. The records keep offsets,
-    /// timestamps and types, whatever this server's limits are.
+    /// A batch replicated from the leader: its frames, as [`StoredPayload::Frames`] has them. The records keep offsets,
+    /// timestamps and types, whatever this node's limits are.
     Frames(&'a [u8]),
 }
 
-/// What became of an entry that was appended.
+/// The result of appending an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stored {
@@ -44,7 +46,7 @@ pub enum Stored {
         /// The offset after the last record.
         next: Offset,
     },
-    /// The batch was refused, and a [`Control::Void`] took its place: it expected another offset.
+    /// The batch was rejected, and a [`Control::Void`] took its place: it expected another offset.
     Void {
         /// The offset that the batch expected.
         expected: Offset,
@@ -56,7 +58,7 @@ pub enum Stored {
 /// An entry that was read from the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredEntry {
-    /// Its name.
+    /// Its ID.
     pub id: EntryId,
     /// What it holds.
     pub payload: StoredPayload,
@@ -72,7 +74,7 @@ pub enum StoredPayload {
     Frames(Vec<u8>),
 }
 
-/// The newest records of a log, which another member lacks.
+/// Replication lag: the newest records of a log, which a follower lacks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lag {
     /// The number of records, committed or not.
@@ -84,7 +86,7 @@ pub struct Lag {
 }
 
 impl StoredEntry {
-    /// The entry as another server appends it.
+    /// The entry as another node appends it.
     #[must_use]
     pub fn as_received(&self) -> Entry<'_> {
         let payload = match &self.payload {

@@ -1,6 +1,6 @@
-//! Where the entries of a member's log are: what is known without reading a record.
+//! An in-memory index of a node's Raft entries, which locates them without reading a record.
 //!
-//! Control entries are in memory, since there are few. Of the batches the newest ones are; older ones are found by the Raft
+//! It holds all control entries, since there are few, and the newest batches. Older batches are found by the Raft
 //! indexes in their frames.
 
 use std::collections::VecDeque;
@@ -8,10 +8,10 @@ use std::collections::VecDeque;
 use crate::log::raft::{Boundary, ControlEntry, ControlLog};
 use crate::log::types::{EntryId, Offset};
 
-/// How many batches are remembered. Followers that keep up ask for these.
+/// How many batches are cached. Followers that keep up ask for these.
 const MAX_RECENT: usize = 16 << 10;
 
-/// The entries of a member's log, from its boundary to the newest one.
+/// The entries of a node's log, from its snapshot to the newest one.
 #[derive(Debug)]
 pub(super) struct EntryIndex {
     pub(super) controls: ControlLog,
@@ -20,9 +20,9 @@ pub(super) struct EntryIndex {
     pub(super) last: Option<EntryId>,
     /// The offset after the records of the last entry. The log itself may hold those of the next one already.
     pub(super) next_offset: Offset,
-    /// The newest entry that is committed, as far as this member knows.
+    /// The newest entry that is committed, as far as this node knows.
     pub(super) committed: Option<EntryId>,
-    /// How many times entries were undone, or the log has begun later. What was found before the last time may be gone.
+    /// Counts tail truncations and snapshot installations. A lookup from before the last one may be stale.
     pub(super) n_removals: u64,
 }
 
@@ -36,7 +36,7 @@ pub(super) struct Batch {
 /// Where an entry is, as far as the index knows.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Location {
-    /// The entry's name, and the offset that the next record had when it was appended.
+    /// The entry's ID, and the offset that the next record had when it was appended.
     Exact(EntryId, Offset),
     /// Somewhere before this offset: a batch that is older than those the index remembers.
     Before(Offset),
@@ -58,7 +58,7 @@ impl EntryIndex {
         self.last.map_or(0, |last| last.index + 1)
     }
 
-    /// The first index after the boundary.
+    /// The first index after the snapshot.
     pub(super) fn first_index(&self) -> u64 {
         self.snapshot().last.map_or(0, |last| last.index + 1)
     }
@@ -75,7 +75,7 @@ impl EntryIndex {
         self.controls.entries().get(&index)
     }
 
-    /// Finds an entry that lies after the boundary and isn't newer than the last one.
+    /// Finds an entry that lies after the snapshot and isn't newer than the last one.
     pub(super) fn find(&self, index: u64) -> Location {
         if let Some(entry) = self.control(index) {
             return Location::Exact(entry.id, entry.next_offset);
@@ -88,7 +88,7 @@ impl EntryIndex {
         }
     }
 
-    /// The name of a batch whose record can't be read. A leader begins its term with a control entry, so the last one
+    /// The ID of a batch whose record can't be read. A leader begins its term with a control entry, so the last one
     /// before the batch has the same term.
     pub(super) fn id_without_record(&self, index: u64) -> Option<EntryId> {
         let control = self.controls.entries().range(..index).next_back().map(|(_, entry)| entry.id);
@@ -96,7 +96,7 @@ impl EntryIndex {
         Some(EntryId { index, term: before.term })
     }
 
-    /// Takes over what the journal says once it has announced that entries are removed. To be called before any record is.
+    /// Adopts the journal's state once it has recorded a removal. Must be called before any record is removed.
     pub(super) fn begin_removal(&mut self, controls: ControlLog) {
         self.controls = controls;
         self.n_removals += 1;
@@ -110,7 +110,7 @@ impl EntryIndex {
         (self.last, self.next_offset) = (last, next_offset);
     }
 
-    /// Forgets all entries: the log begins again after `boundary`.
+    /// Forgets all entries: the log begins again after the snapshot.
     pub(super) fn reset(&mut self) {
         self.recent.clear();
         (self.last, self.next_offset) = (self.snapshot().last, self.snapshot().next_offset);

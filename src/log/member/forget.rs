@@ -1,4 +1,4 @@
-//! Undoes the promise to belong to a cluster.
+//! Detaches a node that has no entries from its cluster.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use crate::log::system::fs::OsFileSystem;
 use crate::log::types::LogError;
 
 impl MemberLog {
-    /// Makes the directory of a member without entries one that belongs to no cluster. Returns `false`, and changes nothing,
-    /// if there are entries: the cluster has begun.
+    /// Turns the directory of a node without entries into one that belongs to no cluster. Returns `false`, and changes
+    /// nothing, if there are entries: the cluster has been bootstrapped.
     ///
     /// # Errors
-    /// Those of [`MemberLog::summary`], or a failed call.
+    /// Those of [`MemberLog::summary`], or an I/O error.
     pub fn forget(dir: &Path) -> Result<bool, LogError> {
         let (dir, _lock) = lock_member(Arc::new(OsFileSystem), dir)?;
         if summary(&dir)?.last.is_some() {

@@ -1,4 +1,4 @@
-//! Makes a member the only one of a new cluster, with the log that it has.
+//! Forces a new cluster: makes a node its only member, with the log that it has.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,14 +10,15 @@ use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::types::{EntryId, LogConfig, LogError};
 
 impl MemberLog {
-    /// Makes the server whose log is in `dir` the only member of a new cluster: `node` of `cluster`. All of its entries are
-    /// kept and committed, whether the old cluster had agreed on them or not. `members` names it alone, as a consensus layer
-    /// encodes that.
+    /// Forces a new cluster: makes the node in `dir` its only member, with the IDs `node` and `cluster`. All of its
+    /// entries are kept and committed, whether or not the old cluster had committed them. `members` is the encoded
+    /// membership that names only this node.
     ///
-    /// A crash leaves the old member, or the new one. If an earlier call was interrupted, this one only finishes that.
+    /// A crash leaves the old node, or the new one. If an earlier call was interrupted, this one only finishes that.
     ///
     /// # Errors
-    /// Those of [`MemberLog::open`]. Why the log takes no entries, as [`MemberLog::refusal`] says; then nothing was changed.
+    /// Those of [`MemberLog::open`]. Why the log rejects entries, as [`MemberLog::refusal`] says; then nothing was
+    /// changed.
     pub fn start_afresh(
         dir: &Path,
         config: LogConfig,
@@ -52,7 +53,7 @@ impl MemberLog {
         Ok(member)
     }
 
-    /// Changes this member to what `fresh-start` says, if there is such a file. Each step may have been done before.
+    /// Changes this node to what `fresh-start` says, if there is such a file. Each step may have been done before.
     pub(super) fn finish_fresh_start(&mut self) -> Result<(), LogError> {
         let raft = self.files().dir.clone();
         let Some(FreshStart { node, cluster, members }) = FreshStart::load(&raft)? else {

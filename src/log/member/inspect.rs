@@ -1,4 +1,4 @@
-//! Looks at the directory of a member without changing it.
+//! Inspects a node's directory without changing it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::log::system::fs::OsFileSystem;
 use crate::log::types::{LogError, Offset};
 
 impl MemberLog {
-    /// Whose log is in `dir`; `None` if it belongs to no cluster. The member may be running.
+    /// The identity and membership of the node in `dir`; `None` if it belongs to no cluster. The node may be running.
     ///
     /// # Errors
-    /// `MemberDamaged`; `NodeDamaged`, if a node has lost its folder `raft`; or a failed call.
+    /// `MemberDamaged`; `NodeDamaged`, if a node has lost its folder `raft`; or an I/O error.
     pub fn seat(dir: &Path) -> Result<Option<Seat>, LogError> {
         let dir = match LogDir::open(Arc::new(OsFileSystem), dir) {
             Err(LogError::NoSuchLog { .. }) => return Ok(None),
@@ -34,7 +34,7 @@ impl MemberLog {
     /// What the log in `dir` holds. Changes nothing.
     ///
     /// # Errors
-    /// `NotAMember`; `InUse`, if the member is running; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or a failed call.
+    /// `NotAMember`; `InUse`, if the node is running; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or an I/O error.
     pub fn summary(dir: &Path) -> Result<Summary, LogError> {
         let (dir, _lock) = lock_member(Arc::new(OsFileSystem), dir)?;
         summary(&dir)
@@ -65,7 +65,7 @@ fn seat(raft: &RaftDir, controls: &ControlLog) -> Result<Seat, LogError> {
     Ok(Seat { identity, members })
 }
 
-/// Looks at a directory that is locked.
+/// Inspects a directory whose lock the caller holds.
 pub(super) fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     let raft = RaftDir::of(dir);
     losses::check(dir)?;
@@ -90,7 +90,7 @@ pub(super) fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     Ok(Summary { seat, last, lowest_offset, next_offset })
 }
 
-/// The offset after the last record that isn't being undone: those of the entries after `after` are.
+/// The offset after the last record that survives the pending truncation of the entries after `after`.
 fn end_of(view: &View, start: Offset, after: Option<u64>) -> Result<Offset, LogError> {
     let (mut from, mut to) = (start, view.next().max(start));
     while from < to {

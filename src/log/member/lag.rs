@@ -1,11 +1,11 @@
-//! How much of a member's log another member still lacks.
+//! Replication lag: how much of this log a follower still lacks.
 
 use super::MemberLog;
 use super::entry::Lag;
 use crate::log::types::{LogError, Offset};
 
 impl MemberLog {
-    /// What a member lacks that has all records below `offset`.
+    /// The lag of a follower that has all records below `offset`.
     ///
     /// # Errors
     /// A failed read.

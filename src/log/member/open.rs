@@ -1,4 +1,4 @@
-//! Makes and opens the log of a cluster's member. Opening finishes what a crash has interrupted.
+//! Creates and opens the log of a cluster node. Opening finishes what a crash has interrupted.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -18,17 +18,17 @@ use crate::log::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, Sync
 use crate::log::writing::writer::Role;
 
 impl MemberLog {
-    /// Whether `dir` belongs to a server of a cluster.
+    /// Whether `dir` belongs to a cluster node.
     ///
     /// # Errors
-    /// `NoSuchLog`, `NotADirectory`, or a failed call.
+    /// `NoSuchLog`, `NotADirectory`, or an I/O error.
     pub fn exists_in(dir: &Path) -> Result<bool, LogError> {
         let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
         RaftDir::of(&dir).is_member()
     }
 
-    /// Makes `dir` the directory of a new server: `node` of `cluster`. It has to be empty. The log begins after `boundary`,
-    /// which is `Boundary::default()` in a new cluster.
+    /// Creates a new node, `node` of `cluster`, in `dir`, which has to be empty. The log begins after `snapshot`, which
+    /// is `Boundary::default()` in a new cluster.
     ///
     /// # Errors
     /// `HasRecords`, `ClusterMember`: the directory is in use for something else. Those of [`Log::open`].
@@ -66,18 +66,18 @@ impl MemberLog {
         FreshStart::remove(&raft)?;
         Vote::save(None, &raft)?;
         Journal::create(&raft, snapshot.clone())?;
-        // The last file, since a directory with it belongs to a member.
+        // The last file, since a directory with it belongs to a node.
         Identity { node, cluster, n_starts: 0 }.save(&raft)?;
         MemberLog::recover(dir, lock, config)
     }
 
-    /// Opens the log of a member, and recovers it. The policies of `config` don't matter: a member always syncs what it
+    /// Opens the log of a node, and recovers it. The policies of `config` don't matter: a node always syncs what it
     /// acknowledges, and the cluster decides what is committed.
     ///
-    /// If there is damage, entries can be read, but [`MemberLog::refusal`] says why no others are taken.
+    /// If there is damage, entries can be read, but [`MemberLog::refusal`] says why new ones are rejected.
     ///
     /// # Errors
-    /// `NotAMember`; `MemberDamaged`, if it can't be said what this server has promised; `NodeDamaged`, if it has lost
+    /// `NotAMember`; `MemberDamaged`, if the node's persistent Raft state is unreadable; `NodeDamaged`, if it has lost
     /// something that it had acknowledged: then nothing was changed. Those of [`Log::open`].
     pub fn open(dir: &Path, config: LogConfig) -> Result<MemberLog, LogError> {
         MemberLog::open_on(Arc::new(OsFileSystem), dir, config)
@@ -103,8 +103,7 @@ impl MemberLog {
         config: LogConfig,
     ) -> Result<MemberLog, LogError> {
         let raft = RaftDir::of(&dir);
-        // The last attempt to replace a file may have failed in between: it has the new name here, but maybe not on the
-        // device.
+        // The last replacement of a file may have failed halfway: the rename is visible, but maybe not durable.
         raft.sync()?;
         // Before recovery, which would take what is left of an acknowledged batch for a torn tail.
         losses::check(&dir)?;
@@ -148,8 +147,8 @@ impl MemberLog {
         Ok(member)
     }
 
-    /// Finishes what was being removed, and checks that no entry is missing. Changes nothing in a damaged log, of which the
-    /// rest can be read.
+    /// Finishes what was being removed, and checks that no entry is missing. Changes nothing in a damaged log, of which
+    /// the rest can be read.
     fn finish_recovery(&self) -> Result<(), LogError> {
         let mut files = self.files();
         let is_damaged = self.log.refusal().is_some();
@@ -177,7 +176,7 @@ impl MemberLog {
         self.commit_saved()
     }
 
-    /// The offset after the last record that isn't being undone.
+    /// The offset after the last record that survives a pending truncation.
     fn end_of_entries(&self, controls: &ControlLog) -> Result<Offset, LogError> {
         let next_offset = self.log.next_offset();
         match controls.pending() {
@@ -189,7 +188,7 @@ impl MemberLog {
         }
     }
 
-    /// The entry of the last record before `end`, if it lies after the boundary.
+    /// The entry of the last record before `end`, if it lies after the snapshot.
     fn last_batch(&self, end: Offset) -> Result<Option<EntryId>, LogError> {
         if end <= self.boundary().next_offset.max(self.log.lowest_offset()) {
             return Ok(None);
@@ -197,21 +196,21 @@ impl MemberLog {
         self.entry_of(Offset(end.0 - 1)).map(Some)
     }
 
-    /// Shows users what was committed when that was saved last, as far as the log still has it.
+    /// Restores the commit index that was saved last, as far as the log still has those entries.
     fn commit_saved(&self) -> Result<(), LogError> {
         let snapshot = self.boundary();
         let saved = CommittedFile::load(&RaftDir::of(self.log.dir()))?.unwrap_or_default();
         self.log.commit(snapshot.next_offset.max(saved.next_offset));
         self.log.raise_log_start(snapshot.floor);
         match saved.next_index.checked_sub(1).map_or(Ok(()), |index| self.commit(index)) {
-            // Nobody knows which entry was the last committed one, but users see its records.
+            // The last committed entry is unknown, but users see its records.
             Err(LogError::Corrupt(_)) => Ok(()),
             committed => committed,
         }
     }
 }
 
-/// Locks the directory of a member that isn't running.
+/// Locks the directory of a node that isn't running.
 pub(super) fn lock_member(
     fs: Arc<dyn FileSystem>,
     dir: &Path,
@@ -237,14 +236,12 @@ fn newest(controls: &ControlLog, batch: Option<EntryId>) -> Option<EntryId> {
         .max_by_key(|id| id.index)
 }
 
-/// Removes what a crash has left of an earlier attempt to make a log. Refuses a directory with records.
+/// Removes what a crash has left of an earlier attempt to make a log. Rejects a directory with records.
 fn remove_empty_segments(dir: &LogDir) -> Result<(), LogError> {
     for segment in dir.list()?.segments {
         let path = dir.store_path(segment.base);
         let size = match segment.has_store {
-            true => {
-                dir.fs.identify(&path).map_err(|error| LogError::io("look at", &path, error))?.1
-            }
+            true => dir.fs.identify(&path).map_err(|error| LogError::io("stat", &path, error))?.1,
             false => 0,
         };
         if size > 0 {

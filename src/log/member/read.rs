@@ -12,8 +12,8 @@ use crate::log::reading::scan::Scan;
 use crate::log::types::{EntryId, LogError, Offset};
 
 impl MemberLog {
-    /// Calls `find`, which looks entries up in several steps. Repeats it if entries were removed meanwhile, since it may
-    /// have found some of those and some that took their place.
+    /// Calls `find`, which looks entries up in several steps. Repeats it if entries were removed meanwhile, since it
+    /// may have found some of those and some that took their place.
     pub(super) fn consistently<T>(&self, find: impl Fn() -> T) -> T {
         loop {
             let n_removals = self.index().n_removals;
@@ -24,15 +24,16 @@ impl MemberLog {
         }
     }
 
-    /// Whether the entry with this index, and all after it, can be named and committed without a read from the device.
+    /// Whether the entry with this index and all later ones are cached, so that looking up their IDs and committing
+    /// them needs no disk read.
     #[must_use]
     pub fn remembers(&self, index: u64) -> bool {
         let entries = self.index();
         index < entries.next_index() && matches!(entries.find(index), Location::Exact(..))
     }
 
-    /// The name of the entry with this index; `None` if there is none. The entry before the first one counts, too: the log
-    /// knows its name, but not its content.
+    /// The ID of the entry with this index; `None` if there is none. The entry before the first one counts, too: the
+    /// log knows its ID, but not its content.
     ///
     /// # Errors
     /// A failed read.
@@ -59,7 +60,7 @@ impl MemberLog {
         })
     }
 
-    /// The name of the batch `index`, read from its first record, which lies before `end`.
+    /// The ID of the batch `index`, read from its first record, which lies before `end`.
     fn batch_id(&self, index: u64, end: Offset) -> Result<Option<EntryId>, LogError> {
         let first = self.first_record_of(index, end)?;
         if first == end {
@@ -69,8 +70,8 @@ impl MemberLog {
         Ok(Some(id).filter(|id| id.index == index))
     }
 
-    /// The name of the entry with this index, and what became of it when it was appended; `None` if the log doesn't have it.
-    /// No record is read, unless the entry is an old one.
+    /// The ID of the entry with this index, and the result of appending it; `None` if the log doesn't have it. No
+    /// record is read, unless the entry is an old one.
     ///
     /// # Errors
     /// A failed read.
@@ -107,7 +108,7 @@ impl MemberLog {
     /// batch. The offset after the last entry if there is no such entry yet.
     ///
     /// # Errors
-    /// A failed read, which only an entry needs that isn't among the newest.
+    /// A failed read. Only old entries need a read.
     pub fn start_of(&self, index: u64) -> Result<Offset, LogError> {
         self.consistently(|| {
             let location = {
@@ -141,8 +142,8 @@ impl MemberLog {
         self.log.view().with_record(Offset(before), is_last).unwrap_or(false)
     }
 
-    /// The first record below `end` that belongs to entry `index` or a later one; `end` if there is none. `Corrupt` if a
-    /// damaged record may be the one.
+    /// The first record below `end` that belongs to entry `index` or a later one; `end` if there is none. `Corrupt` if
+    /// a damaged record may be the one.
     pub(super) fn first_record_of(&self, index: u64, end: Offset) -> Result<Offset, LogError> {
         let (mut from, mut to) = (self.boundary().next_offset.max(self.log.view().lowest()), end);
         let mut damage = None;
@@ -183,7 +184,7 @@ impl MemberLog {
         Ok(None)
     }
 
-    /// The newest entry that is on the device, with all before it.
+    /// The newest entry that is durable together with all earlier ones.
     pub(super) fn last_durable(&self) -> Result<Option<EntryId>, LogError> {
         self.consistently(|| {
             let (last, next_offset) = {
@@ -191,12 +192,12 @@ impl MemberLog {
                 (entries.last, entries.next_offset)
             };
             let durable = self.log.durable_offset();
-            // A control entry is written only when all records before it are on the device. While the log is emptied, it
-            // ends before its boundary, which is on the device.
+            // A control entry is written only when all records before it are durable. While the log is emptied, it ends
+            // before its snapshot, which is durable.
             if durable >= next_offset.min(self.log.next_offset()) {
                 return Ok(last);
             }
-            // The record at this offset isn't on the device, so its whole batch doesn't count.
+            // The record at this offset isn't durable, so its whole batch doesn't count.
             let missing = self.entry_of(durable)?;
             missing.index.checked_sub(1).map_or(Ok(None), |before| self.id_at(before))
         })
@@ -206,8 +207,8 @@ impl MemberLog {
     /// first one is returned whatever its size.
     ///
     /// # Errors
-    /// `NoSuchEntry` if the first one lies before the log, `Corrupt`, or a failed read. Entries before a damaged one are
-    /// returned first.
+    /// `NoSuchEntry` if the first one lies before the log, `Corrupt`, or a failed read. Entries before a damaged one
+    /// are returned first.
     pub fn entries(&self, range: Range<u64>, max_bytes: u64) -> Result<Vec<StoredEntry>, LogError> {
         self.consistently(|| self.read_entries(range.clone(), max_bytes))
     }
@@ -243,7 +244,7 @@ impl MemberLog {
                     }
                     found.push(entry);
                 }
-                // The next call meets the damage again.
+                // The next call reports the damage again.
                 Err(_) if !found.is_empty() => break,
                 Err(error) => return Err(error),
             }
@@ -251,7 +252,8 @@ impl MemberLog {
         Ok(found)
     }
 
-    /// Reads all frames of the batch `index`. The scan stands there already, unless it's the first batch that is read.
+    /// Reads all frames of the batch `index`. The scan is positioned there already, unless it's the first batch that is
+    /// read.
     fn read_batch(&self, scan: &mut Option<Scan>, index: u64) -> Result<StoredEntry, LogError> {
         let scan = match scan {
             Some(scan) => scan,

@@ -1,27 +1,27 @@
-//! What the directory of a member holds, as plain data.
+//! What the directory of a node holds, as plain data.
 
 use crate::log::raft::Identity;
 use crate::log::types::{EntryId, Offset};
 
-/// Who a member is, and among whom.
+/// A node's identity, and its view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seat {
-    /// The numbers of the server and its cluster.
+    /// The node's ID, cluster ID and incarnation.
     pub identity: Identity,
-    /// The newest members that it knows, as a consensus layer has encoded them; `None` if the cluster hasn't begun as far as
-    /// this member knows.
+    /// The newest membership that it knows, as encoded by the consensus layer; `None` if, as far as this node knows,
+    /// the cluster hasn't been bootstrapped.
     pub members: Option<Vec<u8>>,
 }
 
-/// What the log of a member holds once it is opened.
+/// What the log of a node holds once it is opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
     /// Whose log it is.
     pub seat: Seat,
-    /// The newest entry, committed or not. Of two members, the one with the higher term has the newer log; if the terms are
-    /// the same, the one with the higher index.
+    /// The newest entry, committed or not. Of two nodes, the one with the higher term has the more up-to-date log; if
+    /// the terms are the same, the one with the higher index.
     pub last: Option<EntryId>,
-    /// The first offset that is still kept.
+    /// The log start offset: the first offset that is still kept.
     pub lowest_offset: Offset,
     /// The offset after the last record.
     pub next_offset: Offset,

@@ -1,4 +1,4 @@
-//! A member's log from founding to removal. `tests/engine/member` has the crashes.
+//! A node's log from founding to removal. `tests/engine/member` has the crashes.
 
 mod damage;
 
@@ -266,7 +266,7 @@ fn a_lag_counts_what_comes_after_an_offset() {
     let whole = Lag { n_records: 18, store_bytes: all, oldest_us: time_of(Offset(0)) };
     assert_eq!(member.lag_from(Offset(0)).expect("a lag"), whole);
     assert_eq!(member.lag_from(Offset(18)).expect("a lag"), Lag::default());
-    // The last batch: what a member lacks that has the entries before it.
+    // The last batch: what a node lacks that has the entries before it.
     let start = member.start_of(9).expect("an offset");
     let StoredPayload::Frames(frames) = &member.entries(9..10, 0).expect("an entry")[0].payload
     else {

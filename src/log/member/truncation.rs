@@ -1,16 +1,16 @@
-//! Removes entries: the newest ones when another leader has others in their place, and the oldest ones when the cluster no
-//! longer needs them.
+//! Removes entries: truncates the tail when it conflicts with a new leader's log, and compacts the head up to a
+//! snapshot.
 
 use super::{MemberLog, RaftFiles};
 use crate::log::raft::{Boundary, Keep, Pending};
 use crate::log::types::{EntryId, LogError};
 
 impl MemberLog {
-    /// Undoes the entries after `index`; all of them without one. Returns when they are gone from the device.
+    /// Truncates the tail: removes the entries after `index`, or all of them if it is `None`. Returns once the removal
+    /// is durable.
     ///
     /// # Errors
-    /// `Committed`: the cluster has agreed on one of them, and nothing is undone. Why the log takes no entries, or a failed
-    /// call.
+    /// `Committed`: one of them is committed, and nothing is removed. Why the log rejects entries, or an I/O error.
     pub fn undo_after(&self, index: Option<u64>) -> Result<(), LogError> {
         let mut files = self.files();
         files.check(&self.log)?;
@@ -38,14 +38,14 @@ impl MemberLog {
         self.finish_removal(&mut files)
     }
 
-    /// Lets the log begin after an entry that the cluster has committed. If the log has that very entry, the later ones are
-    /// kept; otherwise all of its entries are removed, whatever their indexes are.
+    /// Installs a snapshot, so that the log begins after a committed entry. If the log has that very entry, the later
+    /// ones are kept; otherwise all of its entries are removed, whatever their indexes are.
     ///
     /// # Errors
-    /// Why the log takes no entries, or a failed call.
+    /// Why the log rejects entries, or an I/O error.
     pub fn install(&self, snapshot: &Boundary) -> Result<(), LogError> {
         let mut files = self.files();
-        // Removing records may be what makes room on a full disk.
+        // Removing records may be what frees space on a full disk.
         files.check_controls(&self.log)?;
         let Some(id) = snapshot.last else { return Ok(()) };
         let installed = self.boundary();
@@ -54,7 +54,7 @@ impl MemberLog {
             return self.log.truncate_before(installed.next_offset).map(drop);
         }
         if self.id_at(id.index)? == Some(id) {
-            // The boundary is a promise that all before it has been here.
+            // The snapshot implies that all entries up to it were durable here.
             self.log.sync()?;
             files.journal.replace(snapshot.clone(), Keep::EntriesAfter)?;
             self.index().begin_removal(files.journal.state().clone());
@@ -75,8 +75,8 @@ impl MemberLog {
         self.finish_removal(&mut files)
     }
 
-    /// Finishes the removal that the journal has announced. Until then no entry is taken: records that are still there would
-    /// be removed at the next start, with all that were appended after them.
+    /// Finishes the removal that the journal has recorded. Until then entries are rejected: records that are still
+    /// there would be removed at the next start, with all that were appended after them.
     pub(super) fn finish_removal(&self, files: &mut RaftFiles) -> Result<(), LogError> {
         let next_offset = self.index().next_offset;
         let removed = match files.journal.state().pending() {
@@ -91,20 +91,20 @@ impl MemberLog {
         Ok(())
     }
 
-    /// Removes all records, and lets the log begin after the boundary.
+    /// Removes all records, and lets the log begin after the snapshot.
     fn wipe(&self, snapshot: &Boundary) -> Result<(), LogError> {
         self.log.reset_to(snapshot.next_offset)?;
         self.log.raise_log_start(snapshot.floor);
-        // Only now, since who learns of a committed entry goes on to read its records.
+        // Only now, since a caller that sees a committed entry reads its records next.
         self.index().committed = snapshot.last;
         Ok(())
     }
 
-    /// Moves the boundary to an entry of the log that is committed, and removes the segments that lie wholly before it. A
-    /// boundary that is there already or further on stays, and what a full disk has kept before it is removed now.
+    /// Compacts the log: moves the snapshot to a committed entry, and removes the segments that lie wholly before it. A
+    /// snapshot at or after that entry stays, and segments that a full disk has left before it are removed now.
     ///
     /// # Errors
-    /// `NoSuchEntry`: the log doesn't have it. Why the log takes no entries, or a failed call.
+    /// `NoSuchEntry`: the log doesn't have it. Why the log rejects entries, or an I/O error.
     pub fn purge(&self, id: EntryId) -> Result<(), LogError> {
         let mut snapshot = self.boundary();
         if snapshot.last.is_none_or(|last| last.index < id.index) {
@@ -113,7 +113,7 @@ impl MemberLog {
         self.install(&snapshot)
     }
 
-    /// What another server has to know to continue after this entry.
+    /// The snapshot as of this entry: what another node needs to continue after it.
     ///
     /// # Errors
     /// `NoSuchEntry`: the log doesn't have it. A failed read.

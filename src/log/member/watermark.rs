@@ -7,8 +7,8 @@ use crate::log::raft::{CommittedEnd, DurableFile, Watermark};
 use crate::log::types::LogError;
 
 impl MemberLog {
-    /// Who removes entries holds this from lowering the watermark until the index has forgotten them, so that nobody raises it
-    /// in between.
+    /// A removal holds this lock from lowering the watermark until the index has dropped the entries, so that nobody
+    /// raises it in between.
     pub(super) fn durable_file(&self) -> MutexGuard<'_, DurableFile> {
         self.durable_file.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -21,7 +21,8 @@ impl MemberLog {
             let entries = self.index();
             (entries.controls.newest(), entries.next_offset)
         };
-        // Read after the index: until an undo is finished, this offset still counts the records that are being removed.
+        // Read after the index: until a tail truncation is finished, this offset still counts the records that are
+        // being removed.
         let durable = self.log.durable_offset();
         watermark.next_offset = watermark.next_offset.max(next_offset.min(durable));
         if let Some(control) = control.filter(|control| watermark.is_reached_by(Some(*control))) {
@@ -37,15 +38,15 @@ impl MemberLog {
         file.raise(watermark);
     }
 
-    /// Saves which records are committed, for readers in other processes. To be called about once a second. Writes nothing if
-    /// nothing has changed.
+    /// Saves which records are committed, for readers in other processes. To be called about once a second. Writes
+    /// nothing if nothing has changed.
     ///
     /// # Errors
     /// A failed write.
     pub fn save_committed(&self) -> Result<(), LogError> {
         let next_index = self.committed().map_or(0, |committed| committed.index + 1);
         let next_offset = self.records.next_offset();
-        // Committed records are never undone, so this copy never has to be lowered.
+        // Committed records are never truncated, so this copy never has to be lowered.
         let copy = self.durable_file().watermark().up_to(next_offset);
         self.committed_file.store(CommittedEnd { next_offset, next_index }, copy)
     }

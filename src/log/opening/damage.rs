@@ -23,7 +23,7 @@ pub(in crate::log) struct DamagedRange {
     /// What is wrong with the first record.
     pub(in crate::log) first: Corruption,
     pub(in crate::log) offsets: Range<Offset>,
-    /// Bytes of the store from the first damaged record to the next sound one.
+    /// Bytes of the store from the first damaged record to the next intact one.
     pub(in crate::log) n_bytes: u64,
 }
 

@@ -20,14 +20,14 @@ use crate::log::types::{CorruptReason, LogError, Offset, Position};
 /// Whether another process is writing the segment now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum OtherWriter {
-    /// Nobody writes it: every sound record counts.
+    /// Nobody writes it: every intact record counts.
     None,
     /// Another process writes it: only records with an index entry are committed.
     Live,
 }
 
-/// Examines one segment. If its frames have to be read, `on_progress` gets the position of each
-/// sound record and the length of the store.
+/// Examines one segment. If its frames have to be read, `on_progress` gets the position of each intact record and the
+/// length of the store.
 pub(in crate::log) fn examine(
     dir: &LogDir,
     files: SegmentFiles,
@@ -54,7 +54,7 @@ pub(in crate::log) fn examine(
     Ok(report)
 }
 
-/// Like [`examine`], but always reads every frame, and calls `on_record` for each sound record.
+/// Like [`examine`], but always reads every frame, and calls `on_record` for each intact record.
 pub(in crate::log) fn examine_fully(
     dir: &LogDir,
     files: SegmentFiles,
@@ -109,11 +109,11 @@ fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogErr
         return examine_storeless(dir, report).map(OpenSegment::Storeless);
     }
     let len = |file: &Arc<dyn StorageFile>, path| {
-        file.len().map_err(|error| LogError::io("look at", path, error))
+        file.len().map_err(|error| LogError::io("stat", path, error))
     };
     let files = Files::open(dir, files, Access::Read)?;
     report.store_len = len(&files.store, &store_path)?;
-    // If the call fails, a reader only examines the segment again at its next look.
+    // If the call fails, a reader only examines the segment again at its next refresh.
     report.store_id = files.store.id().ok().flatten();
     if let Some(index) = &files.index {
         report.index_len = len(index, &index_path)?;
@@ -167,8 +167,8 @@ pub(in crate::log) fn live_extent(
     let mut n_records = index::count_entries(&**index, known.n_records)?;
     let store_len = store.len()?;
     if n_records == 0 {
-        // The first entry is all zeros, as is unused space, so the frame decides. If its batch goes on,
-        // the second entry is missing, so the batch isn't committed.
+        // The first entry is all zeros, as is unused space, so the frame decides. If its batch continues, the second
+        // entry is missing, so the batch isn't committed.
         let first = RecordPosition { offset: base, position: Position(0) };
         let frame = intact_frame(store, first, store_len)?;
         n_records = u64::from(frame.is_some_and(|frame| !frame.last.has_more));
@@ -183,7 +183,7 @@ pub(in crate::log) fn live_extent(
     Ok(frame.map(|frame| SegmentExtent { n_records, end: frame.end }))
 }
 
-/// Where a sound frame ends, and what is needed of its record.
+/// Where an intact frame ends, and what is needed of its record.
 struct IntactFrame {
     end: u64,
     unsynced: u32,
@@ -207,8 +207,8 @@ fn intact_frame(
     }
 }
 
-/// The sound frame at this place, if it may be there. A frame without a checksum may not, if the
-/// segment's first frame has one.
+/// The intact frame at this position, if it is plausible. A frame without a checksum isn't, if the segment's first
+/// frame has one.
 fn credible_frame(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,
@@ -228,7 +228,7 @@ fn credible_frame(
 fn examine_storeless(dir: &LogDir, mut report: SegmentReport) -> Result<SegmentReport, LogError> {
     let path = dir.index_path(report.base());
     let index = dir.open_file(&path, Access::Read)?;
-    report.index_len = index.len().map_err(|error| LogError::io("look at", &path, error))?;
+    report.index_len = index.len().map_err(|error| LogError::io("stat", &path, error))?;
     if report.index_len > 0 {
         // Entries are written only for existing records. The first entry looks like unused space,
         // so there was at least one.
@@ -245,10 +245,9 @@ fn examine_storeless(dir: &LogDir, mut report: SegmentReport) -> Result<SegmentR
     Ok(report)
 }
 
-/// Where recovery starts to read: at the last entry with a sound frame, or earlier. Frames written
-/// together with that one may not have reached the device, so it starts before all that the frame
-/// calls unsynced. The record before those is read as well: if their batch has no end, the segment
-/// is cut after it.
+/// Where recovery starts to read: at the last entry with an intact frame, or earlier. Frames written together with that
+/// one may not have reached the disk, so it starts before all that the frame calls unsynced. The record before those is
+/// read as well: if their batch has no end, the segment is truncated after it.
 fn walk_start(report: &SegmentReport, files: &Files) -> std::io::Result<RecordPosition> {
     let start = RecordPosition { offset: report.base(), position: Position(0) };
     let Files { store, index: Some(index) } = files else { return Ok(start) };
@@ -261,8 +260,8 @@ fn walk_start(report: &SegmentReport, files: &Files) -> std::io::Result<RecordPo
     Ok(synced.map_or(start, |(found, _)| found))
 }
 
-/// The last of the first `n_entries` index entries that leads to a sound frame. The search goes
-/// back in growing steps.
+/// The last of the first `n_entries` index entries that leads to an intact frame. The search goes back in exponential
+/// steps.
 fn last_intact_entry(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,

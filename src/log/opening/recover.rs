@@ -1,11 +1,10 @@
-//! Recovery: decides what is a torn tail and what is damage, and cuts only torn tails.
+//! Recovery: decides what is a torn tail and what is damage, and truncates only torn tails.
 //!
-//! It has three steps: [`examine`](super::examine::examine) reports on one segment, [`judge`]
+//! It has three steps: [`examine`](super::examine::examine) reports on one segment, [`make_plan`]
 //! decides on all of them together, and [`apply`] changes files. Readers need only the first two.
-//! `docs/format.md`, "Opening", specifies the rules.
+//! `docs/format.md`, "Crash recovery", specifies the rules.
 //!
-//! Invariant: only bytes that were never acknowledged are cut. If anything is damaged, no file is
-//! changed.
+//! Invariant: only bytes that were never acknowledged are truncated. If anything is damaged, no file is changed.
 
 use std::io;
 use std::mem;
@@ -47,8 +46,8 @@ impl RecoveryPlan {
         (end < next_base).then_some(end..next_base)
     }
 
-    /// The segments as readers see them, without those whose offsets are all in another one.
-    /// `sound` makes the way to look up positions in a segment whose index can be relied on.
+    /// The segments as readers see them, without those whose offsets are all in another one. `intact` returns the
+    /// lookup method for segments with a reliable index.
     pub(in crate::log) fn into_view(self, dir: &LogDir, intact: fn() -> Lookup) -> View {
         let shared = Arc::new(dir.clone());
         let lowest = self.kept.first().map_or(Offset(0), SegmentReport::base);
@@ -65,7 +64,7 @@ impl RecoveryPlan {
 }
 
 /// Checks that each segment starts where the one before it ends.
-pub(in crate::log) fn judge(dir: &LogDir, segments: Vec<SegmentReport>) -> RecoveryPlan {
+pub(in crate::log) fn make_plan(dir: &LogDir, segments: Vec<SegmentReport>) -> RecoveryPlan {
     let mut plan = RecoveryPlan {
         kept: Vec::new(),
         leftovers: Vec::new(),
@@ -92,9 +91,9 @@ pub(in crate::log) fn judge(dir: &LogDir, segments: Vec<SegmentReport>) -> Recov
     plan
 }
 
-/// Whether a crash left this empty segment. The Go original starts a segment before it has written
-/// the previous one. Proglog starts one only when the previous one is on the device, so an empty
-/// segment that starts too high then means that records are missing.
+/// Whether a crash left this empty segment. The Go original starts a segment before it has written the previous one.
+/// Proglog starts one only when the previous one is durable, so an empty segment that starts too high then means that
+/// records are missing.
 fn is_leftover(segment: &SegmentReport, expected: Offset, before: &[SegmentReport]) -> bool {
     if !segment.files.has_store {
         return true;
@@ -139,8 +138,8 @@ fn note_state(recovery: &mut Recovery, segment: &SegmentReport) {
     }
 }
 
-/// Cuts torn tails, rebuilds indexes and removes leftovers, as [`judge`] has decided. Afterwards
-/// each segment without damage is as a clean close leaves it, and on the device.
+/// Truncates torn tails, rebuilds indexes and removes leftovers, as [`make_plan`] has decided. Afterwards each segment
+/// without damage is as a clean close leaves it, and durable.
 pub(in crate::log) fn apply(dir: &LogDir, plan: &mut RecoveryPlan) -> Result<(), LogError> {
     for tail in &plan.recovery.torn_tails {
         warn!(
@@ -179,9 +178,9 @@ fn close_cleanly(
 ) -> Result<(), LogError> {
     let (store_path, index_path) = (dir.store_path(segment.base()), dir.index_path(segment.base()));
     let Files { store, index } = files;
-    let failed = |error| LogError::io("cut the torn tail of", &store_path, error);
-    // An undo that was killed may have cut the store without a sync. A second cut before that one is
-    // on the device could leave zeros there, and records that were synced after them.
+    let failed = |error| LogError::io("truncate the torn tail of", &store_path, error);
+    // A killed tail truncation may have shortened the store without a sync. A second truncation before the first is
+    // durable could leave zeros there, followed by synced records.
     if segment.store_len > segment.extent.end {
         store.sync_all().map_err(failed)?;
     }
@@ -205,8 +204,8 @@ fn close_cleanly(
     Ok(())
 }
 
-/// Writes again what may not be on the device, before it's synced. After a failed write the system
-/// treats its pages as clean: a sync alone would succeed and write nothing.
+/// Rewrites what may not be durable, before it is synced. After a failed writeback the kernel marks the pages clean, so
+/// an fsync alone would succeed and write nothing.
 fn write_again(
     dir: &LogDir,
     segment: &SegmentReport,
@@ -214,10 +213,10 @@ fn write_again(
     doubtful: Range<u64>,
 ) -> Result<(), LogError> {
     fs::copy(store, store, doubtful)
-        .map_err(|error| LogError::io("write again", &dir.store_path(segment.base()), error))
+        .map_err(|error| LogError::io("rewrite", &dir.store_path(segment.base()), error))
 }
 
-/// Writes the index entries from `stale` to the end of the segment, and cuts the file after them.
+/// Writes the index entries from `stale` to the end of the segment, and truncates the file after them.
 fn write_entries(
     store: &Arc<dyn StorageFile>,
     file: &dyn StorageFile,
@@ -240,7 +239,7 @@ fn write_entries(
                 match cursor.next(segment.extent.end) {
                     Ok(_) => writer.put(entry)?,
                     Err(FrameError::Io(error)) => return Err(error),
-                    // The frame was sound a moment ago, so the device returns other bytes now.
+                    // The frame was intact a moment ago, so the disk returns other bytes now.
                     Err(FrameError::Corrupt(_)) => return Err(io::ErrorKind::InvalidData.into()),
                 }
             }

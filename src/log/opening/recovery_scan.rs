@@ -1,4 +1,4 @@
-//! Reads the frames of a segment in order, to tell sound records, a torn tail and damage apart.
+//! Reads the frames of a segment in order, to tell intact records, a torn tail and damage apart.
 
 use std::io;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{StorageFile, read_full};
 use crate::log::types::{CorruptReason, Offset, Position, RelativeOffset, TornTail};
 
-/// The start of a batch, to which a segment is cut if the batch has no end.
+/// The start of a batch, to which a segment is truncated if the batch has no end.
 #[derive(Clone, Copy)]
 struct BatchStart {
     at: RecordPosition,
@@ -33,13 +33,11 @@ pub(in crate::log) struct RecoveryScan {
     /// The index, used to find the next frame after a damaged one.
     hints: Index,
     end: u64,
-    /// Records below this offset were on the device: one of them that can't be read is damage, and
-    /// no torn tail.
+    /// Records below this offset were durable: one of them that can't be read is damage, and no torn tail.
     claimed: Offset,
     /// Whether the segment was closed at `claimed`, so that nothing may follow.
     claims_all: bool,
-    /// The base offset of the next segment. Proglog starts it only when all records before it are
-    /// on the device.
+    /// The base offset of the next segment. Proglog starts it only when all records before it are durable.
     next_base: Option<Offset>,
     /// The frames that were read, if they are kept for the index.
     run: FrameRun,
@@ -88,15 +86,14 @@ impl RecoveryScan {
         })
     }
 
-    /// Sets what is known to have been on the device. Nothing after `extent` is read.
+    /// Sets what is known to have been durable. Nothing after `extent` is read.
     pub(in crate::log) fn expect(&mut self, extent: SegmentExtent) {
         self.claimed = self.base.plus(extent.n_records);
         self.claims_all = true;
         self.end = extent.end;
     }
 
-    /// Reads to the end, calls `on_record` for each sound record, and stores the result in
-    /// `report`.
+    /// Reads to the end, calls `on_record` for each intact record, and stores the result in `report`.
     pub(in crate::log) fn run(
         mut self,
         report: &mut SegmentReport,
@@ -153,14 +150,13 @@ impl RecoveryScan {
         }
     }
 
-    /// The end of the segment if no sound record follows: after all records that were on the
-    /// device.
+    /// The end of the segment if no intact record follows: after all records that were durable.
     fn end_of_all(&self) -> RecordPosition {
         let offset = self.cursor.expected().max(self.claimed);
         RecordPosition { offset, position: Position(self.end.max(self.cursor.position())) }
     }
 
-    /// Whether the unreadable record at `here` was on the device, so that it's damage.
+    /// Whether the unreadable record at `here` was durable, so that it's damage.
     fn is_damage(&mut self, here: RecordPosition) -> io::Result<bool> {
         if let Some(next_base) = self.next_base.filter(|next_base| here.offset < *next_base)
             && self.cursor.is_ours(self.end)?
@@ -186,8 +182,8 @@ impl RecoveryScan {
         Ok(resynced)
     }
 
-    /// Whether the last batch lacks its end because of a crash. Not if its records were on the device for certain: then
-    /// the whole batch was, and the rest of it was undone.
+    /// Whether the last batch lacks its end because of a crash. Not if its records were durable for certain: then the
+    /// whole batch was, and the rest of it was truncated.
     fn ends_in_part_of_a_batch(&self) -> bool {
         self.last.has_more && self.next_base.is_none() && self.batch.at.offset >= self.claimed
     }

@@ -65,9 +65,9 @@ impl CleanSegment {
         Some(CleanSegment { base: files.base, store_id, store_len, index_len, extent, last })
     }
 
-    /// Looks for the segment in `segments`, which are sorted. Returns its earlier result if the
-    /// files are still the same. If records were undone and others appended in their place, either
-    /// the length of a file has changed, or the result still holds.
+    /// Looks for the segment in `segments`, which are sorted. Returns its earlier result if the files are still the
+    /// same. If the tail was truncated and rewritten, either the length of a file has changed, or the result still
+    /// holds.
     pub(in crate::log) fn find(
         segments: &[CleanSegment],
         dir: &LogDir,
@@ -97,7 +97,7 @@ impl CleanSegment {
 pub(in crate::log) struct LastRecord {
     pub(in crate::log) timestamp_us: u64,
     pub(in crate::log) checksummed: bool,
-    /// Whether its batch goes on after it.
+    /// Whether its batch continues after it.
     pub(in crate::log) has_more: bool,
 }
 
@@ -118,18 +118,18 @@ pub(in crate::log) enum State {
     Clean,
     /// Another process is writing it.
     Live,
-    /// All records are sound, but the files have to be cut or the index rebuilt.
+    /// All records are intact, but the files have to be truncated or the index rebuilt.
     Unclean {
         /// Positions of some records, since the index can't be relied on.
         sparse: SparseIndex,
         /// The frames whose index entries have to be written again.
         stale: FrameRun,
-        /// The store may not be on the device from here on.
+        /// The store may not be durable from here on.
         doubtful: Position,
         /// What follows the last record, unless it's only zeros.
         torn_tail: Option<TornTail>,
     },
-    /// Records that were on the device can't be read.
+    /// Records that were durable can't be read.
     Damaged {
         /// Positions of some records, among them the first one after each damaged range that is
         /// kept in full.
@@ -153,9 +153,8 @@ impl SegmentReport {
         self.index_len.is_multiple_of(ENTRY_BYTES)
     }
 
-    /// How many records were on the device, according to the index. If the segment was closed, that
-    /// is all of them. Otherwise it's those with an entry, if entries were written only after a
-    /// sync.
+    /// How many records were durable, according to the index. If the segment was closed, that is all of them. Otherwise
+    /// it's those with an entry, if entries were written only after a sync.
     pub(in crate::log) fn n_claimed(&self, files: &Files) -> io::Result<u64> {
         match &files.index {
             Some(index) if index::says_synced(self.index_len) => {
@@ -201,8 +200,7 @@ impl SegmentReport {
         self.extent.n_records == 0 && !matches!(self.state, State::Damaged { .. })
     }
 
-    /// The segment for readers; `None` without a store. `sound` is the way to look up positions if
-    /// the index can be relied on.
+    /// The segment for readers; `None` without a store. `intact` is the lookup method if the index is reliable.
     pub(in crate::log) fn into_segment(self, dir: &Arc<LogDir>, intact: Lookup) -> Option<Segment> {
         let base = self.base();
         let lookup = match self.state {

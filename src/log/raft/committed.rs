@@ -27,7 +27,7 @@ pub(in crate::log) struct CommittedFile {
 }
 
 impl CommittedFile {
-    /// Removes the file that an earlier member may have left. To be called before other files of a new member are written,
+    /// Removes the file that an earlier node may have left. To be called before other files of a new node are written,
     /// which syncs the folder.
     pub(in crate::log) fn remove(dir: &RaftDir) -> Result<(), LogError> {
         dir.remove(FileKind::Committed)
@@ -42,7 +42,8 @@ impl CommittedFile {
         Ok(CommittedFile { dir: dir.clone(), file, stored: Mutex::default() })
     }
 
-    /// Writes what is committed, unless the file has it already. Doesn't sync: a reader that finds an older offset only shows less.
+    /// Writes what is committed, unless the file has it already. Doesn't sync: a reader that finds an older offset only
+    /// shows less.
     pub(in crate::log) fn store(
         &self,
         committed: CommittedEnd,

@@ -24,8 +24,8 @@ impl RaftDir {
         RaftDir { log: log.clone(), dir }
     }
 
-    /// Whether the log belongs to a node of a cluster. `durable` exists only while `id` does, so it shows a node that has lost
-    /// its `id`. A folder with neither isn't proglog's.
+    /// Whether the log belongs to a node of a cluster. `durable` exists only while `id` does, so it shows a node that
+    /// has lost its `id`. A folder with neither isn't proglog's.
     pub(in crate::log) fn is_member(&self) -> Result<bool, LogError> {
         Ok(self.has(FileKind::Id)? || self.has(FileKind::Durable)?)
     }
@@ -35,12 +35,12 @@ impl RaftDir {
         match self.dir.fs.is_dir(&path) {
             Ok(is_dir) => Ok(!is_dir),
             Err(error) if is_absent(&error) => Ok(false),
-            Err(error) => Err(LogError::io("look at", &path, error)),
+            Err(error) => Err(LogError::io("stat", &path, error)),
         }
     }
 
-    /// Refuses a log that only a server of a cluster may write to.
-    pub(in crate::log) fn refuse_member(log: &LogDir) -> Result<(), LogError> {
+    /// Rejects a log that only a cluster node may write to.
+    pub(in crate::log) fn reject_member(log: &LogDir) -> Result<(), LogError> {
         match RaftDir::of(log).is_member()? {
             true => Err(LogError::ClusterMember { dir: log.path.clone() }),
             false => Ok(()),
@@ -77,7 +77,7 @@ impl RaftDir {
         }
     }
 
-    /// Opens a file that every member has.
+    /// Opens a file that every node has.
     pub(super) fn open_required(
         &self,
         kind: FileKind,
@@ -91,12 +91,12 @@ impl RaftDir {
         self.dir.open_file(&self.path(kind), Access::CreateNew)
     }
 
-    /// Removes a file, if it exists. Its name is gone from the device after the next sync of the folder.
+    /// Removes a file, if it exists. The removal is durable after the next sync of the folder.
     pub(super) fn remove(&self, kind: FileKind) -> Result<(), LogError> {
         self.dir.remove_if_there(&self.path(kind))
     }
 
-    /// Removes all files. Those that make the log a member's go first: without them the others mean nothing.
+    /// Removes all files. `durable` and `id` go first: without them the others mean nothing.
     pub(in crate::log) fn clear(&self) -> Result<(), LogError> {
         for kind in [FileKind::Durable, FileKind::Id] {
             self.remove(kind)?;
@@ -140,7 +140,7 @@ impl RaftDir {
         read().map_err(|error| LogError::io("read", &self.path(kind), error))
     }
 
-    /// Reads the value of a file that every member has, and that holds a single item.
+    /// Reads the value of a file that every node has, and that holds a single item.
     pub(super) fn load<T>(
         &self,
         kind: FileKind,
@@ -155,7 +155,7 @@ impl RaftDir {
         value.map_err(|flaw| self.error(kind, flaw))
     }
 
-    /// Writes a file as a whole: after a crash, it's the old one or the new one. Returns the new one.
+    /// Replaces a file atomically: after a crash, it's the old one or the new one. Returns the new one.
     pub(super) fn replace(
         &self,
         kind: FileKind,
@@ -164,7 +164,7 @@ impl RaftDir {
         self.dir.replace_file(&self.path(kind), |file| fs::write_full(&**file, bytes, 0))
     }
 
-    /// Forces the names of the files to the device.
+    /// Syncs the folder, which makes its file names durable.
     pub(in crate::log) fn sync(&self) -> Result<(), LogError> {
         self.dir.sync()
     }

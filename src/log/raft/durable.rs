@@ -1,8 +1,8 @@
 //! The file `durable`: a watermark of what the node may have acknowledged. If its other files hold less, they have lost
 //! something, and the node must not vote.
 //!
-//! Invariant: the watermark is never ahead of the device, so a power cut can't make it accuse an intact log. It is raised
-//! after a sync, without a sync of its own, and lowered durably before entries are removed.
+//! Invariant: the watermark is never ahead of the disk, so a power cut can't make an intact log look damaged. It is
+//! raised after a sync, without a sync of its own, and lowered durably before entries are removed.
 
 use std::sync::Arc;
 
@@ -15,14 +15,15 @@ use crate::log::types::{EntryId, LogError, Offset};
 
 const KIND: FileKind = FileKind::Durable;
 
-/// What was durable at some moment of one start of a node.
+/// What was durable at some moment of one incarnation of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::log) struct Watermark {
     pub(in crate::log) node: u64,
-    /// It holds for this start only: in a later one, a version that doesn't know the file may have removed entries.
+    /// The incarnation that it is valid for: in a later one, a version that doesn't know the file may have removed
+    /// entries.
     pub(in crate::log) n_starts: u64,
     pub(in crate::log) vote_term: u64,
-    /// Index and term of the newest entry in `control`, or of its boundary.
+    /// Index and term of the newest entry in `control`, or of its snapshot.
     pub(in crate::log) control_index: u64,
     pub(in crate::log) control_term: u64,
     /// The offset after the last durable record.
@@ -30,8 +31,8 @@ pub(in crate::log) struct Watermark {
 }
 
 impl Watermark {
-    /// Reads the watermark of this node's last start, or of a later one if `id` is an old copy. Without `durable`, it's the
-    /// weaker copy in `committed`. The default claims nothing.
+    /// Reads the watermark of this node's last incarnation, or of a later one if `id` is an old copy. Without
+    /// `durable`, it's the weaker copy in `committed`. The default claims nothing.
     pub(in crate::log) fn load(dir: &RaftDir, identity: Identity) -> Result<Watermark, LogError> {
         for (kind, n_items_before) in [(KIND, 0), (FileKind::Committed, 1)] {
             let Some(file) = dir.open(kind, Access::Read)? else { continue };
@@ -97,12 +98,12 @@ pub(in crate::log) struct DurableFile {
     dir: RaftDir,
     file: Arc<dyn StorageFile>,
     watermark: Watermark,
-    /// Whether the last write has failed, so that the file may not hold `mark`.
+    /// Whether the last write has failed, so that the file may not hold `watermark`.
     has_failed: bool,
 }
 
 impl DurableFile {
-    /// Writes the file as a whole for the start that `id` has just counted, with the claims of `mark`.
+    /// Atomically writes the file for the incarnation that `id` has just counted, with the claims of `watermark`.
     pub(in crate::log) fn create(
         dir: &RaftDir,
         Identity { node, n_starts, .. }: Identity,

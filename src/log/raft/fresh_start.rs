@@ -1,5 +1,5 @@
-//! The file `fresh-start`: this server becomes the only member of a new cluster, with the log that it has. The file is there
-//! while the others are being changed to that, and whoever opens the log finishes it.
+//! The file `fresh-start`: the intent to force a new cluster, with this node as its only member. It exists while the
+//! other files are being updated, and the next open finishes the update.
 
 use super::dir::RaftDir;
 use super::item::{self, FileKind};
@@ -9,7 +9,7 @@ use crate::log::types::LogError;
 
 const KIND: FileKind = FileKind::FreshStart;
 
-/// What the server becomes.
+/// The node's new identity and membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::log) struct FreshStart {
     pub(in crate::log) node: u64,

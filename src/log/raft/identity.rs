@@ -1,4 +1,4 @@
-//! The file `id`: which server this is. Its existence makes the log a member's.
+//! The file `id`: node ID, cluster ID and incarnation. Its presence makes the log a cluster node's.
 
 use super::dir::RaftDir;
 use super::item::{self, FileKind};
@@ -6,7 +6,7 @@ use super::types::Identity;
 use crate::log::types::LogError;
 
 impl Identity {
-    /// Reads the identity of the server that the log belongs to.
+    /// Reads the identity of the node that the log belongs to.
     pub(in crate::log) fn load(dir: &RaftDir) -> Result<Identity, LogError> {
         dir.load(FileKind::Id, |message| {
             let (node, cluster) = (message.number(3)?, message.number(4)?);

@@ -1,7 +1,7 @@
 //! An item: a message between its length and its checksum. All files in `raft/` consist of items.
 //!
-//! Invariant: an item's length is a multiple of 4. So neither its length prefix nor its checksum ever lies in two sectors
-//! of a disk, and a sector that a power cut has lost shows as zeros where there can't be any.
+//! Invariant: an item's length is a multiple of 4. So neither its length prefix nor its checksum ever lies in two
+//! sectors of a disk, and a sector that a power cut has lost shows as zeros where there can't be any.
 
 use super::message::{DecodeError, MessageReader, MessageWriter};
 use crate::log::format::checksum;

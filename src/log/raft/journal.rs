@@ -1,9 +1,8 @@
-//! The journal `control`: where a member's log begins, the entries since then that hold no records, and whether records
-//! are being removed.
+//! The journal `control`: a node's snapshot, the control entries after it, and any pending removal of records.
 //!
 //! Invariants
 //! - One write appends one item, and is synced before the next one. So only the last item can be cut short, and it is
-//!   there as a whole or not at all.
+//!   applied entirely or not at all.
 //! - An item is written only if reading the journal again accepts it.
 
 pub(super) mod control_item;
@@ -28,7 +27,7 @@ use crate::log::types::LogError;
 
 const KIND: FileKind = FileKind::Control;
 
-/// The open journal. Each change is on the device when its function returns.
+/// The open journal. Each change is durable when its function returns.
 #[derive(Debug)]
 pub(in crate::log) struct Journal {
     dir: RaftDir,
@@ -36,21 +35,21 @@ pub(in crate::log) struct Journal {
     /// Where the next item is written.
     end: u64,
     state: ControlLog,
-    /// The first failure after which it is unknown what the device holds.
+    /// The first failure after which it is unknown what the disk holds.
     failure: Option<LogError>,
 }
 
-/// What stays in the log when its boundary moves.
+/// What stays in the log when a snapshot is installed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum Keep {
-    /// Entries after the boundary. The log has the boundary's entry, or had it.
+    /// Entries after the snapshot. The log has the snapshot's entry, or had it.
     EntriesAfter,
     /// Nothing: the log has another entry in its place, or none, so it is emptied.
     Nothing,
 }
 
 impl ControlLog {
-    /// Reads the journal of a server that may be running, and changes nothing.
+    /// Reads the journal of a node that may be running, and changes nothing.
     pub(in crate::log) fn load(dir: &RaftDir) -> Result<ControlLog, LogError> {
         let file = dir.open_required(KIND, Access::Read)?;
         let bytes = dir.read(KIND, &*file)?;
@@ -59,7 +58,7 @@ impl ControlLog {
 }
 
 impl Journal {
-    /// Creates the journal of a new member. One that exists is replaced.
+    /// Creates the journal of a new node. One that exists is replaced.
     pub(in crate::log) fn create(dir: &RaftDir, snapshot: Boundary) -> Result<Journal, LogError> {
         Journal::write_all(dir, ControlLog::new(snapshot, false))
     }
@@ -71,12 +70,12 @@ impl Journal {
         let (state, last_item) = replay(&bytes).map_err(|flaw| dir.error(KIND, flaw))?;
         let failed = |action| move |error| LogError::io(action, &dir.path(KIND), error);
         if last_item.end < bytes.len() {
-            file.set_len(last_item.end as u64).map_err(failed("cut the torn tail of"))?;
+            file.set_len(last_item.end as u64).map_err(failed("truncate the torn tail of"))?;
         }
-        // The last sync may have failed. The system then takes the item for written, and only another write brings it to
-        // the device.
+        // The last sync may have failed. The kernel then treats the pages as clean, and only another write gets the
+        // item to disk.
         let (position, end) = (last_item.start as u64, last_item.end as u64);
-        fs::write_full(&*file, &bytes[last_item], position).map_err(failed("write again"))?;
+        fs::write_full(&*file, &bytes[last_item], position).map_err(failed("rewrite"))?;
         file.sync_all().map_err(failed("sync"))?;
         dir.sync()?;
         Ok(Journal { dir: dir.clone(), file, end, state, failure: None })
@@ -86,7 +85,7 @@ impl Journal {
         &self.state
     }
 
-    /// Adds entries, all or none. All records before them have to be on the device.
+    /// Adds entries, all or none. All records before them have to be durable.
     pub(in crate::log) fn add_entries(&mut self, entries: &[ControlEntry]) -> Result<(), LogError> {
         if entries.is_empty() {
             return Ok(());
@@ -94,18 +93,18 @@ impl Journal {
         self.append(ControlItem::Entries(entries.to_vec()))
     }
 
-    /// Notes that all entries after the one with this index are being removed; `None` removes every entry. Nothing can be
-    /// added until [`Journal::finish`].
+    /// Records the intent to remove all entries after the one with this index; `None` removes every entry. Nothing can
+    /// be added until [`Journal::finish`].
     pub(in crate::log) fn begin_truncation(&mut self, after: Option<u64>) -> Result<(), LogError> {
         self.append(ControlItem::Cut { after })
     }
 
-    /// Notes that the records which had to go are gone from the device.
+    /// Records that the pending removal is complete and durable.
     pub(in crate::log) fn finish(&mut self) -> Result<(), LogError> {
         self.append(ControlItem::Done)
     }
 
-    /// Moves the boundary, and writes the journal as a whole: after a crash, it's the old one or the new one. After
+    /// Installs a snapshot, and replaces the journal atomically: after a crash, it's the old one or the new one. After
     /// [`Keep::Nothing`], nothing can be added until [`Journal::finish`].
     pub(in crate::log) fn replace(
         &mut self,
@@ -149,14 +148,14 @@ impl Journal {
         Ok(())
     }
 
-    /// Removes what was written of an item for which the disk had no room. Then the journal can go on. The next item is
+    /// Truncates an item that was partly written to a full disk, so that the journal can continue. The next item is
     /// written only after the sync: a crash could leave parts of both.
     fn truncate_unfinished(&self, error: &LogError) -> bool {
         let cut = || self.file.set_len(self.end).and_then(|()| self.file.sync_all());
         error.is_full_disk() && cut().is_ok()
     }
 
-    /// Why the journal takes no changes: an earlier one has failed.
+    /// Why the journal rejects changes: an earlier one has failed.
     pub(in crate::log) fn rejection(&self) -> Option<LogError> {
         let cause = self.failure.clone()?;
         Some(LogError::Failed { cause: Box::new(cause) })

@@ -1,4 +1,4 @@
-//! Messages of protobuf, of which the files in `raft/` consist: canonical when written, strict when read.
+//! The protobuf messages in the files of `raft/`: canonical when written, strict when read.
 //!
 //! A field that this version doesn't know means that a newer one wrote the message. Newer versions may only add fields
 //! with greater numbers, also in messages within messages.

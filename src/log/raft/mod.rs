@@ -1,20 +1,20 @@
-//! The folder `raft/`: what a server of a cluster keeps in its log's directory besides records. `docs/format.md`, "The
-//! folder `raft/`", specifies the bytes.
+//! The folder `raft/`: a cluster node's persistent Raft state, apart from records. `docs/format.md`, "The folder
+//! `raft/`", specifies the bytes.
 //!
 //! ```text
-//! id          which server this is; a log with this file belongs to a cluster
+//! id          which node this is; a log with this file belongs to a cluster
 //! vote        whom it has voted for
-//! control     entries that hold no records, and where the log begins: a journal
+//! control     a journal: the snapshot, and entries that hold no records
 //! committed   up to where records are committed, for readers in other processes
-//! durable     how much the other files have held, so that a loss is noticed
-//! fresh-start what the server is becoming, while that is being written
+//! durable     a watermark of what was acknowledged, so that a loss is detected
+//! fresh-start the intent to force a new cluster, until that is done
 //! ```
 //!
 //! Invariants
-//! - What a function returns or accepts is on the device, `committed` and `durable` aside.
+//! - Whatever a function returns or accepts is durable, except in `committed` and `durable`.
 //! - Damage is an error that says so. The one thing that opening removes is a write to the journal that a crash cut
 //!   short, which was never acknowledged.
-//! - Only the server itself writes here: it holds the lock of the log's directory.
+//! - Only the node itself writes here: it holds the lock of the log's directory.
 
 mod committed;
 mod dir;

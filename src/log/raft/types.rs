@@ -1,4 +1,4 @@
-//! What a server of a cluster knows besides records: plain data, which a consensus layer shares with the log.
+//! A node's Raft state apart from records: plain data that the consensus layer shares with the log.
 
 use crate::log::types::{EntryId, Offset};
 
@@ -6,13 +6,13 @@ use crate::log::types::{EntryId, Offset};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Control {
-    /// Nothing: a new leader commits it to learn what is committed.
+    /// A no-op: a new leader commits it to learn the commit index.
     Blank,
     /// The members of the cluster from here on.
     Membership(Vec<u8>),
-    /// The lowest offset that is still kept.
+    /// The log start offset: the lowest offset that is still kept.
     Floor(Offset),
-    /// Takes the place of a batch that was refused: it named an offset that it wouldn't have got.
+    /// Replaces a batch that was rejected because it expected another offset.
     Void {
         /// The offset that the batch expected.
         expected: Offset,
@@ -21,7 +21,7 @@ pub enum Control {
     },
 }
 
-/// Where a member's log begins: after this entry.
+/// A Raft snapshot, which holds only metadata: the node's log begins after its last entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Boundary {
     /// The last entry that isn't in the log any more; `None` if the log begins with the cluster's first entry.
@@ -30,29 +30,30 @@ pub struct Boundary {
     pub next_offset: Offset,
     /// The newest membership up to there, and the entry that it came with.
     pub membership: Option<(EntryId, Vec<u8>)>,
-    /// The lowest offset that was still kept as of there.
+    /// The log start offset as of that entry.
     pub floor: Offset,
 }
 
-/// Who a member is. Peers refuse a member that comes back with fewer starts than they have seen: its disk is an old copy.
+/// A node's identity. Peers fence a node that returns with a lower incarnation than they have seen: its disk is an old
+/// copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The server's number, drawn at random when it was new.
+    /// The node ID, generated at random when the node was created.
     pub node: u64,
-    /// The cluster's number.
+    /// The cluster ID.
     pub cluster: u64,
-    /// How many times the server was started.
+    /// The incarnation: how many times the node was started.
     pub n_starts: u64,
 }
 
-/// The newest vote that a member has given or seen.
+/// The newest vote that a node has granted or seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
     /// The term that it is for.
     pub term: u64,
-    /// The server that it is for.
+    /// The candidate's node ID.
     pub node: Option<u64>,
-    /// Whether a majority has voted so: that server leads the term.
+    /// Whether a quorum has granted it: that node is the leader of the term.
     pub committed: bool,
 }
 

@@ -1,5 +1,5 @@
-//! The file `vote`: whom this server has voted for. A server that forgets it could vote twice in a term, so a member without
-//! this file is damaged.
+//! The file `vote`: whom this node has voted for. A node that forgets it could vote twice in a term, so a missing file
+//! is damage.
 
 use super::dir::RaftDir;
 use super::item::{self, FileKind};
@@ -8,7 +8,7 @@ use super::types::Vote;
 use crate::log::types::{EntryId, LogError};
 
 impl Vote {
-    /// Reads the newest vote; `None` if the server has never voted.
+    /// Reads the newest vote; `None` if the node has never voted.
     pub(in crate::log) fn load(dir: &RaftDir) -> Result<Option<Vote>, LogError> {
         dir.load(FileKind::Vote, |message| message.message(3, Vote::read))
     }

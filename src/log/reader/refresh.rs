@@ -1,4 +1,4 @@
-//! A look at the directory: finds what a writer has changed since the last one.
+//! Refreshes a reader: finds what a writer has changed in the directory.
 
 use std::mem;
 use std::sync::atomic::Ordering;
@@ -18,22 +18,22 @@ use crate::log::types::{LogError, Offset, Recovery};
 const REFRESH_ATTEMPTS: u32 = 5;
 
 impl LogReader {
-    /// Looks at the directory again. Returns whether the log's offsets have changed.
+    /// Examines the directory again. Returns whether the log's offsets have changed.
     ///
     /// # Errors
-    /// A failed call. The next call then looks again.
+    /// An I/O error. The next call retries.
     pub fn refresh(&self) -> Result<bool, LogError> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let before = self.view.offsets();
         let mut state = self.directory_state()?;
         if state == last.state && !last.has_failed && !self.has_seen_truncation() {
-            // The lengths needn't change while a process writes the log, since it prepares space
-            // ahead. Nor do they when a cluster commits more of it.
+            // The lengths needn't change while a process writes the log, since it preallocates space. Nor do they when
+            // a cluster commits more of it.
             if !state.has_writer || self.extend_last(&mut last.tail)? {
                 return Ok(self.view.offsets() != before);
             }
         }
-        // If the directory changes from here on, the next call finds it different from `look`.
+        // If the directory changes from here on, the next call finds it different from `state`.
         last.has_failed = true;
         let recovery = self.examine_until_stable(&mut state.has_writer, &mut last.clean)?;
         self.has_writer.store(state.has_writer, Ordering::Release);
@@ -43,7 +43,7 @@ impl LogReader {
         Ok(self.view.offsets() != before)
     }
 
-    /// Whether a read has found since the last look that the oldest segments were removed.
+    /// Whether a read has found since the last refresh that the oldest segments were removed.
     fn has_seen_truncation(&self) -> bool {
         let segments = self.view.segments();
         segments.first().is_some_and(|oldest| oldest.first_visible < self.view.lowest())
@@ -81,9 +81,9 @@ impl LogReader {
         Ok(DirectoryState { has_writer, newest_lengths, newest_store, segments })
     }
 
-    /// Extends the last segment by what its writer has committed since the last look. Returns
-    /// `false` if all segments have to be examined again: the last one isn't written any more, its
-    /// index is wrong, or records were undone or removed.
+    /// Extends the last segment by what its writer has committed since the last refresh. Returns `false` if all
+    /// segments have to be examined again: the last one isn't written any more, its index is wrong, or the log was
+    /// truncated at either end.
     fn extend_last(&self, tail: &mut RecordTail) -> Result<bool, LogError> {
         match self.try_to_extend_last(tail) {
             Err(error) if error.is_not_found() => Ok(false),
@@ -109,7 +109,7 @@ impl LogReader {
             self.view.truncate(self.view.next());
             return Ok(false);
         }
-        // Read before anything is published, so that a failure leaves all of this to the next look.
+        // Read before anything is published, so that a failure leaves all of this to the next refresh.
         *tail = tail_at(last, extent.end)?;
         last.publish(extent);
         self.view.set_next(self.committed(last.next())?);
@@ -164,7 +164,7 @@ impl LogReader {
             examined = self.examine_all(has_writer, clean)?;
         }
         *clean = examined.iter().filter_map(CleanSegment::of).collect();
-        let plan = recover::judge(&self.dir, examined);
+        let plan = recover::make_plan(&self.dir, examined);
         let recovery = plan.recovery.clone();
         let view = plan.into_view(&self.dir, || Lookup::Read);
         self.view.set_lowest(view.lowest());
@@ -203,9 +203,8 @@ impl LogReader {
                     examined.push(segment);
                 }
                 Err(error) if !error.is_not_found() => return Err(error),
-                // The segment was removed after it was listed. Retention removes the oldest first,
-                // so those before this one are gone or about to go. An undo removes the newest
-                // first.
+                // The segment was removed after it was listed. Retention removes the oldest first, so those before this
+                // one are gone or about to go. A tail truncation removes the newest first.
                 Err(_) if is_newest => {}
                 Err(_) => {
                     examined.clear();

@@ -52,7 +52,7 @@ impl Ends {
         loop {
             let offsets = view.offsets();
             match Ends::between(view, &offsets) {
-                // One of the two records was removed or undone meanwhile.
+                // The log was truncated meanwhile, at either end.
                 Err(LogError::OutOfRange { .. }) if view.offsets() != offsets => {}
                 ends => return ends,
             }

@@ -30,8 +30,8 @@ impl Fingerprint {
         }
     }
 
-    /// The fingerprint of the record at `offset`. `None` if the record was removed, is damaged or
-    /// was given up: all of that can happen to one and the same log.
+    /// The fingerprint of the record at `offset`. `None` if the record was removed, is damaged or was discarded: all of
+    /// that can happen to one and the same log.
     pub(in crate::log) fn find(
         segments: &SegmentList,
         offset: Offset,

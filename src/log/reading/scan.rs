@@ -23,10 +23,10 @@ pub struct Scan {
     /// The offset of the next record.
     at: Offset,
     current: Option<ScanPosition>,
-    /// The view's number of cuts when `current` was opened.
+    /// The view's truncation count when `current` was opened.
     n_truncations: u64,
     lost: Vec<Range<Offset>>,
-    /// Whether marks are returned like other records.
+    /// Whether tombstones are returned like other records.
     returns_tombstones: bool,
     /// The last record that was returned, or the one before the start of the scan.
     last: Option<Fingerprint>,
@@ -55,7 +55,7 @@ impl Scan {
         Ok(Scan { view, at: from, current, n_truncations, lost, returns_tombstones, last })
     }
 
-    /// A scan that returns marks like other records, for callers that need every frame.
+    /// A scan that returns tombstones like other records, for callers that need every frame.
     pub(in crate::log) fn with_tombstones(
         view: &Arc<View>,
         from: Offset,
@@ -75,7 +75,7 @@ impl Scan {
 
     /// The next record; `None` at the end of the visible ones.
     ///
-    /// Skips the marks that a repair left for lost records; see [`Scan::take_lost`].
+    /// Skips the tombstones that a repair left for lost records; see [`Scan::take_lost`].
     ///
     /// # Errors
     /// - `Corrupt` at a damaged record, at every call until [`Scan::skip_corrupt`].
@@ -84,7 +84,7 @@ impl Scan {
     /// - `Replaced` if a [`LogReader`](crate::log::LogReader) finds that the directory holds
     ///   another log by now.
     /// - `Io` if a read fails.
-    // Inlined, so that fields which the caller ignores aren't stored: a scan of short records is a fifth faster.
+    // Inlined, so that fields which the caller ignores aren't stored. That speeds up scans of short records.
     #[inline(always)]
     pub fn next_record(&mut self) -> Option<Result<RecordRef<'_>, LogError>> {
         let held = loop {
@@ -99,7 +99,7 @@ impl Scan {
                     Ok(true) if self.view.n_truncations() != self.n_truncations => continue,
                     Ok(true) => {}
                     Ok(false) => return None,
-                    // Records were undone meanwhile, and others may have their offsets by now.
+                    // The tail was truncated meanwhile, and others may have their offsets by now.
                     Err(_) if self.view.n_truncations() != self.n_truncations => continue,
                     Err(error) => return Some(Err(error)),
                 }
@@ -117,8 +117,8 @@ impl Scan {
         self.current.as_ref().map_or(&[], |current| current.cursor.last_frame(n_bytes))
     }
 
-    /// Reads the next frame into memory, unless it is there. Returns `false` if records were undone
-    /// before it was read: others may have been written over them.
+    /// Reads the next frame into memory, unless it is there. Returns `false` if the tail was truncated before it was
+    /// read: it may have been overwritten.
     #[inline]
     fn reads_before_any_truncation(&mut self) -> bool {
         let Some(current) = &mut self.current else { return true };
@@ -126,7 +126,7 @@ impl Scan {
             || self.view.n_truncations() == self.n_truncations
     }
 
-    /// Length of the next frame, unless it has to be read first or may be a mark.
+    /// Length of the next frame, unless it has to be read first or may be a tombstone.
     #[inline]
     fn held_record_len(&self) -> Option<u64> {
         self.current.as_ref().and_then(|current| current.cursor.held_record_len(current.end))
@@ -152,8 +152,8 @@ impl Scan {
         }
     }
 
-    /// Drops the read buffer if records were undone since it was filled: others may have their
-    /// offsets by now.
+    /// Drops the read buffer if the tail was truncated since it was filled: other records may have those offsets by
+    /// now.
     fn drop_stale_buffer(&mut self) {
         let n_truncations = self.view.n_truncations();
         if n_truncations != self.n_truncations {
@@ -204,7 +204,7 @@ impl Scan {
         };
         let extent = segment.extent();
         let files = match segment.files() {
-            // The segment was undone after the list was loaded.
+            // A tail truncation removed the segment after the list was loaded.
             Err(_) if self.at >= self.view.next() => return Ok(false),
             files => files.map_err(|error| self.view.unless_removed(self.at, error))?,
         };
@@ -229,8 +229,8 @@ impl Scan {
         }
     }
 
-    /// Moves to the next sound record and returns the offsets that are skipped. Without another
-    /// sound record these reach to the end of the visible ones.
+    /// Moves to the next intact record and returns the offsets that are skipped. Without another intact record these
+    /// reach to the end of the visible ones.
     ///
     /// # Errors
     /// A failed read.
@@ -262,15 +262,14 @@ impl Scan {
         self.at
     }
 
-    /// The offsets of lost records that were skipped since the last call. A repair has given them
-    /// up.
+    /// The offsets of lost records that were skipped since the last call. A repair has discarded them.
     pub fn take_lost(&mut self) -> Vec<Range<Offset>> {
         std::mem::take(&mut self.lost)
     }
 }
 
 impl ScanPosition {
-    /// Moves to the next sound record below `until`. Returns `false` if there is none.
+    /// Moves to the next intact record below `until`. Returns `false` if there is none.
     fn resync(&mut self) -> Result<bool, LogError> {
         let resynced = self.cursor.resync(&self.files.index, self.until, self.end);
         resynced.map_err(|error| self.segment.io(error))
@@ -296,7 +295,7 @@ mod tests {
         let mut scan = Scan::new(&view, Offset(10)).expect("a scan");
         let is_over = AtomicBool::new(false);
         thread::scope(|scope| {
-            // What a look at the directory does if the log seems to be shorter at first.
+            // What a refresh does if the log seems to be shorter at first.
             scope.spawn(|| {
                 while !is_over.load(Ordering::Relaxed) {
                     view.set_end_sure(false);

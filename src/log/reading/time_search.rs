@@ -7,10 +7,9 @@ use super::scan::Scan;
 use super::view::View;
 use crate::log::types::{LogError, Offset};
 
-/// The first offset whose timestamp is `timestamp_us` or later, by bisection, since timestamps
-/// never decrease. A record without a timestamp counts as older than any time. In place of an
-/// unreadable record the next readable one is compared; the unreadable one then counts as new
-/// enough if that one is.
+/// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A
+/// record without a timestamp counts as older than any time. In place of an unreadable record the next readable one is
+/// compared; the unreadable one then counts as new enough if that one is.
 pub(in crate::log) fn offset_at_time(
     view: &Arc<View>,
     timestamp_us: u64,

@@ -1,15 +1,13 @@
 //! What readers see of a log: a list of segments, and the range of visible offsets.
 //!
-//! [`Log`](crate::log::Log), [`LogReader`](crate::log::LogReader) and every [`Scan`] share a view.
-//! Readers never lock it: the list of segments is replaced as a whole, and the offsets are atomic.
-//! The log of a cluster's member has two views: consensus sees all records, and users see those
-//! that are committed ([`View::committed`]).
+//! [`Log`](crate::log::Log), [`LogReader`](crate::log::LogReader) and every [`Scan`] share a view. Readers never lock
+//! it: the list of segments is replaced as a whole, and the offsets are atomic. The log of a cluster node has two
+//! views: consensus sees all records, and users see those that are committed ([`View::committed`]).
 //!
-//! Invariant: `next` is raised only after the list holds the segments of the new records, and
-//! `lowest` is raised before a segment leaves the list. So a reader that loads `next` first and the
-//! list second finds every offset in between, or learns that it was truncated. Undoing records
-//! lowers `next` and raises `n_truncations`: a reader that finds something odd checks `n_truncations` before it
-//! reports an error.
+//! Invariant: `next` is raised only after the list holds the segments of the new records, and `lowest` is raised before
+//! a segment leaves the list. So a reader that loads `next` first and the list second finds every offset in between, or
+//! learns that it was truncated. A tail truncation lowers `next` and raises `n_truncations`: a reader that finds
+//! something odd checks `n_truncations` before it reports an error.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -45,28 +43,26 @@ pub(in crate::log) struct View {
     dir: PathBuf,
     shared: Arc<Shared>,
     next: AtomicU64,
-    /// No record below this offset is visible, even if it exists. Only raised in a member's log.
+    /// The log start offset: no record below it is visible, even if it exists. Only raised in a cluster node's log.
     log_start: AtomicU64,
     /// The newest timestamp that was appended; 0 if there is none. Only a writer sets it.
     last_timestamp_us: AtomicU64,
-    /// Records below this offset are on the device.
+    /// Records below this offset are durable.
     durable: AtomicU64,
-    /// Whether files are opened again at each look, as a `LogReader` does. They may then belong to
-    /// another log.
+    /// Whether files are opened again at each refresh, as a `LogReader` does. They may then belong to another log.
     pub(in crate::log) is_reopened: bool,
     /// Whether `next` is certain to be the end of the log. A scan that has read further has then
     /// read another log.
     is_end_sure: AtomicBool,
 }
 
-/// What is the same in both views of a member's log.
+/// What is the same in both views of a node's log.
 #[derive(Debug)]
 struct Shared {
     segments: ArcSwap<SegmentList>,
     /// The first offset that exists.
     lowest: AtomicU64,
-    /// How many times records have been undone. What a reader found before the last time may be
-    /// gone.
+    /// Counts tail truncations. What a reader found before the last one may be gone.
     n_truncations: AtomicU64,
 }
 
@@ -108,7 +104,7 @@ impl View {
         Offset(self.shared.lowest.load(Ordering::Acquire).max(log_start))
     }
 
-    /// Hides the records below `floor`, which the cluster has agreed to remove.
+    /// Hides the records below `log_start`, which the cluster has agreed to remove.
     pub(in crate::log) fn raise_log_start(&self, log_start: Offset) {
         self.log_start.fetch_max(log_start.0, Ordering::AcqRel);
     }
@@ -155,7 +151,7 @@ impl View {
         self.shared.n_truncations.load(Ordering::Acquire)
     }
 
-    /// Lowers the next offset, and makes every reader look again.
+    /// Lowers the next offset, and invalidates what readers have buffered.
     pub(in crate::log) fn truncate(&self, next: Offset) {
         self.set_next(next);
         self.shared.n_truncations.fetch_add(1, Ordering::AcqRel);
@@ -163,9 +159,8 @@ impl View {
 
     /// Whether the log ends before `offset` for certain. `n_truncations` was loaded before the call.
     ///
-    /// A look at the directory may lower the end for a moment. It says first that the end isn't sure,
-    /// and counts a cut. So there was no such moment if the end is sure before and after it is loaded,
-    /// and no cut was counted.
+    /// A refresh may lower the end for a moment. It first marks the end as uncertain, and counts a truncation. So there
+    /// was no such moment if the end is certain before and after it is loaded, and no truncation was counted.
     pub(in crate::log) fn surely_ends_before(&self, offset: Offset, n_truncations: u64) -> bool {
         let is_sure = || self.is_end_sure.load(Ordering::Acquire);
         is_sure() && self.next() < offset && is_sure() && self.n_truncations() == n_truncations
@@ -192,12 +187,12 @@ impl View {
         Ok(record)
     }
 
-    /// Like `read`, but returns the mark in place of a lost record.
+    /// Like `read`, but returns the tombstone of a lost record.
     pub(in crate::log) fn read_or_tombstone(&self, offset: Offset) -> Result<Record, LogError> {
         self.with_record(offset, |record| record.to_record())
     }
 
-    /// Calls `then` with the record at `offset`, which may be a mark.
+    /// Calls `then` with the record at `offset`, which may be a tombstone.
     pub(in crate::log) fn with_record<T>(
         &self,
         offset: Offset,

@@ -1,4 +1,4 @@
-//! Reads a store frame by frame, and finds the next sound frame after damage.
+//! Reads a store frame by frame, and finds the next intact frame after damage.
 
 use std::io;
 use std::sync::Arc;
@@ -81,7 +81,7 @@ impl FrameCursor {
         self.next_of_len(None, end)
     }
 
-    /// Length of the next frame, if the buffer holds it and it is too long for a mark.
+    /// Length of the next frame, if the buffer holds it and it is too long for a tombstone.
     #[inline(always)]
     pub(in crate::log) fn held_record_len(&self, end: u64) -> Option<u64> {
         let held = self.reader.held_frame_len(self.position, end);
@@ -121,8 +121,8 @@ impl FrameCursor {
         self.reader.holds_or_reads(self.position, end)
     }
 
-    /// Whether the next record is a mark that stands for a lost record. Only a frame that is short
-    /// enough for a mark is decoded, so this costs almost nothing.
+    /// Whether the next record is a tombstone. Only a frame that is short enough for a tombstone is decoded, so this
+    /// costs almost nothing.
     #[inline(always)]
     pub(in crate::log) fn is_at_tombstone(&mut self, end: u64) -> bool {
         match self.reader.held(self.position).first_chunk::<{ PREFIX_BYTES as usize }>() {
@@ -145,8 +145,8 @@ impl FrameCursor {
         record.is_ok_and(|record| record.record_type == TYPE_LOST)
     }
 
-    /// Moves past a bad frame, to the next sound one whose offset is above the expected one and
-    /// below `limit`. `false` if there is none before `end`; the cursor hasn't moved then.
+    /// Moves past a bad frame, to the next intact one whose offset is above the expected one and below `limit`. `false`
+    /// if there is none before `end`; the cursor hasn't moved then.
     ///
     /// The index is tried first, since it tells frames of the store from bytes of a value that look
     /// like a frame. If it leads nowhere, a frame is looked for at every byte.
@@ -172,8 +172,8 @@ impl FrameCursor {
         Ok(next.is_some())
     }
 
-    /// The next sound record that an index entry leads to. `None` at the first entry that is
-    /// missing or doesn't lead forward.
+    /// The next intact record that an index entry leads to. `None` at the first entry that is missing or doesn't lead
+    /// forward.
     fn next_by_index(
         &mut self,
         index: &Index,
@@ -197,9 +197,8 @@ impl FrameCursor {
         Ok(None)
     }
 
-    /// Whether a frame after the bad one shows that the expected record was on the device once: its
-    /// field `unsynced` doesn't reach back to that record. Also true if the search gave up, since
-    /// such a frame may be there.
+    /// Whether a frame after the bad one proves that the expected record was once durable: its field `unsynced` doesn't
+    /// reach back to that record. Also true if the search was aborted, since such a frame may exist.
     pub(in crate::log) fn was_durable(&mut self, end: u64) -> io::Result<bool> {
         let expected = self.expected;
         let from = self.search_start(end)?;
@@ -235,9 +234,8 @@ impl FrameCursor {
         Ok(self.position + frame::end_of_value(head).unwrap_or(1))
     }
 
-    /// Looks at every byte from `from` on for a sound frame that can follow the last record and
-    /// that `accept` takes. A frame that can follow but is refused is skipped whole, since frames
-    /// inside of it belong to its value.
+    /// Looks at every byte from `from` on for an intact frame that can follow the last record and that `accept` takes.
+    /// A frame that can follow but isn't accepted is skipped whole, since frames inside of it belong to its value.
     ///
     /// The work is bounded, since somebody can make bytes in which a frame seems to start
     /// everywhere.
@@ -286,7 +284,7 @@ impl FrameCursor {
             let n_bytes = (end - position).min(SEARCH_BLOCK_BYTES) as usize;
             let block = match self.reader.view(position, n_bytes, end) {
                 Ok(block) => block,
-                // The file was cut meanwhile, and has nothing here.
+                // The file was truncated meanwhile, and has nothing here.
                 Err(FrameError::Corrupt(_)) => return Ok(None),
                 Err(FrameError::Io(error)) => return Err(error),
             };

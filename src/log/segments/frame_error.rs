@@ -9,14 +9,13 @@ use crate::log::types::CorruptReason;
 pub(in crate::log) enum FrameError {
     /// The bytes aren't those of the expected record.
     Corrupt(CorruptReason),
-    /// The bytes couldn't be read for want of memory or because a call failed, or a newer proglog has
-    /// written them.
+    /// The bytes couldn't be read for lack of memory or because of an I/O error, or a newer proglog has written them.
     Io(io::Error),
 }
 
 impl From<CorruptReason> for FrameError {
-    /// A record of a newer proglog, or one for which there's no memory now, may be sound. It mustn't
-    /// look like damage or a torn tail, which would be given up or cut.
+    /// A record of a newer proglog, or one for which there's no memory now, may be intact. It mustn't look like damage
+    /// or a torn tail, which would be discarded.
     fn from(reason: CorruptReason) -> Self {
         match reason {
             CorruptReason::Newer => FrameError::Io(io::Error::other(reason)),

@@ -1,7 +1,7 @@
 //! Reads and checks frames of a store through one buffer, in order or a single one.
 //!
-//! Invariant: for a frame over [`MAX_UNPROVEN_BYTES`] no memory is allocated before the frame was
-//! found sound, since a damaged length prefix could ask for any amount.
+//! Invariant: for a frame over [`MAX_UNPROVEN_BYTES`] no memory is allocated before the frame was found intact, since a
+//! damaged length prefix could ask for any amount.
 
 use std::mem;
 use std::sync::Arc;

@@ -32,15 +32,15 @@ pub(in crate::log) use stream::{EntryReader, EntryWriter};
 pub(in crate::log) enum Index {
     /// The file, mapped into memory. Only for the process that holds the log's lock.
     Mapped(MappedIndex),
-    /// The file, read by calls. For readers in other processes: the writer may cut the file at any
-    /// time, and a mapping past its end can't be read.
+    /// The file, read with `pread`. For readers in other processes: the writer may truncate the file at any time, and a
+    /// mapping past its end can't be read.
     Read(Arc<dyn StorageFile>),
     /// The segment has no index file.
     Absent,
 }
 
 impl Index {
-    /// An index that is read by calls, or `Absent` without a file.
+    /// An index that is read with `pread`, or `Absent` without a file.
     pub(in crate::log) fn read(file: Option<&Arc<dyn StorageFile>>) -> Index {
         file.map_or(Index::Absent, |file| Index::Read(Arc::clone(file)))
     }
@@ -72,8 +72,8 @@ impl Index {
         index.held_entry(relative).map(|entry| entry.position)
     }
 
-    /// Like [`Index::exact`], but reads the file even if it is mapped. For a scan, which may
-    /// outlive the lock, and for entries that may have been cut off.
+    /// Like [`Index::exact`], but reads the file even if it is mapped. For a scan, which may outlive the lock, and for
+    /// entries that may have been truncated.
     pub(in crate::log) fn exact_by_reading(&self, relative: u64) -> Option<Position> {
         let file = match self {
             Index::Mapped(index) => index.file(),

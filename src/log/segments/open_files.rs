@@ -1,4 +1,4 @@
-//! The open files of segments, and which segments have theirs open.
+//! The open files of segments, and the cache that bounds their number.
 //!
 //! The active segment keeps its files open. Those of a sealed segment are opened when it is read,
 //! and closed again after other segments have been read: a log may have any number of segments, but
@@ -47,8 +47,8 @@ impl OpenFiles {
         OpenFiles { store, index, failed_sync: threading::Mutex::new(None) }
     }
 
-    /// Syncs the store. After one failure every further call fails: Linux reports a failed
-    /// write-back once, and then treats the pages that didn't reach the device as clean.
+    /// Syncs the store. After one failure every further call fails: Linux reports a failed write-back once, and then
+    /// treats the pages that didn't reach the disk as clean.
     pub(in crate::log) fn sync(
         &self,
         sync: impl FnOnce(&dyn StorageFile) -> io::Result<()>,
@@ -96,8 +96,8 @@ impl FileSlot {
         self.let_close();
     }
 
-    /// Allows the files to be closed later, to make room for others. If too many are open now,
-    /// closes the ones that were used least recently.
+    /// Allows the files to be closed later, to free descriptors for others. If too many are open now, evicts the least
+    /// recently used ones.
     pub(in crate::log) fn let_close(self: &Arc<Self>) {
         // Dropped after the lock is released: closing the last handle of a removed file may take
         // the system long.
@@ -105,7 +105,7 @@ impl FileSlot {
         let mut closable = CLOSABLE.lock().unwrap_or_else(PoisonError::into_inner);
         closable.push_back(Arc::downgrade(self));
         let most = most_open_segments(getrlimit(Resource::Nofile).current);
-        // A slot that was used since the last time is spared once. So two rounds find enough.
+        // Second-chance (CLOCK) eviction: a recently used slot is spared once, so two rounds find enough.
         let mut n_turns = 2 * closable.len();
         while closable.len() > most && n_turns > 0 {
             n_turns -= 1;

@@ -1,4 +1,4 @@
-//! Slots for threads that read: as many as there are processors.
+//! Slots for threads that read: as many as there are CPUs.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,13 +7,12 @@ use std::thread;
 /// The number of [`ProcessorSlot`]s in use.
 static N_TAKEN: AtomicUsize = AtomicUsize::new(0);
 
-/// The right to keep one processor busy with reading. Each read-ahead thread takes a slot. So do
-/// the threads that check several segments at a time, and then nothing is read ahead: it would only
-/// take processors from them.
+/// The right to keep one CPU busy with reading. Each read-ahead thread takes a slot. So do the threads that check
+/// several segments at a time, and then nothing is read ahead: it would only take CPUs from them.
 pub(in crate::log) struct ProcessorSlot;
 
 impl ProcessorSlot {
-    /// Takes a slot; `None` if there is none left, or the machine has only one processor.
+    /// Takes a slot; `None` if there is none left, or the machine has only one CPU.
     pub(in crate::log) fn take() -> Option<ProcessorSlot> {
         static N_PROCESSORS: OnceLock<usize> = OnceLock::new();
         let most =

@@ -1,13 +1,12 @@
 //! Read-ahead for scans of a whole store: blocks are read, and the checksums of their frames
 //! verified, before they are needed.
 //!
-//! Copying bytes out of the page cache takes most of the time of a scan, and two processors copy
-//! twice as much as one. So a second thread reads blocks. While the next block isn't ready, the
-//! scanning thread doesn't just wait, but reads a later one.
+//! Copying bytes out of the page cache dominates a scan, and scales with the number of CPUs. So a second thread reads
+//! blocks. While the next block isn't ready, the scanning thread doesn't just wait, but reads a later one.
 //!
 //! Invariants
 //! - The memory for blocks is bounded.
-//! - The process has at most one read-ahead thread per processor.
+//! - The process has at most one read-ahead thread per CPU.
 
 use std::io;
 use std::mem;
@@ -21,12 +20,12 @@ use super::processor_slot::ProcessorSlot;
 use crate::log::format::frame_search::intact_run;
 use crate::log::system::fs::{StorageFile, read_full};
 
-/// Bytes of a block. Passing a block to the other thread costs little compared to reading it, and
-/// yet all blocks together fit into the processors' caches.
+/// Bytes of a block. Passing a block to the other thread costs little compared to reading it, and yet all blocks
+/// together fit into the CPUs' caches.
 pub(in crate::log) const BLOCK_BYTES: usize = 128 << 10;
 
-/// Free bytes before the content of each block. The window copies what is left of the previous
-/// block there, so that a frame across the boundary lies in one piece.
+/// Headroom before the content of each block. The window copies what is left of the previous block there, so that a
+/// frame across two blocks lies in one piece.
 pub(in crate::log) const HEADROOM_BYTES: usize = 64 << 10;
 
 /// Blocks of the read-ahead thread: one that it fills, one that is being scanned, and six in
@@ -72,8 +71,8 @@ struct BlockQueue {
 }
 
 impl ReadAhead {
-    /// Starts to read `file` from `position` up to `end`. `None` if all processors are busy with
-    /// reading, or there is only one.
+    /// Starts to read `file` from `position` up to `end`. `None` if all CPUs are busy with reading, or there is only
+    /// one.
     pub(in crate::log) fn start(
         file: Arc<dyn StorageFile>,
         position: u64,
@@ -149,7 +148,7 @@ impl ReadAhead {
         if self.spare.is_empty() {
             self.spare = buffer;
         } else {
-            // The channel has room for every buffer. If the thread has ended, it needs no more.
+            // The channel has capacity for every buffer. If the thread has ended, it needs no more.
             let _ = self.used.try_send(buffer);
         }
     }
@@ -199,7 +198,7 @@ mod tests {
     use crate::log::system::fs::{Access, FileSystem, OsFileSystem, file_of};
     use crate::log::types::Offset;
 
-    /// Starts read-ahead even if all processors are busy.
+    /// Starts read-ahead even if all CPUs are busy.
     fn start(file: &Arc<dyn StorageFile>, position: u64, end: u64) -> ReadAhead {
         let slot = ProcessorSlot::take_anyway();
         ReadAhead::start_at(slot, Arc::clone(file), position, end).expect("a thread")

@@ -20,8 +20,7 @@ pub(in crate::log) struct RecordSummary {
 }
 
 impl RecordSummary {
-    /// The summary of a record that its index entry led to. Such a record has a checksum. `None`
-    /// for a mark that stands for a lost record.
+    /// The summary of a record that its index entry led to. Such a record has a checksum. `None` for a tombstone.
     fn of(record: &RecordRef<'_>) -> Option<RecordSummary> {
         let summary = RecordSummary { timestamp_us: record.timestamp_us, has_checksum: true };
         (record.record_type != TYPE_LOST).then_some(summary)

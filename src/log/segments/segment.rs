@@ -55,9 +55,8 @@ pub(in crate::log) struct Segment {
 /// How the positions of records in a sealed segment are looked up.
 #[derive(Debug)]
 pub(in crate::log) enum Lookup {
-    /// In the index file, mapped into memory. Only the process that holds the log's lock may do
-    /// that: the writer may cut the file at any time, and a mapping past the end of its file can't
-    /// be read.
+    /// In the index file, mapped into memory. Only the process that holds the log's lock may do that: the writer may
+    /// truncate the file at any time, and a mapping past the end of its file can't be read.
     Mapped,
     /// In the index file, by reading it.
     Read,
@@ -67,7 +66,7 @@ pub(in crate::log) enum Lookup {
 }
 
 impl Segment {
-    /// A segment that takes no appends. Its files are opened when it is read.
+    /// A sealed segment. Its files are opened when it is read.
     pub(in crate::log) fn sealed(
         base: Offset,
         dir: Arc<LogDir>,
@@ -85,7 +84,7 @@ impl Segment {
         }
     }
 
-    /// The segment that takes appends. Its files stay open until [`Segment::seal`].
+    /// The active segment. Its files stay open until [`Segment::seal`].
     pub(in crate::log) fn active(
         base: Offset,
         dir: Arc<LogDir>,
@@ -114,7 +113,7 @@ impl Segment {
         let path = self.dir.index_path(self.base);
         let index = match self.dir.open_file(&path, Access::Read) {
             Ok(file) => {
-                let len = file.len().map_err(|error| LogError::io("look at", &path, error))?;
+                let len = file.len().map_err(|error| LogError::io("stat", &path, error))?;
                 self.index_of(file, len)
             }
             // Without an index records are found, too, only more slowly.
@@ -169,7 +168,7 @@ impl Segment {
         SegmentExtent { n_records, end: self.end.load(Ordering::Acquire) }
     }
 
-    /// Changes which records readers see: more after an append, fewer when the newest are undone.
+    /// Changes which records readers see: more after an append, fewer after a tail truncation.
     pub(in crate::log) fn publish(&self, visible: SegmentExtent) {
         self.end.store(visible.end, Ordering::Release);
         self.n_records.store(visible.n_records, Ordering::Release);

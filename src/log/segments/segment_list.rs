@@ -52,8 +52,8 @@ impl SegmentList {
         let Some(chunk) = n_chunks.checked_sub(1).and_then(|last| self.chunks.get(last)) else {
             return (None, after_chunk);
         };
-        // `is_before` has just held for the first segment of the chunk. That counts even if
-        // `is_before` looks for files, and now answers otherwise.
+        // `is_before` has just held for the first segment of the chunk. That counts even if `is_before` looks for
+        // files, and now returns something else.
         let n_before = chunk.partition_point(&is_before).max(1);
         (chunk.get(n_before - 1), chunk.get(n_before).or(after_chunk))
     }

@@ -1,8 +1,7 @@
 //! A part of a store in memory: one buffer that moves over the file.
 //!
-//! Invariant: nothing is read past the end that the caller passes. So the buffer never holds the
-//! zeros that are prepared after the content of a growing store, and doesn't become stale when
-//! records take their place.
+//! Invariant: nothing is read past the end that the caller passes. So the buffer never holds the zeros that are
+//! preallocated after the content of a growing store, and doesn't become stale when records take their place.
 
 use std::mem;
 use std::ops::Range;
@@ -86,9 +85,8 @@ impl Window {
         Ok(&self.held(position)[..n_bytes])
     }
 
-    /// Whether read-ahead has verified the checksum of the frame at `position`. The answer is yes
-    /// only for frames that are taken in order: then `n_bytes`, which the caller has read from the
-    /// same bytes, is the length that was verified.
+    /// Whether read-ahead has verified the checksum of the frame at `position`. True only for frames that are taken in
+    /// order: then `n_bytes`, which the caller has read from the same bytes, is the length that was verified.
     #[inline]
     pub(in crate::log) fn take_checked(&mut self, position: u64, n_bytes: u64) -> bool {
         let end = position + n_bytes;
@@ -119,7 +117,7 @@ impl Window {
             self.maybe_start_ahead(end);
         }
         if self.held.len() < n_bytes {
-            // The file ends before `end`, so somebody has cut it.
+            // The file ends before `end`, so somebody has truncated it.
             let (needed, available) = (n_bytes as u64, self.held.len() as u64);
             return Err(CorruptReason::Truncated { needed, available }.into());
         }

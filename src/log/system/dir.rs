@@ -12,7 +12,7 @@ use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile};
 use super::system_names::is_systems;
 use crate::log::types::{LogError, Offset};
 
-/// The folder in which a server of a cluster keeps its own files. It's no stray.
+/// The folder in which a cluster node keeps its own files. It's no stray.
 pub(in crate::log) const RAFT_DIR: &str = "raft";
 
 /// The folder for a repair's copies if there is no place for them next to the log. It's no stray.
@@ -66,7 +66,7 @@ impl LogDir {
             Err(error) if error.kind() == ErrorKind::NotADirectory => {
                 Err(LogError::NotADirectory { path: path.to_path_buf() })
             }
-            Err(error) => Err(LogError::io("look at", path, error)),
+            Err(error) => Err(LogError::io("stat", path, error)),
         }
     }
 
@@ -95,8 +95,7 @@ impl LogDir {
         self.fs.lock_dir(&self.path, kind).map_err(|error| self.failed("lock", error))
     }
 
-    /// The error for a failed call on the directory, which may have been removed since it was
-    /// opened.
+    /// The error for an I/O error on the directory, which may have been removed since it was opened.
     fn failed(&self, action: &'static str, error: io::Error) -> LogError {
         if error.kind() == ErrorKind::NotFound {
             return absent(&*self.fs, &self.path);
@@ -140,8 +139,8 @@ impl LogDir {
         Ok(())
     }
 
-    /// Gives a file new content as a whole: after a crash it's the old file or the new one, and its
-    /// name is on the device. `write` gets the new file, which is empty. Returns that file.
+    /// Replaces a file atomically: after a crash it's the old file or the new one, and its name is durable. `write`
+    /// gets the new file, which is empty. Returns that file.
     pub(in crate::log) fn replace_file(
         &self,
         path: &Path,
@@ -177,7 +176,7 @@ impl LogDir {
         }
     }
 
-    /// Forces the name of the directory itself to the device.
+    /// Makes the name of the directory itself durable.
     pub(in crate::log) fn sync_parent(&self) -> Result<(), LogError> {
         sync_parent(&*self.fs, &self.path)
     }
@@ -289,7 +288,7 @@ fn create_durably(fs: &dyn FileSystem, path: &Path) -> Result<(), LogError> {
         Ok(true) => {}
         Ok(false) => return Err(LogError::NotADirectory { path: parent.to_path_buf() }),
         Err(error) if error.kind() == ErrorKind::NotFound => create_durably(fs, parent)?,
-        Err(error) => return Err(LogError::io("look at", parent, error)),
+        Err(error) => return Err(LogError::io("stat", parent, error)),
     }
     match fs.create_dir(path) {
         Ok(()) => {}

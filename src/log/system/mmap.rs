@@ -4,9 +4,9 @@
 //! reference into it is ever returned, so a file that changes meanwhile can change values, but
 //! can't cause undefined behaviour.
 //!
-//! Contract: a word is accessed only where the file has a block for it. Accessing a mapped file
-//! after it was cut raises SIGBUS. So only the holder of the directory's lock maps files, since no
-//! other process cuts them. Readers in other processes use positioned reads.
+//! Contract: a word is accessed only where the file has a block for it. Accessing a mapped file after it was truncated
+//! raises SIGBUS. So only the holder of the directory's lock maps files, since no other process truncates them. Readers
+//! in other processes use positioned reads.
 #![expect(unsafe_code, reason = "mapping a file needs it; see the contract above")]
 
 use std::io;

@@ -33,10 +33,10 @@ pub(in crate::log) struct WriterLock {
 impl WriterLock {
     /// Locks a log that may have no segment yet; see [`WriterLock::cover`].
     pub(in crate::log) fn take(dir: &LogDir) -> Result<WriterLock, LogError> {
-        let locked = patiently(|| dir.try_lock(LockKind::Exclusive))?;
+        let locked = with_retries(|| dir.try_lock(LockKind::Exclusive))?;
         let locked = locked.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })?;
         let needs_store = dir.fs.needs_file_lock(&dir.path);
-        let needs_store = needs_store.map_err(|error| LogError::io("look at", &dir.path, error))?;
+        let needs_store = needs_store.map_err(|error| LogError::io("stat", &dir.path, error))?;
         let mut lock = WriterLock { stores: Vec::new(), needs_store, dir: locked };
         lock.cover(dir)?;
         Ok(lock)
@@ -101,7 +101,8 @@ impl WriterLock {
             Err(error) if error.kind() == ErrorKind::Unsupported => Ok(Some(DirLock::new(()))),
             locked => locked.map_err(|error| LogError::io("lock", &path, error)),
         };
-        let locked = patiently(lock)?.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })?;
+        let locked =
+            with_retries(lock)?.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })?;
         self.stores.push((base, locked));
         Ok(())
     }
@@ -112,8 +113,8 @@ fn oldest_store(dir: &LogDir) -> Result<Option<Offset>, LogError> {
     Ok(segments.iter().find(|files| files.has_store).map(|files| files.base))
 }
 
-/// Tries for a while. `None` if another holder keeps the lock.
-fn patiently(
+/// Retries briefly. `None` if another holder keeps the lock.
+fn with_retries(
     mut lock: impl FnMut() -> Result<Option<DirLock>, LogError>,
 ) -> Result<Option<DirLock>, LogError> {
     for _ in 1..ATTEMPTS {

@@ -19,7 +19,7 @@ pub const DEFAULT_SEGMENT_BYTES: u64 = 1 << 30;
 /// Default of [`LogConfig::max_waiting_bytes`]: 8 MiB.
 pub const DEFAULT_MAX_WAITING_BYTES: u64 = 8 << 20;
 
-/// When appended records are synced to the device.
+/// When appended records are synced to disk (fsync).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SyncPolicy {
     /// Before an append is acknowledged: it survives a power cut.
@@ -36,9 +36,9 @@ pub enum SyncPolicy {
 /// What an acknowledged append survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// The record is on the device, and survives a power cut.
+    /// The record is synced to disk, and survives a power cut.
     Fsync,
-    /// The operating system has the record, and it survives a crash of the process.
+    /// The record is in the page cache, and survives a crash of the process.
     Os,
 }
 
@@ -64,19 +64,18 @@ impl SyncPolicy {
     }
 }
 
-/// What makes a record committed, so that it can't be undone any more.
+/// What makes a record committed, so that a tail truncation can no longer remove it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CommitPolicy {
-    /// The append. For a stand-alone log.
+    /// The append. For a standalone log.
     #[default]
     OnAppend,
     /// A call of [`Log::commit`](crate::log::Log::commit), for a consensus layer. Until then
-    /// [`Log::truncate_after`](crate::log::Log::truncate_after) may undo the newest records.
+    /// [`Log::truncate_after`](crate::log::Log::truncate_after) may remove the newest records.
     Explicit,
 }
 
-/// The configuration of a log. `LogConfig::default()` is for a stand-alone log that syncs each
-/// append.
+/// The configuration of a log. `LogConfig::default()` is for a standalone log that syncs each append.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
     /// A segment is sealed before the append that would take its store past this many bytes.
@@ -90,7 +89,7 @@ pub struct LogConfig {
     pub sync: SyncPolicy,
     /// Offset of the first record, if the log is created. Default 0.
     pub initial_offset: Offset,
-    /// Bytes of appends that may wait to be written. Further appends block. Default 8 MiB.
+    /// Bytes of appends that may wait to be written. Further appends block (backpressure). Default 8 MiB.
     pub max_waiting_bytes: u64,
     /// What makes a record committed. Default [`CommitPolicy::OnAppend`].
     pub commit: CommitPolicy,

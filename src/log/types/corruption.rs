@@ -1,4 +1,4 @@
-//! Damage in a log: where it is, and why the bytes there aren't believed.
+//! Damage in a log: where it is, and why the bytes there are invalid.
 
 use std::path::PathBuf;
 
@@ -25,7 +25,7 @@ pub struct Corruption {
     pub path: PathBuf,
 }
 
-/// Why bytes are not believed to be the expected record.
+/// Why bytes are not the expected record.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum CorruptReason {
@@ -60,7 +60,7 @@ pub enum CorruptReason {
     /// The payload of the frame is not a valid record.
     #[error("malformed record: {0}")]
     Malformed(&'static str),
-    /// The record is sound, but has another offset than expected.
+    /// The record is intact, but has another offset than expected.
     #[error("the record there says offset {found}")]
     WrongOffset {
         /// The offset in the record.

@@ -1,18 +1,18 @@
-//! The name of a Raft entry.
+//! The ID of a Raft entry.
 
 use std::fmt;
 
-/// Names an entry of a cluster's log: no two entries have the same index and term.
+/// Identifies a Raft entry: no two entries have the same index and term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EntryId {
-    /// The entry's number, counted from 0.
+    /// The entry's index, counted from 0.
     pub index: u64,
     /// The term of the leader that made the entry.
     pub term: u64,
 }
 
 impl EntryId {
-    /// The name of all batches of a stand-alone log under one term. Their frames have no index.
+    /// The ID of all batches of a standalone log under one term. Their frames have no index.
     pub(in crate::log) const fn standalone(term: u64) -> EntryId {
         EntryId { index: 0, term }
     }

@@ -15,7 +15,8 @@ use super::config_error::ConfigError;
 use super::corruption::{CorruptReason, Corruption};
 use super::offset::Offset;
 
-/// Any failure of the log layer. Cheap to clone, because one failed write is reported to every thread that waits for it.
+/// Any failure of the log layer. Cheap to clone, because one failed write is reported to every thread that waits for
+/// it.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum LogError {
@@ -32,8 +33,8 @@ pub enum LogError {
     /// The bytes of a record are not what was written.
     #[error(transparent)]
     Corrupt(#[from] Corruption),
-    /// The record was damaged, and [`repair`](crate::log::repair) replaced it by a mark.
-    #[error("the record at offset {offset} is lost: it was damaged, and a repair gave it up")]
+    /// The record was damaged, and [`repair`](crate::log::repair) replaced it with a tombstone.
+    #[error("the record at offset {offset} is lost: it was damaged, and a repair discarded it")]
     Lost {
         /// The offset that was requested.
         offset: Offset,
@@ -68,7 +69,7 @@ pub enum LogError {
         /// The limit in force.
         max: u64,
     },
-    /// A record has the type that marks lost records, which readers never see.
+    /// A record has the type of tombstones, which readers never see.
     #[error(
         "record type {record_type} is reserved for records lost to damage: nothing was appended"
     )]
@@ -79,8 +80,8 @@ pub enum LogError {
     /// The batch has no record, so there is no offset to return.
     #[error("the batch holds no record")]
     EmptyBatch,
-    /// More records are missing between two segments than a repair replaces by marks. Probably a file has the wrong
-    /// name.
+    /// More records are missing between two segments than a repair replaces by tombstones. Probably a file has the
+    /// wrong name.
     #[error(
         "{n_lost} records are missing between segment {segment} and segment {next}, too many for a repair: check whether \
          {next}.store belongs to this log, and move it away if it doesn't"
@@ -99,14 +100,15 @@ pub enum LogError {
         /// The offset the next append would get.
         next: Offset,
     },
-    /// Too many bytes wait to be appended already. Only [`Log::try_append`](crate::log::Log::try_append) returns this.
-    #[error("{waiting_bytes} bytes wait to be appended: try again later")]
+    /// Backpressure: too many bytes are queued for appending. Only [`Log::try_append`](crate::log::Log::try_append)
+    /// returns this.
+    #[error("{waiting_bytes} bytes are queued for appending: retry later")]
     Busy {
         /// The number of bytes that wait.
         waiting_bytes: u64,
     },
-    /// An earlier write or sync failed. What the device holds is unknown until the log is opened again.
-    #[error("the log refuses appends after a failure ({cause}) until it is opened again")]
+    /// An earlier write or sync failed. What the disk holds is unknown until the log is opened again.
+    #[error("the log rejects appends after a failure ({cause}) until it is opened again")]
     Failed {
         /// The first failure.
         cause: Box<LogError>,
@@ -114,39 +116,39 @@ pub enum LogError {
     /// A thread panicked while it wrote to the log.
     #[error("a thread panicked while it wrote to the log")]
     Panicked,
-    /// The log is replicated, and no server leads now that could do what was asked.
+    /// The cluster has no leader that could serve the request.
     #[error("the cluster has no leader with a quorum: nothing was done")]
     NoLeader,
-    /// The log is replicated, and this server still lacks records that were committed.
-    #[error("this server lacks records that its cluster has committed: nothing was done")]
+    /// The log is replicated, and this node still lacks records that were committed.
+    #[error("this node lacks records that its cluster has committed: nothing was done")]
     CatchingUp,
-    /// The server no longer belongs to the cluster that holds the log.
-    #[error("this server was removed from its cluster: ask another one")]
+    /// This node was removed from the cluster that holds the log.
+    #[error("this node was removed from its cluster: use another node")]
     Removed,
-    /// The server waits until it belongs to a cluster, which may take until the others are there.
-    #[error("this server waits for its cluster: {reason}")]
+    /// This node is waiting to bootstrap or join a cluster, which may need its peers to start.
+    #[error("this node waits for its cluster: {reason}")]
     WaitsForCluster {
         /// What it waits for, as a clause.
         reason: String,
     },
-    /// The server takes no part in its cluster after a failure, until it is started again.
+    /// This node is unavailable after a failure, until it is restarted.
     #[error("this node is unavailable: {cause}")]
     TakesNoPart {
         /// The failure, as a clause.
         cause: String,
     },
-    /// The disk of the server hangs, so it takes no part in its cluster now.
-    #[error("the disk of this server hasn't finished a write for {seconds} s")]
+    /// This node's disk has stalled, so the node is unavailable for now.
+    #[error("this node's disk hasn't finished a write for {seconds} s")]
     DiskHangs {
-        /// For how long it has hung.
+        /// How long it has been stalled.
         seconds: u64,
     },
     /// The log was closed.
     #[error("the log is closed")]
     Closed,
-    /// Opening found damage, so the log can only be read until [`repair`](crate::log::repair) has mended it.
+    /// Opening found damage, so the log can only be read until [`repair`](crate::log::repair) has fixed it.
     #[error(
-        "{} has damaged data ({n_findings} found, the first: {first}), so appends are refused until it is repaired",
+        "{} has damaged data ({n_findings} found, the first: {first}), so appends are rejected until it is repaired",
         dir.display()
     )]
     Damaged {
@@ -157,8 +159,8 @@ pub enum LogError {
         /// The first damaged place.
         first: Box<Corruption>,
     },
-    /// A file that a server of a cluster keeps about itself is missing or damaged. What it promised to the others is in
-    /// no other place, so the server can't go on as the same one.
+    /// A file with a node's persistent Raft state is missing or damaged. That state exists nowhere else, so the node
+    /// can't continue under the same ID.
     #[error("{} can't be used, since {reason}", path.display())]
     MemberDamaged {
         /// The path of the file.
@@ -177,7 +179,7 @@ pub enum LogError {
     },
     /// The log belongs to a cluster, which decides what is appended and removed.
     #[error(
-        "{} belongs to a server of a cluster, so only that server may write to it",
+        "{} belongs to a cluster node, so only that node may write to it",
         dir.display()
     )]
     ClusterMember {
@@ -185,13 +187,13 @@ pub enum LogError {
         dir: PathBuf,
     },
     /// The directory belongs to no cluster.
-    #[error("{} belongs to no server of a cluster", dir.display())]
+    #[error("{} belongs to no cluster node", dir.display())]
     NotAMember {
         /// The log's directory.
         dir: PathBuf,
     },
-    /// A new server of a cluster needs an empty directory.
-    #[error("{} holds records, but a new server of a cluster begins with an empty log", dir.display())]
+    /// A new cluster node needs an empty directory.
+    #[error("{} holds records, but a new cluster node begins with an empty log", dir.display())]
     HasRecords {
         /// The log's directory.
         dir: PathBuf,
@@ -201,7 +203,7 @@ pub enum LogError {
     EntryRefused {
         /// The entry's index.
         index: u64,
-        /// Why it is refused.
+        /// Why it is rejected.
         reason: String,
     },
     /// An entry isn't in a cluster's log, at least not any more.
@@ -212,7 +214,7 @@ pub enum LogError {
         /// The first index that is kept.
         first: u64,
     },
-    /// An entry of a cluster's log is missing between others, so this server can't say what it has acknowledged.
+    /// An entry of a cluster's log is missing between others, so this node can't say what it has acknowledged.
     #[error("entry {index} of the cluster's log is missing at offset {offset}")]
     EntryMissing {
         /// The entry's index.
@@ -231,7 +233,7 @@ pub enum LogError {
     },
     /// [`Log::truncate_after`](crate::log::Log::truncate_after) was asked to remove committed records.
     #[error(
-        "the record at offset {offset} can't be undone: all before offset {committed} are committed"
+        "the record at offset {offset} can't be truncated: all before offset {committed} are committed"
     )]
     Committed {
         /// The first offset that would have been removed.
@@ -292,8 +294,8 @@ pub enum LogError {
     /// The configuration cannot work.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// There is no space left on the device. If an append failed so, [`Log::resume`](crate::log::Log::resume) accepts
-    /// appends again once there is some.
+    /// The disk is full. If an append failed for that reason, [`Log::resume`](crate::log::Log::resume) accepts appends
+    /// again once there is free space.
     #[error(
         "disk full: can't {action} {} ({source}); what was acknowledged is safe",
         path.display()
@@ -306,7 +308,7 @@ pub enum LogError {
         /// The error of the operating system.
         source: Arc<io::Error>,
     },
-    /// A call to the operating system failed.
+    /// A system call failed.
     #[error("can't {action} {}: {source}", path.display())]
     Io {
         /// What the log tried to do, as a verb.
@@ -319,15 +321,15 @@ pub enum LogError {
 }
 
 impl LogError {
-    /// Whether a call failed because a file doesn't exist. After another machine has removed an open file, a file server
-    /// calls its handle stale.
+    /// Whether a call failed because a file doesn't exist. After another machine has removed an open file, a file
+    /// server calls its handle stale.
     pub(in crate::log) fn is_not_found(&self) -> bool {
         use io::ErrorKind::{NotFound, StaleNetworkFileHandle};
         let LogError::Io { source, .. } = self else { return false };
         matches!(source.kind(), NotFound | StaleNetworkFileHandle)
     }
 
-    /// Whether a call failed for want of room on the disk, or because an earlier one did.
+    /// Whether a call failed because the disk is full, or because an earlier one did.
     pub(crate) fn is_full_disk(&self) -> bool {
         match self {
             LogError::DiskFull { .. } => true,
@@ -336,7 +338,7 @@ impl LogError {
         }
     }
 
-    /// The same error, for a call after which it is unknown what the disk holds. More room alone doesn't mend that.
+    /// The same error, for a call after which it is unknown what the disk holds. Free space alone doesn't fix that.
     pub(in crate::log) fn into_unknown(self) -> LogError {
         match self {
             LogError::DiskFull { action, path, source } => LogError::Io { action, path, source },

@@ -22,8 +22,7 @@ pub trait Observer: Send + Sync {
     /// A group of batches has been written, and synced if the policy is `Always`. Readers see it.
     fn committed(&self, commit: &Commit);
 
-    /// A store has been synced apart from a commit: in the background, or because its segment was
-    /// sealed.
+    /// A store has been synced outside a group commit: in the background, or because its segment was sealed.
     fn synced(&self, took: Duration);
 }
 
@@ -40,7 +39,7 @@ pub struct RecoveryProgress {
     pub store_bytes: u64,
 }
 
-/// A group of batches that was written with one call.
+/// A group commit: batches that were written with one call. Unrelated to Raft's commit index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Commit {
     /// Records in all batches.

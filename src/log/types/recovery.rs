@@ -6,15 +6,14 @@ use super::offset::{Offset, Position};
 /// What opening a log found, and what it changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
-    /// Bytes after the last whole record of a segment that were cut. They were never acknowledged
-    /// as durable.
+    /// Bytes after the last whole record of a segment that were truncated. They were never acknowledged as durable.
     pub torn_tails: Vec<TornTail>,
     /// Base offsets of the segments whose index was rebuilt.
     pub rebuilt_indexes: Vec<Offset>,
     /// Base offsets of empty leftover segments that were removed.
     pub removed_segments: Vec<Offset>,
-    /// Damaged places: up to a thousand inside of segments, and all gaps and overlaps between them.
-    /// If there are any, nothing was changed, and appends are refused.
+    /// Damaged places: up to a thousand inside of segments, and all gaps and overlaps between them. If there are any,
+    /// nothing was changed, and appends are rejected.
     pub damage: Vec<Corruption>,
     /// The number of further damaged places, which aren't in `damage`.
     pub damage_untold: u64,

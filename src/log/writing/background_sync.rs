@@ -1,7 +1,7 @@
 //! Syncs a log at intervals, for [`SyncPolicy::Interval`](crate::log::SyncPolicy::Interval).
 //!
-//! Appends go on during a sync. The writer is locked only before it, and to note its result. After
-//! a failed sync the log refuses appends.
+//! Appends continue during a sync. The writer is locked only before it, and to note its result. After a failed sync the
+//! log rejects appends.
 
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -65,6 +65,6 @@ impl Stop {
 
 fn sync(group_commit: &GroupCommit, observer: Option<&ObserverHandle>) {
     if let Err(failure) = group_commit.sync(observer) {
-        tracing::error!(error = %failure, "a background sync failed: the log refuses appends");
+        tracing::error!(error = %failure, "a background sync failed: the log rejects appends");
     }
 }

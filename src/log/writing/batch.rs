@@ -16,7 +16,7 @@ pub struct Append<'a> {
     pub records: &'a [NewRecord<'a>],
     /// Append only if the first record would get this offset.
     pub expected_offset: Option<Offset>,
-    /// Raft term; 0 in a stand-alone log.
+    /// Raft term; 0 in a standalone log.
     pub term: u64,
 }
 
@@ -50,7 +50,7 @@ impl<'a> Append<'a> {
     }
 }
 
-/// The size of a batch, from which follows the room that it needs.
+/// The size of a batch, which determines the space that it needs.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct BatchSize {
     pub(in crate::log) n_records: u64,
@@ -82,7 +82,7 @@ fn value_and_key_bytes(record: &NewRecord<'_>) -> usize {
     record.value.len() + record.key.map_or(0, <[u8]>::len)
 }
 
-/// A copy of a follower's batch, which waits in the queue until a leader writes it.
+/// A copy of a waiter's batch, queued until a combiner writes it.
 #[derive(Debug)]
 pub(in crate::log) struct WaitingBatch {
     /// The values and keys of all records.

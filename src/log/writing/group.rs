@@ -1,6 +1,6 @@
 //! A group: batches that share one write and one sync. Each batch has its own result.
 //!
-//! Invariant: the result of a batch is a success only after the commit that wrote it has returned.
+//! Invariant: the result of a batch is a success only after its write has returned.
 
 use std::borrow::Borrow;
 
@@ -22,11 +22,11 @@ pub(in crate::log) fn append_alone(
     Ok(appended)
 }
 
-/// Stages batches for one commit, and collects their results.
+/// Stages batches for one write, and collects their results.
 pub(in crate::log) struct Group<'w> {
     writer: &'w mut Writer,
     results: Vec<Result<Appended, LogError>>,
-    /// The number of results that are final. The others depend on the next commit.
+    /// The number of results that are final. The others depend on the next write.
     n_settled: usize,
 }
 
@@ -35,8 +35,7 @@ impl<'w> Group<'w> {
         Group { writer, results: Vec::new(), n_settled: 0 }
     }
 
-    /// Adds a batch to the group. If it doesn't fit into the active segment, the batches before it
-    /// are committed first.
+    /// Adds a batch to the group. If it doesn't fit into the active segment, the batches before it are written first.
     pub(in crate::log) fn add<'a>(
         &mut self,
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
@@ -73,9 +72,9 @@ impl<'w> Group<'w> {
         written
     }
 
-    /// Commits the batches, and returns the result of each, in order.
+    /// Writes the batches, and returns the result of each, in order.
     pub(in crate::log) fn finish(mut self) -> Vec<Result<Appended, LogError>> {
-        // `commit` puts a failure into the results.
+        // `write_staged` puts a failure into the results.
         let _ = self.write_staged();
         self.results
     }

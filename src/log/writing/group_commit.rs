@@ -1,18 +1,17 @@
 //! Group commit: appends of many threads share one write and one sync.
 //!
-//! No thread is kept for it. A thread that finds no leader becomes the leader and writes its own
-//! batch, straight from the caller's bytes. Threads that arrive meanwhile put copies of their
-//! batches into a queue and become followers. When the leader is done it makes one of them the next
-//! leader, which writes the whole queue.
+//! It uses flat combining instead of a dedicated thread. A thread that finds no combiner becomes the combiner and
+//! writes its own batch, straight from the caller's bytes. Threads that arrive meanwhile queue copies of their batches
+//! and become waiters. When the combiner is done, it makes one of them the next combiner, which writes the whole queue.
 //!
 //! [`GroupCommit::append`] is for programs whose threads append one batch each.
 //! [`GroupCommit::append_group`] is for a caller that has gathered batches itself, as the server's
 //! storage thread does: it writes them without the queue.
 //!
 //! Invariants
-//! - While there is no leader, the queue is empty.
-//! - The bytes in the queue are bounded. A thread whose batch doesn't fit blocks, or gets `Busy`.
-//! - After a panic while writing, the log refuses appends: what the device holds is unknown.
+//! - While there is no combiner, the queue is empty.
+//! - The queue is bounded in bytes, for backpressure. A thread whose batch doesn't fit blocks, or gets `Busy`.
+//! - After a panic while writing, the log rejects appends: what the disk holds is unknown.
 
 use std::mem;
 use std::sync::{Arc, PoisonError};
@@ -29,7 +28,7 @@ use crate::log::types::{LogError, ObserverHandle};
 pub(in crate::log) struct GroupCommit {
     writer: Mutex<Writer>,
     queue: Mutex<Queue>,
-    /// Signalled when a leader has taken the queue, for threads whose batch didn't fit into it.
+    /// Signalled when a combiner has drained the queue, for threads whose batch didn't fit into it.
     has_capacity: Condvar,
     max_waiting_bytes: u64,
 }
@@ -41,7 +40,7 @@ struct Queue {
     n_bytes: u64,
     /// The threads that wait for `batches` to be written.
     waiters: Arc<Waiters>,
-    /// Threads that wait for room in the queue.
+    /// Threads that are blocked because the queue is full.
     n_blocked: usize,
 }
 
@@ -75,14 +74,13 @@ impl GroupCommit {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Appends one batch, which may share its write and sync with batches of other threads. If
-    /// there is no leader, the batch isn't copied.
+    /// Appends one batch, which may share its write and sync with batches of other threads. If there is no combiner,
+    /// the batch isn't copied.
     pub(in crate::log) fn append(&self, batch: &Append<'_>, when_busy: WhenBusy) -> AppendResult {
         if self.try_become_combiner() {
             return self.write_own(batch);
         }
-        // The batch is copied before the queue is locked. If the leader is done by then, the copy
-        // isn't needed.
+        // The batch is copied before the queue is locked. If the combiner is done by then, the copy isn't needed.
         match self.join(batch.to_waiting(), when_busy)? {
             Some(ticket) => self.wait_for_result(&ticket),
             None => self.write_own(batch),
@@ -101,8 +99,8 @@ impl GroupCommit {
         group.finish()
     }
 
-    /// Syncs all records that were written before the call, if there are any. Appends continue
-    /// meanwhile. After a failure the log refuses appends.
+    /// Syncs all records that were written before the call, if there are any. Appends continue meanwhile. After a
+    /// failure the log rejects appends.
     pub(in crate::log) fn sync(&self, observer: Option<&ObserverHandle>) -> Result<(), LogError> {
         // The writer is locked only before the sync, and to note its result.
         let Some(task) = self.writer().sync_task() else { return Ok(()) };
@@ -114,12 +112,12 @@ impl GroupCommit {
         }
     }
 
-    /// Makes this thread the leader unless there is one.
+    /// Makes this thread the combiner unless there is one.
     fn try_become_combiner(&self) -> bool {
         !mem::replace(&mut self.queue().has_combiner, true)
     }
 
-    /// Writes the batch of a thread that has just become the leader.
+    /// Writes the batch of a thread that has just become the combiner.
     fn write_own(&self, batch: &Append<'_>) -> AppendResult {
         let combiner = Combiner { of: self, waiters: None };
         let result = group::append_alone(&mut self.writer(), batch);
@@ -127,8 +125,8 @@ impl GroupCommit {
         result
     }
 
-    /// Puts a batch into the queue, once there is room. `None` if the leader is done by then: this
-    /// thread is the leader now, and writes the batch itself.
+    /// Queues a batch, once it fits. `None` if the combiner is done by then: this thread is the combiner now, and
+    /// writes the batch itself.
     fn join(&self, batch: WaitingBatch, when_busy: WhenBusy) -> Result<Option<Ticket>, LogError> {
         let n_bytes = batch.memory_bytes();
         let mut queue = self.queue();
@@ -152,7 +150,7 @@ impl GroupCommit {
         Ok(Some(ticket))
     }
 
-    /// Waits until a leader has written this thread's batch. That leader may be this thread.
+    /// Waits until a combiner, which may be this thread, has written this thread's batch.
     fn wait_for_result(&self, ticket: &Ticket) -> AppendResult {
         while ticket.waiters.wait() == Wakeup::Combine {
             let mut combiner = Combiner { of: self, waiters: None };
@@ -173,15 +171,15 @@ impl GroupCommit {
     }
 }
 
-/// A follower's claim to a result: that of batch `number` among those that `followers` wait for.
+/// A waiter's claim to a result: that of batch `number` in the group of `waiters`.
 #[derive(Debug)]
 struct Ticket {
     waiters: Arc<Waiters>,
     number: usize,
 }
 
-/// The role of the leader, until it is passed on. Only a panic drops it. Then all followers get an
-/// error, since otherwise they would wait for ever.
+/// The role of the combiner, until it is passed on. Only a panic drops it. Then all waiters get an error, since they
+/// would otherwise wait forever.
 struct Combiner<'a> {
     of: &'a GroupCommit,
     /// The threads whose batches are being written.
@@ -205,7 +203,7 @@ impl Combiner<'_> {
         waiters.finish(Ok(results));
     }
 
-    /// Makes a follower the leader. If there is none, the next thread that appends becomes it.
+    /// Makes a waiter the combiner. If there is none, the next thread that appends becomes it.
     fn pass_on(self) {
         let mut queue = self.of.queue();
         if queue.batches.is_empty() {

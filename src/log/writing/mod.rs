@@ -1,4 +1,4 @@
-//! Appending: from the batches of many threads to bytes on the device.
+//! Appending: from the batches of many threads to bytes on disk.
 //!
 //! `group_commit` decides which batches share a write and a sync, and `writer` does both.
 

@@ -1,7 +1,7 @@
-//! A batch that another server has sent: the frames as they lie in its store.
+//! A batch replicated from the leader: the frames as they lie in its store.
 //!
-//! They are encoded again, since a frame says which records before it weren't on the device of the machine that wrote it.
-//! Everything else stays as it is, whatever this server's limits are: the leader has accepted it.
+//! They are re-encoded, since a frame's `unsynced` describes the disk of the node that wrote it. Everything else stays
+//! as it is, whatever this node's limits are: the leader has accepted it.
 
 use std::iter;
 
@@ -10,7 +10,7 @@ use crate::log::format::frame;
 use crate::log::format::record::RecordRef;
 use crate::log::types::{EntryId, LogError, Offset};
 
-/// The frames of a batch, each of which was found sound.
+/// The frames of a batch, each of which was found intact.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct ReceivedBatch<'a> {
     frames: &'a [u8],
@@ -22,8 +22,8 @@ pub(in crate::log) struct ReceivedBatch<'a> {
 }
 
 impl<'a> ReceivedBatch<'a> {
-    /// Checks that `frames` are all records of `entry`, in order. Frames of a log that never belonged to a cluster name no
-    /// entry, so they may become any.
+    /// Checks that `frames` are all records of `entry`, in order. Frames of a log that never belonged to a cluster name
+    /// no entry, so they may become any.
     pub(in crate::log) fn new(
         frames: &'a [u8],
         entry: EntryId,

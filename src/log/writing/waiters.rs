@@ -1,8 +1,7 @@
-//! Followers: threads whose batches are in the queue, until a leader has written them.
+//! Waiters: threads whose batches are queued, until a combiner has written them.
 //!
-//! They sleep on one word in memory, by the system's futex, so that one call wakes all of them.
-//! Waking each thread by itself, or through a mutex that all of them then want, takes most of the
-//! time of a durable append when many threads share a sync.
+//! They all sleep on one futex, so that one call wakes them. Waking each thread separately, or through a mutex that all
+//! then contend for, dominates a durable append when many threads share a sync.
 
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
@@ -14,11 +13,11 @@ use crate::log::types::LogError;
 /// The result of appending one batch.
 pub(super) type AppendResult = Result<Appended, LogError>;
 
-/// All followers sleep.
+/// All waiters sleep.
 const WAITING: u32 = 0;
-/// The next follower to wake becomes the leader.
+/// The next waiter to wake becomes the combiner.
 const COMBINER_WANTED: u32 = 1;
-/// The results are there, and all followers wake.
+/// The results are ready, and all waiters wake.
 const DONE: u32 = 2;
 
 /// The threads whose batches are written as one group: where they sleep, and their results.
@@ -29,17 +28,17 @@ pub(super) struct Waiters {
     results: OnceLock<Result<Vec<AppendResult>, LogError>>,
 }
 
-/// Why a follower woke.
+/// Why a waiter woke.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wakeup {
-    /// This follower, and no other, is the new leader.
+    /// This waiter, and no other, is the new combiner.
     Combine,
     /// The group has been written, or has failed.
     Done,
 }
 
 impl Waiters {
-    /// Sleeps until the group is done, or this thread becomes the leader.
+    /// Sleeps until the group is done, or this thread becomes the combiner.
     pub(super) fn wait(&self) -> Wakeup {
         loop {
             match self.state.value.load(Ordering::Acquire) {
@@ -60,14 +59,13 @@ impl Waiters {
         }
     }
 
-    /// Makes one follower the leader: one that sleeps, or the first that is about to.
+    /// Makes one waiter the combiner: one that sleeps, or the first that is about to.
     pub(super) fn choose_combiner(&self) {
         self.state.value.store(COMBINER_WANTED, Ordering::Release);
         threading::wake(&self.state, 1);
     }
 
-    /// Stores the results and wakes all followers. The leader that has written the group calls this
-    /// once.
+    /// Stores the results and wakes all waiters. Called once, by the combiner that wrote the group.
     pub(super) fn finish(&self, results: Result<Vec<AppendResult>, LogError>) {
         let _ = self.results.set(results);
         self.state.value.store(DONE, Ordering::Release);

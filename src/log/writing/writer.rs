@@ -6,8 +6,8 @@
 //! - The order is: frames, sync, index entries, publication. So an index entry tells readers in
 //!   other processes that its record is committed, and nobody sees a record before it has the
 //!   durability of the log's policy.
-//! - After a failed write or sync nothing more is written, since it is unknown what the device
-//!   holds. Only after a write that found no room can appends be resumed ([`Writer::resume`]).
+//! - After a failed write or sync nothing more is written, since it is unknown what the disk holds. Only after a full
+//!   disk can appends be resumed ([`Writer::resume`]).
 
 mod active_segment;
 mod batch_check;
@@ -69,32 +69,31 @@ pub(in crate::log) struct Writer {
     files: Arc<OpenFiles>,
     /// Where the next write goes in the active store.
     position: u64,
-    /// The prepared part of the active store, from `position` on.
+    /// The preallocated part of the active store, from `position` on.
     preallocation: Preallocation,
     /// Length of the index file. Not a multiple of the entry size from the first append on.
     index_len: u64,
     /// The offset that the next staged record gets.
     next: Offset,
-    /// All records below this offset are on the device.
+    /// All records below this offset are durable.
     synced: Offset,
     early_sync: EarlySync,
     /// Timestamp of the newest record, staged ones included.
     last_timestamp_us: u64,
-    /// Timestamp of the newest visible record. `last_timestamp_us` goes back to it when staged
-    /// batches are refused.
+    /// Timestamp of the newest visible record. `last_timestamp_us` goes back to it when staged batches are rejected.
     published_timestamp_us: u64,
-    /// The latest time that a damaged record may have after which an undo has cut the log. Other members may have that
-    /// record whole, and refuse one after it that is older.
+    /// An upper bound on the timestamp of a damaged record that a tail truncation left as the last one. Other nodes may
+    /// have that record intact, and would reject an older one after it.
     damaged_timestamp_us: u64,
     /// The staged batches.
     buffer: WriteBuffer,
-    /// How often records of this log have been undone.
+    /// Counts tail truncations of this log.
     n_truncations: u64,
-    /// Whether records of the active segment have been undone. Its index is then replaced when it
-    /// is sealed, not shortened, since readers may have the old length mapped.
+    /// Whether the tail of the active segment has been truncated. Its index is then replaced when it is sealed, not
+    /// shortened, since readers may have the old length mapped.
     was_truncated: bool,
     failure: Option<LogError>,
-    /// What a full disk had no room for, if that is the only reason for `failure`.
+    /// What needs free space, if a full disk is the only cause of `failure`.
     space_needed: Option<SpaceNeeded>,
     closed: bool,
     role: Role,
@@ -103,22 +102,22 @@ pub(in crate::log) struct Writer {
 /// What a log is written for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum Role {
-    /// A log of its own, as its configuration says.
+    /// A standalone log, as its configuration says.
     Standalone,
-    /// The log of a cluster's member: appends are visible to consensus when they are written, and synced later. Only then
-    /// do they get index entries, so that an entry always says that its record is on the device.
+    /// The log of a cluster node: appends are visible to consensus when they are written, and synced later. Only then
+    /// do they get index entries, so that an index entry always implies a durable record.
     Member,
 }
 
 impl Role {
-    /// Whether records say that others of their batch follow, so that a crash leaves all of them or
-    /// none. Not in a log of which the first records of a batch may be kept and the others undone.
+    /// Whether records say that others of their batch follow, so that a crash leaves all of them or none. Not in a log
+    /// of which the first records of a batch may be kept and the others truncated.
     pub(in crate::log) fn keeps_batches_whole(self, config: &LogConfig) -> bool {
         self == Role::Member || config.commit == CommitPolicy::OnAppend
     }
 }
 
-/// Where the writer of a log that is opened goes on.
+/// Where the writer of a log that is opened continues.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct ResumePoint {
     /// The records of the active segment.
@@ -169,7 +168,7 @@ impl Writer {
         self.config.sync == SyncPolicy::Always && self.role == Role::Standalone
     }
 
-    /// Why appends are refused, if they are.
+    /// Why appends are rejected, if they are.
     pub(in crate::log) fn rejection(&self) -> Option<LogError> {
         match &self.failure {
             Some(LogError::Damaged { .. }) => self.failure.clone(),
@@ -179,25 +178,25 @@ impl Writer {
         }
     }
 
-    /// Refuses all further appends because of `failure`. Returns the failure that counts: the first
-    /// one, unless that was only a full disk.
+    /// Rejects all further appends because of `failure`. Returns the failure that counts: the first one, unless that
+    /// was only a full disk.
     pub(in crate::log) fn latch(&mut self, failure: LogError) -> LogError {
         self.buffer = WriteBuffer::default();
         if self.space_needed.take().is_some() {
-            // More room on the disk isn't enough after the new failure.
+            // Free space isn't enough after the new failure.
             self.failure = None;
         }
         self.failure.get_or_insert(failure).clone()
     }
 
-    /// Like [`Writer::latch`], unless the failure was noted where it happened: there may be a shortage with it.
+    /// Like [`Writer::latch`], unless the failure was noted where it happened: it may be resumable.
     fn latch_once(&mut self, failure: LogError) -> LogError {
         if self.failure.is_some() { failure } else { self.latch(failure) }
     }
 
     /// Encodes a batch after those that are staged already. [`Writer::write_staged`] writes all of them.
     ///
-    /// `size` is the result of [`Writer::check`], and the active segment must have room for it
+    /// `size` is the result of [`Writer::check`], and the active segment must have space for it
     /// ([`Writer::is_full_for`]).
     pub(in crate::log) fn stage<'a>(
         &mut self,
@@ -271,8 +270,7 @@ impl Writer {
         }
     }
 
-    /// The error if the index of the active segment isn't mapped. That is so only in a log that
-    /// refuses appends.
+    /// The error if the index of the active segment isn't mapped. That is so only in a log that rejects appends.
     fn not_mapped(&self) -> LogError {
         self.index_error("write to", io::ErrorKind::PermissionDenied.into())
     }

@@ -1,10 +1,9 @@
 //! CRC-32C by the x86-64 instruction for it, in three lanes.
 //!
-//! The processor can start one such instruction each cycle, for 8 bytes, but the result takes three
-//! cycles. So three parts of the input are checksummed at the same time, and then joined. To join a
-//! checksum with that of the bytes after it, it is multiplied by a power of x, which depends on
-//! their number. See V. Gopal et al., "Fast CRC Computation for iSCSI Polynomial Using CRC32
-//! Instruction", Intel, 2011.
+//! The CPU can start one such instruction each cycle, for 8 bytes, but the result takes three cycles. So three parts of
+//! the input are checksummed at the same time, and then joined. To join a checksum with that of the bytes after it, it
+//! is multiplied by a power of x, which depends on their number. See V. Gopal et al., "Fast CRC Computation for iSCSI
+//! Polynomial Using CRC32 Instruction", Intel, 2011.
 #![expect(unsafe_code, reason = "a processor has to be asked for its instructions; see the call")]
 
 use std::arch::is_x86_feature_detected as has;
@@ -48,27 +47,24 @@ const fn times_x(mut polynomial: u32, n: u32) -> u32 {
     polynomial
 }
 
-/// Whether the processor has both instructions that this file uses.
+/// Whether the CPU has both instructions that this file uses.
 static IS_POSSIBLE: LazyLock<bool> = LazyLock::new(|| has!("sse4.2") && has!("pclmulqdq"));
 
-/// Whether this file's way is the quickest on this processor. With the wide multiplication of
-/// AVX-512, that of `crc_fast` is.
+/// Whether this file's way is the quickest on this CPU. With the wide multiplication of AVX-512, that of `crc_fast` is.
 static IS_QUICKEST: LazyLock<bool> =
     LazyLock::new(|| *IS_POSSIBLE && !(has!("avx512vl") && has!("vpclmulqdq")));
 
-/// Continues the checksum `before` with `bytes`. `None` if another way is quicker on this
-/// processor.
+/// Continues the checksum `before` with `bytes`. `None` if another way is quicker on this CPU.
 #[inline]
 pub(super) fn extend(before: u32, bytes: &[u8]) -> Option<u32> {
-    // SAFETY: `IS_QUICKEST` implies that the processor has both instructions.
+    // SAFETY: `IS_QUICKEST` implies that the CPU has both instructions.
     IS_QUICKEST.then(|| unsafe { by_length(before, bytes) })
 }
 
-/// Continues the checksum `before` with `bytes`. `None` only if the processor lacks the
-/// instructions.
+/// Continues the checksum `before` with `bytes`. `None` only if the CPU lacks the instructions.
 #[cfg(test)]
 pub(super) fn by_instruction(before: u32, bytes: &[u8]) -> Option<u32> {
-    // SAFETY: `IS_POSSIBLE` says that the processor has both instructions.
+    // SAFETY: `IS_POSSIBLE` says that the CPU has both instructions.
     IS_POSSIBLE.then(|| unsafe { by_length(before, bytes) })
 }
 

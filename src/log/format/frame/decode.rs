@@ -74,9 +74,9 @@ pub(in crate::log) fn decode_with(
 
 /// Why a frame isn't a record, if `reason` stopped the parser.
 ///
-/// If the payload ends like one of proglog, a wrong checksum is reported rather than the field at which the parser stopped:
-/// most likely a bit has flipped somewhere. If the checksum is right, an unknown field is one that a newer proglog has
-/// written.
+/// If the payload ends like one of proglog, a wrong checksum is reported rather than the field at which the parser
+/// stopped: most likely a bit has flipped somewhere. If the checksum is right, an unknown field is one that a newer
+/// proglog has written.
 #[cold]
 fn why_not_a_record(frame: &[u8], reason: CorruptReason) -> CorruptReason {
     match checksum_mismatch(frame) {
@@ -150,7 +150,7 @@ pub(super) fn parse(payload: &[u8]) -> Result<RecordRef<'_>, CorruptReason> {
     }
     match fields.rest.first() {
         None if record.record_type == TYPE_LOST && !is_bare(&record) => {
-            Err(CorruptReason::Malformed("a mark for a lost record that has content"))
+            Err(CorruptReason::Malformed("a tombstone that has content"))
         }
         None => Ok(record),
         Some(tag) => Err(why_not_a_field(*tag, record.checksum.is_some())),
@@ -178,8 +178,8 @@ fn parse_numbers(fields: &mut Fields<'_>, record: &mut RecordRef<'_>) -> Result<
     Ok(())
 }
 
-/// Decodes the fields between headers and checksum. A producer's number and sequence are accepted, but nothing uses them
-/// yet.
+/// Decodes the fields between headers and checksum. A producer's number and sequence are accepted, but nothing uses
+/// them yet.
 fn parse_batch_fields(fields: &mut Fields<'_>) -> Result<BatchFields, CorruptReason> {
     let mut batch = BatchFields::default();
     if fields.take_tag(TAG_MORE) {

@@ -10,8 +10,8 @@ use crate::log::format::protobuf::FieldWriter;
 use crate::log::format::record::{NewRecord, RecordRef};
 use crate::log::types::Offset;
 
-/// Room for the numbers: tags and values at their longest, and the bytes after them that
-/// [`FieldWriter`] may overwrite.
+/// Space for the numeric fields: tags and values at their longest, plus the bytes after them that [`FieldWriter`] may
+/// overwrite.
 const NUMBERS_BYTES: usize = 64;
 
 /// The fields that the log adds to a record when it is appended.
@@ -19,9 +19,9 @@ const NUMBERS_BYTES: usize = 64;
 pub(in crate::log) struct Stamp {
     pub(in crate::log) offset: Offset,
     pub(in crate::log) term: u64,
-    /// `None` only for a record of the Go original that another server has sent.
+    /// `None` only for a record of the Go original that was replicated from another node.
     pub(in crate::log) timestamp_us: Option<u64>,
-    /// The number of records right before this one that aren't known to be on the device.
+    /// The number of records right before this one that aren't known to be durable.
     pub(in crate::log) unsynced: u32,
     pub(in crate::log) batch: BatchFields,
 }
@@ -31,7 +31,7 @@ pub(in crate::log) struct Stamp {
 pub(in crate::log) struct BatchFields {
     /// Whether the next record belongs to the same batch.
     pub(in crate::log) has_more: bool,
-    /// The Raft index of the batch; 0 in a stand-alone log.
+    /// The Raft index of the batch; 0 in a standalone log.
     pub(in crate::log) raft_index: u64,
 }
 
@@ -43,8 +43,8 @@ pub(in crate::log) fn encode(buffer: &mut Vec<u8>, record: &NewRecord<'_>, stamp
     buffer.truncate(start + n_bytes);
 }
 
-/// Writes the frame of `record` to the start of `room`, and returns its length. `room` needs
-/// [`MAX_OVERHEAD_BYTES`] more than the content of the record.
+/// Writes the frame of `record` to the start of `out`, and returns its length. `out` needs [`MAX_OVERHEAD_BYTES`] more
+/// than the content of the record.
 #[inline(always)]
 pub(in crate::log) fn encode_into(out: &mut [u8], record: &NewRecord<'_>, stamp: &Stamp) -> usize {
     let mut end = put_start(out, record.value, record.record_type, stamp);
@@ -98,7 +98,7 @@ fn put_end(out: &mut [u8], mut end: usize, stamp: &Stamp) -> usize {
     end + CHECKSUM_BYTES
 }
 
-/// Writes the value after the room for the length prefix. Returns where the value ends.
+/// Writes the value after the space for the length prefix. Returns where the value ends.
 #[inline(always)]
 fn put_value(out: &mut [u8], value: &[u8]) -> usize {
     let start = PREFIX_BYTES as usize;

@@ -9,8 +9,7 @@ use crate::log::format::protobuf::{Fields, varint_len};
 /// Bytes that [`may_start_with`] needs: the length prefix and the first tag.
 pub(in crate::log) const HEAD_BYTES: usize = PREFIX_BYTES as usize + 1;
 
-/// Whether a frame can start with `head`, which has [`HEAD_BYTES`]. For most other bytes the answer
-/// is no.
+/// Whether a frame can start with `head`, which has [`HEAD_BYTES`]. Most other bytes fail this test.
 pub(in crate::log) fn may_start_with(head: &[u8]) -> bool {
     let Some((prefix, rest)) = head.split_first_chunk::<8>() else { return false };
     let length = u64::from_be_bytes(*prefix);
@@ -33,11 +32,10 @@ pub(in crate::log) fn may_start_with(head: &[u8]) -> bool {
     )
 }
 
-/// The longest frame of a mark that stands for a lost record: a mark has numbers only,
-/// and none of a batch.
+/// The longest frame of a tombstone, which has only numeric fields and no batch fields.
 pub(in crate::log) const MAX_TOMBSTONE_BYTES: u64 = PREFIX_BYTES + 11 + 11 + 6 + 9 + 6 + 5;
 
-/// Whether a frame with this length prefix is short enough for a mark.
+/// Whether a frame with this length prefix is short enough for a tombstone.
 #[inline]
 pub(in crate::log) fn may_be_tombstone(prefix: &[u8]) -> bool {
     let prefix = prefix.first_chunk();

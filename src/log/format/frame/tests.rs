@@ -1,4 +1,4 @@
-//! Frames: the documented bytes, refused encodings, and every flipped bit.
+//! Frames: the documented bytes, rejected encodings, and every flipped bit.
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! A member's log with damaged or missing files: what is still read, what is refused, and what `verify` says.
+//! A node's log with damaged or missing files: what is still read, what is rejected, and what `verify` says.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::log::raft::ControlEntry;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::OsFileSystem;
 
-/// The folder with the member's own files.
+/// The folder with the node's own files.
 fn raft_dir(log: &Path) -> RaftDir {
     RaftDir::of(&LogDir { fs: Arc::new(OsFileSystem), path: log.to_path_buf() })
 }

@@ -5,7 +5,7 @@ use crate::log::raft::message::{DecodeError, MessageReader, MessageWriter};
 use crate::log::raft::types::{Boundary, Control, ControlEntry};
 use crate::log::types::{EntryId, LogError, Offset};
 
-/// One change of what the journal says.
+/// One change to the journal's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::log::raft) enum ControlItem {
     /// The first item, and only that one: where the log begins, and whether everything in it is being removed.
@@ -106,9 +106,8 @@ fn write_entry(message: &mut MessageWriter, entry: &ControlEntry) {
 }
 
 fn read_entry(message: &mut MessageReader<'_>) -> Result<ControlEntry, DecodeError> {
-    let id = message
-        .message(1, read_id)?
-        .ok_or(DecodeError::Damage("it has an entry without a name"))?;
+    let id =
+        message.message(1, read_id)?.ok_or(DecodeError::Damage("it has an entry without an ID"))?;
     let next_offset = Offset(message.number(2)?);
     let (members, floor) = (message.bytes(3)?, message.optional_number(4)?);
     let void = message.message(5, |message| Ok((message.number(1)?, message.number(2)?)))?;

@@ -1,4 +1,4 @@
-//! What the journal says as a whole, and the rules that its items keep.
+//! The state that the journal's items add up to, and the rules that they obey.
 
 use std::collections::BTreeMap;
 use std::iter;
@@ -8,7 +8,7 @@ use super::control_item::ControlItem;
 use crate::log::raft::types::{Boundary, Control, ControlEntry};
 use crate::log::types::{EntryId, Offset};
 
-/// A member's entries without records, from the boundary of its log on.
+/// A node's snapshot, and the control entries after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::log) struct ControlLog {
     snapshot: Boundary,
@@ -21,12 +21,12 @@ pub(in crate::log) struct ControlLog {
 pub(in crate::log) enum Pending {
     /// All entries after the one with this index; after `None`, every one.
     Truncate { after: Option<u64> },
-    /// All records. What the log holds has nothing to do with its boundary.
+    /// All records: they don't belong to the history of the snapshot.
     Wipe,
 }
 
 impl ControlLog {
-    /// A log that begins at `boundary`, with nothing in it. With `wipe`, records are still to be removed.
+    /// A log that begins at `snapshot`, with nothing in it. With `wipe`, records are still to be removed.
     pub(super) fn new(snapshot: Boundary, wipe: bool) -> ControlLog {
         ControlLog { snapshot, entries: BTreeMap::new(), pending: wipe.then_some(Pending::Wipe) }
     }
@@ -40,7 +40,7 @@ impl ControlLog {
         &self.entries
     }
 
-    /// The newest entry without records, or else the boundary's entry.
+    /// The newest entry without records, or else the snapshot's entry.
     pub(in crate::log) fn newest(&self) -> Option<EntryId> {
         self.entries.last_key_value().map(|(_, entry)| entry.id).or(self.snapshot.last)
     }
@@ -74,7 +74,7 @@ impl ControlLog {
         newest.or_else(before)
     }
 
-    /// The lowest offset that is still kept, as of the entry with this index.
+    /// The log start offset as of the entry with this index.
     pub(in crate::log) fn log_start_at(&self, index: u64) -> Offset {
         let newest = self.up_to(index).find_map(|entry| match entry.control {
             Control::Floor(floor) => Some(floor),
@@ -88,14 +88,14 @@ impl ControlLog {
         self.entries.range(..=index).rev().map(|(_, entry)| entry)
     }
 
-    /// The same entries with a later boundary, without those up to there.
+    /// The same entries with a later snapshot, without those up to there.
     pub(super) fn after(&self, snapshot: Boundary) -> Result<ControlLog, &'static str> {
         if self.pending.is_some() {
             return Err(PENDING);
         }
         let last = snapshot.last.map(|last| last.index);
         if last < self.snapshot.last.map(|last| last.index) {
-            return Err("the boundary doesn't go back");
+            return Err("the snapshot never moves back");
         }
         let mut moved = ControlLog::new(snapshot, false);
         let kept = self.entries.values().filter(|entry| Some(entry.id.index) > last);
@@ -105,7 +105,7 @@ impl ControlLog {
         Ok(moved)
     }
 
-    /// The items of a new journal that says the same. Has to be called while nothing is being undone.
+    /// The items of a new journal with the same state. Must not be called during a tail truncation.
     pub(super) fn to_items(&self) -> impl Iterator<Item = ControlItem> {
         let wipe = self.pending == Some(Pending::Wipe);
         let start = ControlItem::Start { snapshot: self.snapshot.clone(), wipe };
@@ -121,7 +121,7 @@ impl ControlLog {
             ControlItem::Done => Ok(()),
             _ if self.pending.is_some() => Err(PENDING),
             ControlItem::Cut { after } if *after < self.snapshot.last.map(|last| last.index) => {
-                Err("entries up to the boundary can't be undone")
+                Err("entries up to the snapshot can't be truncated")
             }
             ControlItem::Cut { .. } => Ok(()),
             ControlItem::Entries(entries) => self.check_order(entries),
@@ -139,7 +139,7 @@ impl ControlLog {
         Ok(())
     }
 
-    /// Makes the change that an item says. It has to have passed the check.
+    /// Applies an item that has passed the check.
     pub(super) fn apply(&mut self, item: ControlItem) {
         match item {
             ControlItem::Start { snapshot, wipe } => *self = ControlLog::new(snapshot, wipe),

@@ -8,7 +8,7 @@ use super::torn_tail::is_torn;
 use crate::log::raft::item;
 use crate::log::raft::message::DecodeError;
 
-/// Reads a journal. Returns what it says and where its last sound item lies; a torn one may follow.
+/// Reads a journal. Returns what it says and where its last intact item lies; a torn one may follow.
 pub(super) fn replay(bytes: &[u8]) -> Result<(ControlLog, Range<usize>), DecodeError> {
     let Some((message, mut rest)) = item::split(bytes) else {
         return Err(DecodeError::Damage("its first item is damaged"));

@@ -7,7 +7,7 @@ use crate::log::raft::item;
 
 const SECTOR_BYTES: usize = 512;
 
-/// Whether the end of a journal, from the first unsound item on, is what a crash left of a single write. `position` is
+/// Whether the end of a journal, from the first invalid item on, is what a crash left of a single write. `position` is
 /// where it lies in the file.
 pub(super) fn is_torn(rest: &[u8], position: usize) -> bool {
     // Whatever follows was written after a sync.

@@ -22,31 +22,30 @@ const MAX_RESERVE_STEP_BYTES: u64 = 4 << 20;
 
 const PAGE_BYTES: u64 = 4096;
 
-/// Whether the length of an index that wasn't closed shows that each of its records was on the
-/// device before its entry was written. The length is then one byte more than a multiple of the
-/// page size; see [`MappedIndex::reserve`].
+/// Whether the length of an index that wasn't closed shows that each of its records was durable before its entry was
+/// written. The length is then one byte more than a multiple of the page size; see [`MappedIndex::reserve`].
 pub(in crate::log) fn says_synced(index_len: u64) -> bool {
     index_len % PAGE_BYTES == 1
 }
 
-/// From this number on entries are written by a call, which then takes less time than touching the
-/// pages of the mapping.
+/// From this number on entries are written with `pwrite`, which then takes less time than touching the pages of the
+/// mapping.
 const MIN_WRITTEN_ENTRIES: usize = 256;
 
 /// An index file, mapped in chunks. Each chunk is mapped when it is first used.
 #[derive(Debug)]
 pub(in crate::log) struct MappedIndex {
     file: Arc<dyn StorageFile>,
-    /// How the file is mapped. `ReadWrite` only on file systems that overwrite blocks in place.
-    /// Elsewhere a store into the mapping may need a new block, and SIGBUS ends the process if the
-    /// disk is full. There entries are written by calls, which return an error instead.
+    /// How the file is mapped. `ReadWrite` only on file systems that overwrite blocks in place. Elsewhere a store into
+    /// the mapping may need a new block, and SIGBUS ends the process if the disk is full. There entries are written
+    /// with `pwrite`, which returns an error instead.
     access: Access,
     chunks: Box<[OnceLock<Mapping>]>,
     /// Entries that aren't written yet; see [`MappedIndex::hold`].
     held: Mutex<HeldEntries>,
 }
 
-/// The newest entries of an index, while their records aren't on the device.
+/// The newest entries of an index, while their records aren't durable.
 #[derive(Debug, Default)]
 struct HeldEntries {
     /// Number of the first one.
@@ -88,9 +87,8 @@ impl MappedIndex {
 
     /// Extends the file from `reserved` bytes so that `n_entries` fit, and returns the new length.
     ///
-    /// The length is never a multiple of the entry size, since that means "closed cleanly". If
-    /// `synced`, it is one byte more than a multiple of the page size, which means that each record
-    /// is on the device before its entry is written.
+    /// The length is never a multiple of the entry size, since that means "closed cleanly". If `synced`, it is one byte
+    /// more than a multiple of the page size, which means that each record is durable before its entry is written.
     pub(in crate::log) fn reserve(
         &self,
         reserved: u64,
@@ -152,7 +150,7 @@ impl MappedIndex {
         Ok(())
     }
 
-    /// Forgets the held entries from number `from` on, whose records were undone.
+    /// Forgets the held entries from number `from` on, whose records were truncated.
     pub(in crate::log) fn forget_held(&self, from: u64) {
         let mut held = self.held();
         let n_kept = from.saturating_sub(held.first);
@@ -183,7 +181,7 @@ impl MappedIndex {
         Ok(())
     }
 
-    /// Writes entries by calls.
+    /// Writes entries with `pwrite`.
     fn write(&self, first: u64, entries: &[EntryBytes]) -> io::Result<()> {
         // Readers count entries by their relative offsets, from the start of the file. So the
         // relative offset of the first entry is written last, and the rest may appear in any order

@@ -34,7 +34,7 @@ impl<'a> EntryWriter<'a> {
         Ok(())
     }
 
-    /// Writes the last block, cuts the file after it, and syncs the file.
+    /// Writes the last block, truncates the file after it, and syncs the file.
     pub(in crate::log) fn finish(mut self) -> io::Result<()> {
         self.flush()?;
         self.file.set_len(self.position)?;

@@ -131,7 +131,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// # Errors
     /// Those of `rename`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Forces the names in a directory to the device.
+    /// Makes the names in a directory durable.
     ///
     /// # Errors
     /// Those of `fsync`.
@@ -172,8 +172,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     }
 }
 
-/// Identifies a file among all that exist at the same time: the numbers of its device and its
-/// inode.
+/// Identifies a file among all that exist at the same time: its device and inode numbers.
 pub type FileId = (u64, u64);
 
 /// An open file.
@@ -191,7 +190,7 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     fn id(&self) -> io::Result<Option<FileId>> {
         Ok(None)
     }
-    /// Cuts the file, or extends it by a hole.
+    /// Truncates the file, or extends it by a hole.
     ///
     /// # Errors
     /// Those of `ftruncate`.
@@ -220,12 +219,12 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
         let _ = end;
         Err(ErrorKind::Unsupported.into())
     }
-    /// Forces the content to the device.
+    /// Makes the content durable.
     ///
     /// # Errors
     /// Those of `fdatasync`.
     fn sync_data(&self) -> io::Result<()>;
-    /// Forces the content and the length to the device.
+    /// Makes the content and the length durable.
     ///
     /// # Errors
     /// Those of `fsync`.

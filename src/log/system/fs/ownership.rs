@@ -1,7 +1,7 @@
 //! Gives what is created for a log the log's owner and group, and no wider mode, whoever runs the command.
 //!
-//! The stores say whose a log is, since its directory may be open to all, as a container's volume is. Without a store the
-//! directory says it.
+//! The stores determine a log's owner, since its directory may be open to all, as a container's volume is. Without a
+//! store, the directory does.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsFd, OwnedFd};
@@ -46,7 +46,7 @@ impl Ownership {
         Ownership { dir_mode: 0o700, ..self }
     }
 
-    /// Creates a file. It stays this user's if it can't be given away: several users may share a log through its group.
+    /// Creates a file. It stays this user's if `chown` fails: several users may share a log through its group.
     pub(super) fn create_file(self, place: &Place<'_>) -> io::Result<OwnedFd> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         let file = openat(&place.dir, place.name, flags, Mode::from_raw_mode(self.file_mode))?;

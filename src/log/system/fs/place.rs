@@ -1,8 +1,8 @@
-//! A name in an open directory. Calls through it keep root from being led astray by another user's symbolic links.
+//! A name in an open directory. Calls through it protect root against symlink attacks by another user.
 //!
 //! Whoever owns a log's directory can put a link in the place of a file, of `raft/` or of a quarantine folder. So root
 //! follows another user's link only to something that this user owns. That holds for the last two parts of a path. The
-//! directory stays open, so it can't be exchanged between the check and the call.
+//! directory stays open, so it can't be swapped between the check and the call (TOCTOU).
 
 use std::ffi::OsStr;
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-//! Reads and writes of whole ranges: they repeat calls that were interrupted or did only a part of the work.
+//! Reads and writes of whole ranges: they retry calls that were interrupted or short.
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;

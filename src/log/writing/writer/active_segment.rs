@@ -12,8 +12,8 @@ use crate::log::types::{LogConfig, LogError, Offset};
 /// The most bytes that a batch may take in a store, unless it is a single record.
 pub(in crate::log) const MAX_BATCH_BYTES: u64 = 64 << 20;
 
-/// Creates the files of a new segment. The directory is synced, so that their names are on the
-/// device before any record in them is acknowledged.
+/// Creates the files of a new segment. The directory is synced, so that their names are durable before any record in
+/// them is acknowledged.
 pub(in crate::log) fn start_segment(
     dir: &LogDir,
     config: &LogConfig,

@@ -11,8 +11,7 @@ use crate::log::writing::batch::BatchSize;
 use crate::log::writing::received::ReceivedBatch;
 
 impl Writer {
-    /// Refuses a batch that can't be appended after those that are staged. Returns its size
-    /// otherwise.
+    /// Rejects a batch that can't be appended after those that are staged. Returns its size otherwise.
     pub(in crate::log) fn check<'a>(
         &self,
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>>,
@@ -51,7 +50,7 @@ impl Writer {
         Ok(size)
     }
 
-    /// Refuses a received batch that doesn't follow the last record.
+    /// Rejects a received batch that doesn't follow the last record.
     pub(in crate::log) fn check_received(&self, batch: &ReceivedBatch<'_>) -> Result<(), LogError> {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
@@ -63,15 +62,15 @@ impl Writer {
                 "its first record has offset {first}, but the next one is {next}"
             ));
         }
-        // Recovery doesn't believe a frame that is older than the one before it.
+        // Recovery rejects a frame that is older than the one before it.
         if batch.first_timestamp_us.is_some_and(|time| time < self.last_timestamp_us) {
             return rejected("it is older than the record before it".to_owned());
         }
         Ok(())
     }
 
-    /// Starts the next segment if the active one has no room for a batch of this size. Commits the
-    /// staged batches first.
+    /// Starts the next segment if the active one has no space for a batch of this size. Writes the staged batches
+    /// first.
     pub(in crate::log) fn roll_if_full(&mut self, size: BatchSize) -> Result<(), LogError> {
         if self.is_full_for(size) {
             self.write_staged()?;

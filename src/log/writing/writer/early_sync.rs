@@ -1,8 +1,8 @@
-//! Early syncs: for a log that doesn't sync its appends, the active store is synced now and then
-//! while appends go on.
+//! Early syncs: for a log that doesn't sync its appends, the active store is synced periodically while appends
+//! continue.
 //!
-//! The next segment is started only when all of this one is on the device, and appends wait for
-//! that sync. With early syncs little is left for it to do.
+//! The next segment is started only when all of this one is durable, and appends wait for that sync. With early syncs
+//! little is left for it to do.
 
 use std::thread::{self, JoinHandle};
 
@@ -12,10 +12,9 @@ use crate::log::types::{LogConfig, LogError};
 /// Bytes that are written between two early syncs.
 const BYTES_BETWEEN: u64 = 64 << 20;
 
-/// No early sync begins in the first quarter of a segment, or in its first 256 MiB if that is less.
-/// During a sync appends are 10 to 15 % slower, and a short burst shouldn't pay for that. An
-/// endless stream waits about as long at the end of the segment, with or without the syncs that are
-/// left out.
+/// No early sync begins in the first quarter of a segment, or in its first 256 MiB if that is less. A sync slows
+/// appends down, and a short burst shouldn't pay for that. An endless stream waits about as long at the end of the
+/// segment, with or without the syncs that are left out.
 const MAX_UNSYNCED_START_BYTES: u64 = 256 << 20;
 
 /// When the next early sync is due, and the one that is running.

@@ -1,8 +1,7 @@
 //! Resuming appends after a full disk, without opening the log again.
 //!
-//! After a failed sync, or a write to a broken device, it is unknown what the device holds. A call
-//! that finds no room is different: the store is unchanged before `position`, and everything after
-//! it was never acknowledged and can be overwritten.
+//! After a failed sync, or a write to a broken disk, the state on disk is unknown. A full disk is different: the store
+//! is unchanged before `position`, and everything after it was never acknowledged and can be overwritten.
 
 use std::sync::Arc;
 
@@ -13,8 +12,8 @@ use crate::log::types::LogError;
 use crate::log::writing::writer::Writer;
 
 impl Writer {
-    /// Refuses all further appends because of `failure`. If that is a full disk, [`Writer::resume`]
-    /// can take them again once there is room for `shortage`.
+    /// Rejects all further appends because of `failure`. If that is a full disk, [`Writer::resume`] accepts them again
+    /// once there is space for `space_needed`.
     pub(super) fn latch_until_space(
         &mut self,
         failure: LogError,
@@ -26,25 +25,24 @@ impl Writer {
         failure
     }
 
-    /// Why appends are refused until the log is opened again. `None` if they are accepted, or if
-    /// only a full disk is the reason. Removing old segments may help then.
+    /// Why appends are rejected until the log is opened again. `None` if they are accepted, or if only a full disk is
+    /// the reason. Removing old segments may help then.
     pub(in crate::log) fn permanent_rejection(&self) -> Option<LogError> {
         let needs_space = self.space_needed.is_some() && !self.closed;
         self.rejection().filter(|_| !needs_space)
     }
 
-    /// Makes sure that refused batches don't appear when the log is opened again, also after a power
-    /// cut. What follows the content was cut off when they were refused, but that may have failed,
-    /// and it wasn't synced.
+    /// Makes sure that rejected batches don't appear when the log is opened again, also after a power cut. What follows
+    /// the content was truncated when they were rejected, but that may have failed, and it wasn't synced.
     pub(in crate::log) fn discard_rejected(&mut self) -> Result<(), LogError> {
         let Some(SpaceNeeded::Bytes(_)) = self.space_needed else { return Ok(()) };
         let cut = self.files.store.set_len(self.position);
-        cut.map_err(|error| self.store_error("shorten", error))?;
+        cut.map_err(|error| self.store_error("truncate", error))?;
         self.preallocation.reset(self.position);
         self.sync_or_latch()
     }
 
-    /// Syncs the store. After a failure nothing is taken until the log is opened again.
+    /// Syncs the store. After a failure appends are rejected until the log is opened again.
     fn sync_or_latch(&mut self) -> Result<(), LogError> {
         let synced = self.files.sync(|store| store.sync_all());
         synced.map_err(|error| {
@@ -53,9 +51,8 @@ impl Writer {
         })
     }
 
-    /// Takes appends again if they are refused only because of a full disk, and there is room now.
-    /// The room for the refused batches is filled first: otherwise the log would take appends, and
-    /// the next one might fail again.
+    /// Accepts appends again if only a full disk stopped them, and there is free space now. It first allocates the
+    /// space that the rejected batches needed: otherwise the next append might fail again.
     pub(in crate::log) fn resume(&mut self) -> Result<(), LogError> {
         let Some(rejection) = self.rejection() else { return Ok(()) };
         self.finish_early_sync().map_err(|failure| self.latch(failure))?;
@@ -78,21 +75,22 @@ impl Writer {
         self.write_held_entries(self.synced)
     }
 
-    /// Makes room for the index entries of the refused batches, and overwrites their `n_bytes` with zeros. That removes what
-    /// was written of them, and shows whether they would fit now. The zeros are prepared space for the next appends.
+    /// Reserves space for the index entries of the rejected batches, and overwrites their `n_bytes` with zeros. That
+    /// removes what was written of them, and shows whether they would fit now. The zeros are preallocated space for the
+    /// next appends.
     fn resume_store(&mut self, n_bytes: u64) -> Result<(), LogError> {
         self.reserve_index()?;
         let (store, end) = (Arc::clone(&self.files.store), self.position + n_bytes);
         if n_bytes > 0 {
             if let Err(error) = fs::write_zeros(&*store, self.position, end) {
                 let _ = store.set_len(self.position);
-                return Err(self.store_error("make room in", error));
+                return Err(self.store_error("allocate space in", error));
             }
             self.preallocation.reset(self.position);
             self.preallocation.note_zeros(end);
         }
-        // Index entries of the refused batches may be there without the first one. With the next
-        // append they would count.
+        // Index entries of the rejected batches may be there without the first one. With the next append they would
+        // count.
         let n_kept = self.active.extent().n_records;
         let n_rejected = self.next.since(self.active.next());
         let cleared = self.mapped()?.clear(n_kept, n_kept + n_rejected);
@@ -100,7 +98,7 @@ impl Writer {
         // Linux may not have reported yet that writing back earlier pages failed. This sync would
         // report it.
         self.sync_or_latch()?;
-        // A sync that is still under way was to cover the refused batches.
+        // A sync that is still in flight was meant to cover the rejected batches.
         self.n_truncations += 1;
         self.next = self.active.next();
         self.last_timestamp_us = self.published_timestamp_us;
@@ -115,8 +113,8 @@ impl Writer {
         self.start_next_segment()
     }
 
-    /// Like [`Writer::roll`], for an active segment to which nothing may be added. Whatever has no room, resuming starts the
-    /// next segment.
+    /// Like [`Writer::roll`], for an active segment to which nothing may be added. Whichever step hits a full disk,
+    /// resuming starts the next segment.
     pub(super) fn start_next_segment(&mut self) -> Result<(), LogError> {
         let rolled = self.roll();
         self.space_needed = self.space_needed.map(|_| SpaceNeeded::Segment);

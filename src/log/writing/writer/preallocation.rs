@@ -1,10 +1,9 @@
-//! Prepares space after the content of the active store, which makes later writes and syncs
-//! cheaper.
+//! Preallocation: prepares space after the content of the active store, which makes later writes and syncs cheaper.
 //!
-//! - Blocks are reserved, without changing the length of the file. A write to reserved blocks takes
-//!   a quarter less time.
-//! - Where each write is synced, now or soon, zeros are written ahead. A sync after which the file has no new
-//!   blocks and the same length takes up to half the time.
+//! - Blocks are reserved with `fallocate`, without changing the length of the file. Writes to reserved blocks are
+//!   faster.
+//! - Where each write is synced, now or soon, the space is also zero-filled. An `fdatasync` is faster if the file has
+//!   no new blocks and the same length, since no metadata changes.
 //!
 //! Errors are ignored here: if something is wrong, the write that needs the space reports it.
 
@@ -22,8 +21,8 @@ const MAX_RESERVED_BYTES: u64 = 32 << 20;
 /// rarely.
 const WRITES_BEFORE_ZEROS: u32 = 4;
 
-/// For a single caller, zeros cover this many writes of the last write's size, within the bounds below. The sync after them
-/// takes longer, so fewer than one call in a hundred waits for them.
+/// For a single caller, zeros cover this many writes of the last write's size, within the bounds below. The sync after
+/// them takes longer, so fewer than one call in a hundred waits for them.
 ///
 /// Several callers would all be delayed by that sync, so they get only `MIN_ZEROED_BYTES` at a time. Writing zeros on
 /// another thread doesn't help: the next sync waits for them just as long.
@@ -31,11 +30,11 @@ const WRITES_PER_ZEROING: u64 = 256;
 const MIN_ZEROED_BYTES: u64 = 256 << 10;
 const MAX_ZEROED_BYTES: u64 = 4 << 20;
 
-/// For larger writes no zeros are written: the device has to write them as well, which costs as much as they save, and
+/// For larger writes no zeros are written: the disk has to write them as well, which costs as much as they save, and
 /// falls on a few writes.
 const MAX_ZEROED_WRITE_BYTES: u64 = MAX_ZEROED_BYTES / 128;
 
-/// How far the active store is prepared.
+/// How far the active store is preallocated.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Preallocation {
     /// The end of the zeros. Not above the content if there are none.
@@ -98,9 +97,9 @@ impl Preallocation {
         self.is_shared = true;
     }
 
-    /// Frees the zeros and the reserved blocks after `position`, since something else needs their room, and reserves no more
-    /// in this segment. Returns whether there may be more room now. Each later call cuts the store again, since an earlier
-    /// cut may have failed.
+    /// Frees the zeros and the reserved blocks after `position`, since something else needs the space, and reserves no
+    /// more in this segment. Returns whether there may be more free space now. Each later call truncates the store
+    /// again, since an earlier truncation may have failed.
     pub(super) fn release(&mut self, store: &dyn StorageFile, position: u64) -> bool {
         let is_truncated = self.reaches_past(position) && store.set_len(position).is_ok();
         if is_truncated {

@@ -45,12 +45,12 @@ impl Writer {
         Ok(())
     }
 
-    /// Cuts the files of the active segment to their content, and syncs them.
+    /// Truncates the files of the active segment to their content, and syncs them.
     fn seal(&mut self) -> Result<(), LogError> {
         self.finish_early_sync()?;
         let store = Arc::clone(&self.files.store);
         if self.preallocation.reaches_past(self.position) {
-            store.set_len(self.position).map_err(|error| self.store_error("cut", error))?;
+            store.set_len(self.position).map_err(|error| self.store_error("truncate", error))?;
             self.preallocation.reset(self.position);
         }
         self.observed_sync(|| self.files.sync(|store| store.sync_all()))?;
@@ -62,7 +62,7 @@ impl Writer {
             replaced.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Bytes(0)))?;
         } else {
             let file = Arc::clone(self.mapped()?.file());
-            file.set_len(index_len).map_err(|error| self.index_error("cut", error))?;
+            file.set_len(index_len).map_err(|error| self.index_error("truncate", error))?;
             file.sync_all().map_err(|error| self.index_error("sync", error))?;
         }
         self.index_len = index_len;
@@ -90,7 +90,7 @@ impl Writer {
             Some(_) => return self.rejection().map_or(Ok(()), Err),
             None => {}
         }
-        // Nothing was appended, so there is nothing to cut or sync.
+        // Nothing was appended, so there is nothing to truncate or sync.
         if self.index_len.is_multiple_of(ENTRY_BYTES) {
             return Ok(());
         }

@@ -1,16 +1,16 @@
-//! What a full disk had no room for.
+//! What didn't fit on a full disk.
 
 use crate::log::types::Offset;
 
-/// What the log needs room for before it can take appends again.
+/// What the log needs free space for before it can accept appends again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SpaceNeeded {
-    /// The index entries of all staged batches, and this many bytes after the content of the active store; none if nothing was
-    /// staged.
+    /// The index entries of all staged batches, and this many bytes after the content of the active store; none if
+    /// nothing was staged.
     Bytes(u64),
     /// The files of the next segment. Nothing may be added to the active one.
     Segment,
-    /// What it takes to remove the records from this offset on, which are being undone.
+    /// What it takes to finish truncating the tail at this offset.
     Truncation(Offset),
     /// The files of the first segment of a log that was emptied, and begins at this offset.
     FirstSegment(Offset),

@@ -1,4 +1,4 @@
-//! Which records are on the device, and the syncs that run while appends go on.
+//! Tracks which records are durable, and the syncs that run concurrently with appends.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use super::{Role, Writer};
 use crate::log::types::{LogError, Offset, SyncPolicy};
 
 impl Writer {
-    /// A sync that covers all records written so far; `None` if all of them are on the device.
+    /// A sync that covers all records written so far; `None` if all of them are durable.
     pub(in crate::log) fn sync_task(&self) -> Option<SyncTask> {
         let task = || SyncTask {
             files: Arc::clone(&self.files),
@@ -19,8 +19,8 @@ impl Writer {
         (self.synced < self.next).then(task)
     }
 
-    /// Notes that a sync has succeeded. If records were undone meanwhile, it is ignored: others may
-    /// have their offsets.
+    /// Notes that a sync has succeeded. If the tail was truncated meanwhile, it is ignored: other records may have
+    /// those offsets.
     pub(in crate::log) fn note_synced(&mut self, task: &SyncTask) -> Result<(), LogError> {
         if task.n_truncations == self.n_truncations {
             self.write_held_entries(task.up_to)?;
@@ -29,7 +29,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes the index entries that waited for the records below `synced` to be on the device.
+    /// Writes the index entries that waited for the records below `synced` to be durable.
     pub(super) fn write_held_entries(&mut self, synced: Offset) -> Result<(), LogError> {
         if self.role == Role::Standalone || self.failure.is_some() {
             return Ok(());

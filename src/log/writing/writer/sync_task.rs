@@ -1,4 +1,4 @@
-//! A sync that runs while appends go on.
+//! A sync that runs while appends continue.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,8 +13,7 @@ pub(in crate::log) struct SyncTask {
     pub(super) store_path: PathBuf,
     /// All records below this offset were written before the sync.
     pub(super) up_to: Offset,
-    /// How often records had been undone by then. If that has happened again, others may have these
-    /// offsets.
+    /// The number of tail truncations by then. After another one, other records may have these offsets.
     pub(super) n_truncations: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Undoes the newest records, for a consensus layer.
+//! Truncates the tail of the log, for a consensus layer.
 
 use std::io;
 use std::sync::Arc;
@@ -16,9 +16,9 @@ use crate::log::types::{LogError, Offset, SyncPolicy};
 use crate::log::writing::writer::Writer;
 
 impl Writer {
-    /// Undoes the records from `offset` on, the newest first. Segments that start there or later
-    /// are removed, and the last one that is left is cut at `offset`. Drops `committing` as soon as
-    /// no reader sees the records any more: until then nobody may commit them.
+    /// Removes the records from `offset` on, the newest first. Segments that start there or later are removed, and the
+    /// last one that is left is truncated at `offset`. Drops `committing` as soon as no reader sees the records any
+    /// more: until then nobody may commit them.
     pub(in crate::log) fn truncate_after(
         &mut self,
         offset: Offset,
@@ -77,7 +77,7 @@ impl Writer {
         Ok(splits_batch)
     }
 
-    /// The timestamp of the record before `offset`, 0 if that has none or was removed; and whether its batch goes on.
+    /// The timestamp of the record before `offset`, 0 if that has none or was removed; and whether its batch continues.
     fn record_before(&mut self, offset: Offset) -> Result<(u64, bool), LogError> {
         let mut before = offset;
         while before > self.view.lowest() {
@@ -87,7 +87,8 @@ impl Writer {
                 (record.timestamp_us.unwrap_or(0), splits_batch)
             });
             match found {
-                // The next record that is received isn't older than an earlier one, but may be older than an undone one.
+                // The next record that is received isn't older than an earlier one, but may be older than a truncated
+                // one.
                 Err(LogError::Corrupt(_)) => {
                     self.damaged_timestamp_us =
                         self.damaged_timestamp_us.max(self.last_timestamp_us);
@@ -98,17 +99,17 @@ impl Writer {
         Ok((0, false))
     }
 
-    /// Makes the index say that the segment was closed at `offset`, which lies inside of a batch. Otherwise a crash would
-    /// make the first records of the batch look like those of one that was never acknowledged.
+    /// Makes the index say that the segment was closed at `offset`, which lies inside of a batch. Otherwise a crash
+    /// would make the first records of the batch look like those of one that was never acknowledged.
     fn close_before_truncation(&mut self, offset: Offset) -> Result<(), LogError> {
         let synced = self.files.sync(|store| store.sync_all());
         synced.map_err(|error| self.store_error("sync", error).into_unknown())?;
         self.replace_index(offset.since(self.active.base) * ENTRY_BYTES)
     }
 
-    /// Cuts the active segment at `offset`. The index entries are cleared and synced before the
-    /// store gets shorter, since an entry must never say that a missing record is committed. The
-    /// index file keeps its length, since readers have it mapped.
+    /// Truncates the active segment at `offset`. The index entries are cleared and synced before the store gets
+    /// shorter, since an entry must never say that a missing record is committed. The index file keeps its length,
+    /// since readers have it mapped.
     fn truncate_active(&mut self, offset: Offset) -> Result<(), LogError> {
         let extent = self.active.extent();
         let n_kept = offset.since(self.active.base);
@@ -127,7 +128,7 @@ impl Writer {
         self.index_len = truncate_index().map_err(|error| {
             // The next attempt has to clear the same entries.
             self.active.publish(extent);
-            self.index_error("shorten", error)
+            self.index_error("truncate", error)
         })?;
         let synced = index.file().sync_all();
         synced.map_err(|error| self.index_error("sync", error).into_unknown())?;
@@ -136,14 +137,14 @@ impl Writer {
         self.early_sync = EarlySync::after(position, self.config.segment_bytes);
         self.next = offset;
         let shortened = shorten(&files, extent.end, position);
-        shortened.map_err(|error| self.store_error("shorten", error).into_unknown())?;
+        shortened.map_err(|error| self.store_error("truncate", error).into_unknown())?;
         self.write_held_entries(offset)?;
         self.set_synced(offset);
         Ok(())
     }
 
-    /// Replaces the index file by a copy of its first `index_len` bytes. The old file keeps its
-    /// length: a reader that has it mapped may still load entries after the cut.
+    /// Replaces the index file by a copy of its first `index_len` bytes. The old file keeps its length: a reader that
+    /// has it mapped may still load entries after the truncation.
     pub(super) fn replace_index(&mut self, index_len: u64) -> Result<(), LogError> {
         let path = self.dir.index_path(self.active.base);
         let old = self.mapped()?.file();
@@ -151,12 +152,12 @@ impl Writer {
     }
 }
 
-/// Cuts a store whose frames end at `end` to the length `to`. After a power cut at any moment the
-/// device has the start of the store without a gap.
+/// Truncates a store whose frames end at `end` to the length `to`. After a power cut at any moment the disk has the
+/// start of the store without a gap.
 ///
-/// The system fills the page with zeros after the new end. Some sectors of that page may reach the
-/// device before the new length does, and a record after zeros would look as if those in between
-/// were lost. So the last page is cut sector by sector, and each cut is synced.
+/// The kernel zeroes the rest of the page after the new end. Some sectors of that page may reach the disk before the
+/// new length does, and a record after zeros would look as if those in between were lost. So the last page is truncated
+/// sector by sector, and each step is synced.
 fn shorten(files: &OpenFiles, end: u64, to: u64) -> io::Result<()> {
     const PAGE_BYTES: u64 = 4096;
     const SECTOR_BYTES: u64 = 512;

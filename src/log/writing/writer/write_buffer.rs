@@ -12,8 +12,7 @@ const GROWTH_BYTES: usize = 64 << 10;
 /// The batches that the next write takes to the store.
 #[derive(Debug, Default)]
 pub(super) struct WriteBuffer {
-    /// The frames, and room for more after them. New room is filled with zeros once, not for each
-    /// frame.
+    /// The frames, and spare capacity after them. New capacity is filled with zeros once, not for each frame.
     frames: Vec<u8>,
     /// Bytes of the frames.
     n_bytes: usize,
@@ -23,7 +22,7 @@ pub(super) struct WriteBuffer {
 }
 
 impl WriteBuffer {
-    /// Makes room for a frame of up to `n_bytes`, before it is added.
+    /// Reserves capacity for a frame of up to `n_bytes`, before it is added.
     #[inline]
     pub(super) fn reserve(&mut self, n_bytes: u64) {
         let most = self.n_bytes + n_bytes as usize;
@@ -32,8 +31,8 @@ impl WriteBuffer {
         }
     }
 
-    /// Adds the frame that `encode` writes for the record at `offset`. The whole buffer will be written at `position` in the
-    /// store of segment `base`.
+    /// Adds the frame that `encode` writes for the record at `offset`. The whole buffer will be written at `position`
+    /// in the store of segment `base`.
     #[inline(always)]
     pub(super) fn add(
         &mut self,

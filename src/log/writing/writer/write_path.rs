@@ -1,5 +1,4 @@
-//! A commit: writes the staged batches, syncs them if the policy says so, and shows them to
-//! readers.
+//! The write path: writes the staged batches, syncs them if the policy says so, and publishes them to readers.
 
 use std::time::Duration;
 
@@ -29,7 +28,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Reserves room for the index entries of all records up to the staged ones.
+    /// Reserves space for the index entries of all records up to the staged ones.
     pub(super) fn reserve_index(&mut self) -> Result<(), LogError> {
         let mut result = self.try_to_reserve_index();
         if result.is_err() && self.preallocation.release(&*self.files.store, self.position) {
@@ -43,11 +42,11 @@ impl Writer {
         let n_records = self.next.since(self.active.base);
         let synced = self.config.sync == SyncPolicy::Always;
         let reserved = self.mapped()?.reserve(self.index_len, n_records, synced);
-        reserved.map_err(|error| self.index_error("make room in", error))
+        reserved.map_err(|error| self.index_error("allocate space in", error))
     }
 
-    /// Refuses the staged batches, of which nothing is written yet. A log of its own takes further ones. A member takes none
-    /// until there is room for these, so that its server knows that the disk is full, and when that is over.
+    /// Rejects the staged batches, none of which is written yet. A standalone log accepts further ones. A cluster node
+    /// rejects all until these would fit, so that it knows when the disk is full and when it no longer is.
     fn reject_staged(&mut self, error: LogError) -> LogError {
         if self.role == Role::Member && error.is_full_disk() {
             let n_bytes = self.buffer.bytes().len() as u64;
@@ -65,9 +64,8 @@ impl Writer {
         self.preallocation.reserve(store, self.position, n_bytes, self.config.segment_bytes);
         let _writing = info_span!(target: SPANS, "write", n_bytes).entered();
         fs::write_full(store, self.buffer.bytes(), self.position).map_err(|error| {
-            // The refused records must not appear when the log is opened again, since the caller
-            // may append them once more. If cutting them off fails as well, some first ones of them
-            // may.
+            // The rejected records must not appear when the log is opened again, since the caller may append them once
+            // more. If truncating them fails as well, a prefix of them may.
             let _ = self.files.store.set_len(self.position);
             let failure = self.store_error("write to", error);
             self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes))
@@ -82,9 +80,9 @@ impl Writer {
         let n_bytes = self.buffer.bytes().len() as u64;
         self.position += n_bytes;
         let syncs = self.syncs_appends();
-        // A member syncs almost every write, too, though not here.
+        // A cluster node also syncs almost every write, though not here.
         if syncs || self.role == Role::Member {
-            // One batch of a member may hold the records of many clients.
+            // In a cluster, one batch may hold the records of many clients.
             if self.buffer.n_batches() > 1 || self.role == Role::Member {
                 self.preallocation.note_shared();
             }
@@ -101,8 +99,8 @@ impl Writer {
         Ok((write, syncs.then(|| stopwatch.lap())))
     }
 
-    /// Writes the index entries of the frames. A full disk can still refuse them, although room was
-    /// reserved: some file systems never overwrite a block, but write a new one.
+    /// Writes the index entries of the frames. That can fail on a full disk although space was reserved: copy-on-write
+    /// file systems never overwrite a block.
     fn write_entries(&mut self) -> Result<(), LogError> {
         let (n_bytes, entries) = (self.buffer.bytes().len() as u64, self.buffer.entries());
         let first = self.next.since(self.active.base) - entries.len() as u64;
@@ -111,8 +109,8 @@ impl Writer {
             return Ok(());
         }
         let Err(error) = self.mapped()?.store(first, entries) else { return Ok(()) };
-        // The refused records must not appear when the log is opened again. With this sync they
-        // don't even after a power cut.
+        // The rejected records must not appear when the log is opened again. With this sync they don't even after a
+        // power cut.
         self.position -= n_bytes;
         let cut = self.files.store.set_len(self.position);
         let _ = cut.and_then(|()| self.files.sync(|store| store.sync_all()));
