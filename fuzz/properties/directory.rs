@@ -68,7 +68,7 @@ pub(super) struct Directory {
     /// Whether it has what no writer leaves: bytes between two frames, frames of the Go original after
     /// ours, or offsets that aren't dense.
     pub(super) is_patchwork: bool,
-    /// Records below this offset were on the device, as the intact frames say.
+    /// Records below this offset were durable, as the intact frames say.
     pub(super) vouched: Offset,
 }
 
@@ -201,10 +201,10 @@ impl<'a> Script<'a> {
 
     fn frame(&mut self, command: u8) -> Option<()> {
         let value = self.bytes()?;
-        // The Go original has no marks for lost records.
+        // The Go original has no tombstones for lost records.
         let record_type = if command == b'F' { self.record_type } else { self.record_type & 0xFF };
         let record = NewRecord {
-            // A mark has no value.
+            // A tombstone has no value.
             value: if record_type == TYPE_LOST { &[] } else { value },
             key: if command == b'F' { self.key } else { None },
             headers: &[],

@@ -58,7 +58,7 @@ fn check(bytes: &[u8]) {
     a_search_finds(bytes, &record);
 }
 
-/// Whether a writer produces frames with these fields. One with a checksum has a timestamp, unless another server of a
+/// Whether a writer produces frames with these fields. One with a checksum has a timestamp, unless another node of a
 /// cluster has sent the record; then it has a term.
 fn is_written(record: &RecordRef<'_>) -> bool {
     let is_received = record.batch().raft_index != 0 && record.term != 0;
@@ -123,7 +123,7 @@ fn as_new(record: &Record) -> NewRecord<'_> {
     }
 }
 
-/// Checks that the quick tests by which a search skips bytes never skip a sound frame.
+/// Checks that the quick tests by which a search skips bytes never skip an intact frame.
 fn a_search_finds(bytes: &[u8], record: &RecordRef<'_>) {
     if let Some(head) = bytes.get(..frame::HEAD_BYTES) {
         assert!(frame::may_start_with(head), "a search would miss it");
@@ -141,7 +141,7 @@ fn a_search_finds(bytes: &[u8], record: &RecordRef<'_>) {
     if record.record_type == TYPE_LOST
         && let Some(prefix) = bytes.get(..PREFIX_BYTES as usize)
     {
-        assert!(frame::may_be_tombstone(prefix), "a mark would be missed");
+        assert!(frame::may_be_tombstone(prefix), "a tombstone would be missed");
     }
 }
 
@@ -206,21 +206,21 @@ pub(crate) fn checksummed_beginning(store: &[u8], base: Offset) -> Vec<Record> {
     records
 }
 
-/// The offset below which records were on the device, as the frame at the start of `bytes` says;
-/// `None` if that is no intact frame of ours.
+/// The offset below which records were durable, as the frame at the start of `bytes` says; `None` if that is no intact
+/// frame of ours.
 pub(crate) fn vouched_by(bytes: &[u8]) -> Option<Offset> {
     let record = checksummed_at(bytes)?;
     Some(Offset(record.offset.0.saturating_sub(u64::from(record.unsynced))))
 }
 
-/// Whether a writer may have written the sound frames of a store, wherever they start, in this order.
-/// Each has the next offset or, after damage, one that is possible for the number of bytes in between. None has an
-/// earlier time than the frame before it, and none of the Go original follows one of ours.
+/// Whether a writer may have written the intact frames of a store, wherever they start, in this order. Each has the
+/// next offset or, after damage, one that is possible for the number of bytes in between. None has an earlier time than
+/// the frame before it, and none of the Go original follows one of ours.
 pub(crate) fn is_in_order(store: &[u8], base: Offset) -> bool {
     let (mut at, mut end, mut next, mut ours, mut newest_us) = (0, 0, base, false, 0);
     while let Some(head) = find_head(&store[at..]) {
         at += head;
-        let Some(record) = sound_at(&store[at..]) else {
+        let Some(record) = intact_at(&store[at..]) else {
             // Frames in the value of a damaged record aren't frames of this log. Readers skip them, too.
             let value_end = frame::end_of_value(&store[at..]).filter(|_| at == end);
             at = store.len().min(at + value_end.map_or(1, |value_end| value_end as usize));
@@ -240,10 +240,10 @@ pub(crate) fn is_in_order(store: &[u8], base: Offset) -> bool {
 }
 
 fn checksummed_at(bytes: &[u8]) -> Option<RecordRef<'_>> {
-    sound_at(bytes).filter(|record| record.checksum.is_some())
+    intact_at(bytes).filter(|record| record.checksum.is_some())
 }
 
-fn sound_at(bytes: &[u8]) -> Option<RecordRef<'_>> {
+fn intact_at(bytes: &[u8]) -> Option<RecordRef<'_>> {
     let n_bytes = frame::frame_len(*bytes.first_chunk()?).ok()?;
     let frame = bytes.get(..usize::try_from(n_bytes).ok()?)?;
     frame::decode(frame).ok()

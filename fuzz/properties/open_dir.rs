@@ -74,7 +74,7 @@ fn planned(dir: &Path) -> Plan {
     plan_repair(dir).unwrap_or_else(|error| panic!("plan: {error}"))
 }
 
-/// Whether a step takes too long to try: it writes a mark for each missing record.
+/// Whether a step takes too long to try: it writes a tombstone for each missing record.
 fn is_vast(step: &RepairStep) -> bool {
     matches!(step, RepairStep::GiveUp { offsets, .. } if offsets.end.since(offsets.start) > 1000)
 }
@@ -140,7 +140,11 @@ impl<'a> Trial<'a> {
         let records = readable(&reader, self.is_patchwork);
         if !self.is_patchwork && !has_overlap(&reader) {
             for record in self.checksummed_beginnings() {
-                assert_eq!(records.get(&record.offset), Some(&record), "a sound record is hidden");
+                assert_eq!(
+                    records.get(&record.offset),
+                    Some(&record),
+                    "an intact record is hidden"
+                );
             }
         }
         let mut n_entries = 0;
@@ -179,7 +183,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Checks that no record was cut that was on the device, as the intact frames say.
+    /// Checks that no durable record was truncated, as the intact frames say.
     fn keeps_what_was_durable(&self, log: &Log) {
         if log.recovery().damage.is_empty() && !self.is_patchwork {
             let recovery = log.recovery();
@@ -252,7 +256,7 @@ fn readable(reader: &LogReader, is_patchwork: bool) -> BTreeMap<Offset, Record> 
                 }
                 assert!(records.insert(record.offset, record).is_none(), "an offset twice");
             }
-            // `OutOfRange` is the answer where the first segment has lost its store.
+            // `OutOfRange` is the result where the first segment has lost its store.
             Some(Err(LogError::Corrupt(_) | LogError::OutOfRange { .. })) => {
                 let skipped = scan.skip_corrupt().unwrap_or_else(|error| panic!("{error}"));
                 assert!(skipped.start < skipped.end, "skips nothing: {skipped:?}");
@@ -270,9 +274,9 @@ fn append(log: &Log) -> Result<Vec<Record>, LogError> {
         let value = vec![b'v'; length];
         let new = NewRecord { key: Some(b"new"), ..NewRecord::new(&value) };
         let next = log.next_offset();
-        let answer = log.append(&Append::new(&vec![new; n_records]))?;
-        assert_eq!(answer.first_offset, next, "the next offset is the one that is given");
-        for offset in answer.first_offset.0..=answer.last_offset.0 {
+        let outcome = log.append(&Append::new(&vec![new; n_records]))?;
+        assert_eq!(outcome.first_offset, next, "the next offset is the one that is given");
+        for offset in outcome.first_offset.0..=outcome.last_offset.0 {
             let record = log.read(Offset(offset)).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!((&record.value, record.offset), (&value, Offset(offset)));
             appended.push(record);

@@ -1,4 +1,4 @@
-//! Appending and scanning allocate nothing once they are under way; a read allocates what it returns.
+//! Appending and scanning allocate nothing in the steady state; a read allocates what it returns.
 //!
 //! A test binary of its own with one test, since all threads of the process are counted.
 
@@ -66,17 +66,17 @@ fn scans_and_reads() {
     let mut scan = log.scan(Offset(0)).expect("a scan");
     let mut take = |n_records: usize| {
         for _ in 0..n_records {
-            let record = scan.next_record().expect("a record").expect("a sound one");
+            let record = scan.next_record().expect("a record").expect("an intact one");
             assert_eq!(record.value, value);
         }
     };
     take(8000);
-    // If this machine has the processors for it, the store is read ahead: by a thread that may start late, and
-    // allocates its few blocks when it first needs them. These records are in more than 300 blocks.
+    // If this machine has the CPUs for it, the store is read ahead: by a thread that may start late, and allocates its
+    // few blocks when it first needs them. These records are in more than 300 blocks.
     let n_allocated = n_allocations(|| take(20_000));
     assert!(n_allocated < 50, "scan: {n_allocated}");
 
-    // Makes room for a frame that is at least as long.
+    // Grows the buffer for a frame that is at least as long.
     log.read(Offset(29_999)).expect("a record");
     let read = || drop(log.read(Offset(12_345)).expect("a record"));
     assert_eq!(n_allocations(read), 1, "read: the value alone");

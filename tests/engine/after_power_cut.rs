@@ -7,16 +7,16 @@ use std::path::{Path, PathBuf};
 /// Stands for a directory among the numbers of files.
 pub(crate) const DIRECTORY: usize = usize::MAX;
 
-/// The files of a disk at one moment, with what has reached the device.
+/// The files of a disk at one moment, with what is durable.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskContent {
     pub(crate) names: BTreeMap<PathBuf, usize>,
     pub(crate) durable_names: BTreeMap<PathBuf, usize>,
-    /// For each file, its bytes on the device and its bytes as programs read them.
+    /// For each file, its durable bytes and its bytes as programs read them.
     pub(crate) contents: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-/// Which unsynced changes have reached the device.
+/// Which unsynced changes have reached the disk.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Survivors {
     /// None.
@@ -64,8 +64,8 @@ fn shorten_zeros(bytes: &mut Vec<u8>) {
     bytes.truncate(content + 4096);
 }
 
-/// Combines sectors of both versions of a file. A file that was cut has zeros from its end to the
-/// end of that page; the pages after it disappear only together with the old length.
+/// Combines sectors of both versions of a file. A file that was truncated has zeros from its end to the end of that
+/// page; the pages after it disappear only together with the old length.
 fn mix(durable: &[u8], now: &[u8], survivors: &mut Survivors) -> Vec<u8> {
     const SECTOR_BYTES: usize = 512;
     const PAGE_BYTES: usize = 4096;
@@ -82,7 +82,7 @@ fn mix(durable: &[u8], now: &[u8], survivors: &mut Survivors) -> Vec<u8> {
 }
 
 impl Survivors {
-    /// Draws whether the next unsynced change has reached the device.
+    /// Draws whether the next unsynced change has reached the disk.
     fn draw(&mut self) -> bool {
         match self {
             Survivors::Synced => false,

@@ -69,10 +69,10 @@ fn a_batch_that_a_crash_has_cut_short_is_dropped() {
     }
 }
 
-/// Entries are written only when their records are on the device. So a record with one that can't be read is damage, and
-/// the batch of a sound one isn't given up.
+/// Entries are written only when their records are durable. So a record with one that can't be read is damage, and the
+/// batch of an intact one isn't discarded.
 #[test]
-fn a_batch_that_was_on_the_device_is_never_dropped() {
+fn a_batch_that_was_durable_is_never_dropped() {
     let (dir, _log) = open(SyncPolicy::Always);
     let dir = LogDir::copy_of(&dir.path());
     let mut store = fs::read(dir.file("0.store")).expect("a store");
@@ -86,13 +86,13 @@ fn a_batch_that_was_on_the_device_is_never_dropped() {
 
 /// A consensus layer of its own may keep the first records of a batch.
 #[test]
-fn what_is_left_of_a_batch_after_an_undo_stays() {
+fn what_is_left_of_a_batch_after_a_truncation_stays() {
     let dir = LogDir::quick();
     for sync in [SyncPolicy::Always, SyncPolicy::Never] {
         let config = LogConfig { sync, commit: CommitPolicy::Explicit, ..LogConfig::default() };
         let log = Log::open(&dir.path(), config.clone()).expect("a log");
         let first = append(&log, &VALUES).expect("an append").first_offset;
-        log.truncate_after(first.plus(2)).expect("an undo");
+        log.truncate_after(first.plus(2)).expect("a tail truncation");
         let killed = killed_copy_of(&dir.path());
         let left = Log::open(&killed.path(), config).expect("a log");
         let left: Vec<Record> = records(left.scan(first).expect("a scan")).expect("records");
@@ -101,34 +101,34 @@ fn what_is_left_of_a_batch_after_an_undo_stays() {
     }
 }
 
-/// The records may have been appended before a consensus layer took the log over. Whoever opens or repairs the log next,
-/// keeps them, even if the undo has come to an end before any of its calls.
+/// The records may have been appended before a consensus layer took the log over. Whoever opens or repairs the log
+/// next, keeps them, even if the truncation has come to an end before any of its calls.
 #[test]
-fn what_is_left_of_an_earlier_batch_after_an_undo_stays() {
+fn what_is_left_of_an_earlier_batch_after_a_truncation_stays() {
     for (n_kept, sync) in [(1, SyncPolicy::Never), (2, SyncPolicy::Never), (1, SyncPolicy::Always)]
     {
         let config = LogConfig { sync, ..LogConfig::default() };
         let explicit = LogConfig { commit: CommitPolicy::Explicit, ..config.clone() };
-        let is_undone = |at: u64| {
+        let is_truncated = |at: u64| {
             let dir = LogDir::quick();
             let log = Log::open(&dir.path(), config.clone()).expect("a new log");
             append(&log, &VALUES).expect("an append");
             drop(log);
             let disk = Disk::with_fault(at, Fault::PowerCut).holding(&dir.path());
             let log = Log::open_on(Arc::new(disk), &dir.path(), explicit.clone());
-            let undone = log.and_then(|log| log.truncate_after(Offset(n_kept)));
+            let truncated = log.and_then(|log| log.truncate_after(Offset(n_kept)));
             for config in [&config, &explicit] {
                 let what = format!("{n_kept} kept, {sync:?}, call {at}, {:?}", config.commit);
-                assert_keeps(&dir, n_kept, undone.is_ok(), config, &what);
+                assert_keeps(&dir, n_kept, truncated.is_ok(), config, &what);
             }
-            undone.is_ok()
+            truncated.is_ok()
         };
-        assert!((0..).find(|at| is_undone(*at)).is_some_and(|n_calls| n_calls > 5));
+        assert!((0..).find(|at| is_truncated(*at)).is_some_and(|n_calls| n_calls > 5));
     }
 }
 
-/// Repairs and opens what a killed process has left. The first `n_kept` records are there, and no others if the undo had
-/// ended. They stay when a crash cuts the next batch short.
+/// Repairs and opens what a killed process has left. The first `n_kept` records are there, and no others if the
+/// truncation had ended. They stay when a crash cuts the next batch short.
 fn assert_keeps(killed: &LogDir, n_kept: u64, has_ended: bool, config: &LogConfig, what: &str) {
     let dir = LogDir::copy_of(&killed.path());
     let next = next_for_readers(&dir.path());
@@ -172,7 +172,7 @@ fn a_newer_versions_record_is_neither_damage_nor_a_torn_tail() {
     assert_is_newer(&dir);
 }
 
-/// Otherwise the newer record would be cut as part of a torn tail, or given up together with the damaged one.
+/// Otherwise the newer record would be truncated as part of a torn tail, or discarded together with the damaged one.
 #[test]
 fn a_newer_versions_record_is_found_after_damage() {
     for sync in [SyncPolicy::Always, SyncPolicy::Never] {
@@ -186,11 +186,11 @@ fn a_newer_versions_record_is_found_after_damage() {
 /// Checks that nothing opens, repairs or changes the log.
 fn assert_is_newer(dir: &LogDir) {
     let before = snapshot(&dir.path());
-    let refused = |error: LogError| assert_eq!(error.code(), "newer_format", "{error}");
-    refused(Log::open(&dir.path(), LogConfig::default()).expect_err("a newer log"));
-    refused(LogReader::open(&dir.path()).expect_err("a newer log"));
-    refused(proglog::log::verify(&dir.path(), &|_| {}).expect_err("a newer log"));
-    refused(repair(&dir.path(), Consent::AcceptLoss).expect_err("a newer log"));
+    let rejected = |error: LogError| assert_eq!(error.code(), "newer_format", "{error}");
+    rejected(Log::open(&dir.path(), LogConfig::default()).expect_err("a newer log"));
+    rejected(LogReader::open(&dir.path()).expect_err("a newer log"));
+    rejected(proglog::log::verify(&dir.path(), &|_| {}).expect_err("a newer log"));
+    rejected(repair(&dir.path(), Consent::AcceptLoss).expect_err("a newer log"));
     assert_eq!(snapshot(&dir.path()), before, "nothing was changed");
 }
 

@@ -1,4 +1,4 @@
-//! A log whose newest records may still be undone: its users see the committed ones, and it is synced on demand.
+//! A log whose newest records may still be truncated: its users see the committed ones, and it is synced on demand.
 
 use std::sync::Arc;
 use std::thread;
@@ -37,7 +37,7 @@ fn users_see_committed_records_only() {
         assert_eq!(scan.next_record().expect("a record").expect("a record").value, [number; 30]);
     }
     assert!(scan.next_record().is_none(), "the rest isn't committed");
-    log.truncate_after(Offset(60)).expect("an undo");
+    log.truncate_after(Offset(60)).expect("a tail truncation");
     append(&log, &[b"another leader's"]).expect("an append");
     log.commit(Offset(500));
     assert_eq!(scan.next_record().expect("a record").expect("a record").value, b"another leader's");
@@ -101,15 +101,15 @@ fn callers_that_wait_share_a_sync() {
 
 /// A follower gets the records of its leader with their times, whatever another leader had sent before.
 #[test]
-fn undone_records_leave_no_timestamp_behind() {
+fn truncated_records_leave_no_timestamp_behind() {
     let dir = LogDir::quick();
     let log = Log::open(&dir.path(), explicit(SyncPolicy::Never)).expect("a new log");
     let at = |timestamp_us| NewRecord { timestamp_us: Some(timestamp_us), ..NewRecord::new(b"x") };
     for timestamp_us in [10, 100, 200] {
         log.append(&Append::new(&[at(timestamp_us)])).expect("an append");
     }
-    for (undone_from, appended, expected) in [(1, 50, 50), (1, 5, 10), (0, 3, 3)] {
-        log.truncate_after(Offset(undone_from)).expect("an undo");
+    for (truncated_from, appended, expected) in [(1, 50, 50), (1, 5, 10), (0, 3, 3)] {
+        log.truncate_after(Offset(truncated_from)).expect("a tail truncation");
         let offset = log.append(&Append::new(&[at(appended)])).expect("an append").first_offset;
         assert_eq!(log.read(offset).expect("a record").timestamp_us, Some(expected));
         assert_eq!(log.last_timestamp_us(), Some(expected));
@@ -130,7 +130,7 @@ fn a_sealed_segment_can_be_removed() {
     assert_eq!(append(&log, &[b"new"]).expect("an append").first_offset, Offset(2));
 }
 
-/// A member tells readers in other processes only now and then what is committed.
+/// A node tells readers in other processes only now and then what is committed.
 #[test]
 fn readers_of_a_purged_member_see_no_end_before_the_beginning() {
     let dir = LogDir::quick();

@@ -84,7 +84,7 @@ fn check_dense(scan: Result<Scan, LogError>, from: Offset) {
 }
 
 #[test]
-fn a_second_writer_is_refused_at_once() {
+fn a_second_writer_is_rejected_at_once() {
     let dir = LogDir::new();
     let log = Log::open(&dir.path(), small_segments()).expect("a new log");
     append(&log, &[b"first"]).expect("an append");
@@ -118,9 +118,9 @@ fn a_reader_whose_look_fails_still_notices_that_the_writer_has_gone() {
     assert_eq!((reader.has_writer(), reader.next_offset()), (false, Offset(10)));
 }
 
-/// Nobody writes to a damaged log. So all of its sound records count, whoever has it open.
+/// Nobody writes to a damaged log. So all of its intact records count, whoever has it open.
 #[test]
-fn readers_see_all_sound_records_of_a_damaged_log_that_is_open() {
+fn readers_see_all_intact_records_of_a_damaged_log_that_is_open() {
     let dir = build(&small_segments(), 60);
     damage(&dir, 0);
     let bases = bases(&dir.path());
@@ -166,8 +166,8 @@ fn who_waits_for_a_record_is_woken_by_it() {
         });
         append(&log, &[b"a"]).expect("an append");
         append(&log, &[b"b", b"c", b"d"]).expect("an append");
-        assert!(waiting.into_iter().all(|waiting| waiting.join().expect("an answer")));
-        assert!(outside.join().expect("an answer"));
+        assert!(waiting.into_iter().all(|waiting| waiting.join().expect("a result")));
+        assert!(outside.join().expect("a result"));
     });
 }
 
@@ -179,7 +179,7 @@ fn who_waits_is_told_when_the_log_closes() {
         let started = Instant::now();
         let waiting = scope.spawn(|| log.wait_for(Offset(0), PATIENCE));
         log.close().expect("a clean close");
-        assert!(!waiting.join().expect("an answer"));
+        assert!(!waiting.join().expect("a result"));
         assert!(started.elapsed() < PATIENCE / 2, "it waited on");
     });
     assert!(matches!(append(&log, &[b"x"]), Err(LogError::Closed)));

@@ -56,8 +56,8 @@ fn send_lines(mut stdin: ChildStdin, run: u64) {
     }
 }
 
-/// The printed offsets. The last line is left out if the kill has cut it. Sends to `has_begun`
-/// after the first offset, and drops it if there is none.
+/// The printed offsets. The last line is left out if the kill has cut it short. Sends to `has_begun` after the first
+/// offset, and drops it if there is none.
 fn printed_offsets(stdout: ChildStdout, has_begun: Sender<()>) -> Vec<u64> {
     let mut lines = BufReader::new(stdout);
     let (mut offsets, mut text) = (Vec::new(), String::new());
@@ -97,7 +97,7 @@ fn run_until_killed(dir: &Path, run: u64, moment: Duration) -> Vec<u64> {
 }
 
 /// Appends a line after a kill, and checks that the program ends with a clean log.
-fn assert_ends_soundly(dir: &Path, run: u64) {
+fn assert_ends_intact(dir: &Path, run: u64) {
     let mut command = Command::new(binary());
     let command = command.args(["append", "--quiet", "--fsync", "always", "--dir"]).arg(dir);
     let mut child = command.env_remove("PROGLOG_DIR").stdin(Stdio::piped()).spawn().expect("a run");
@@ -150,7 +150,7 @@ fn kill_over_and_over(runs: &[u64], moments: &mut Rng) -> usize {
         printed.append(&mut fresh);
         assert_eq!(printed.len(), n_expected, "an offset was given out twice, kill {run}");
         if run % RUNS_PER_END == RUNS_PER_END - 1 {
-            assert_ends_soundly(&dir.path(), run + 1);
+            assert_ends_intact(&dir.path(), run + 1);
         }
     }
     assert!(!printed.is_empty(), "nothing was ever printed");

@@ -1,9 +1,9 @@
 //! A simulated disk: it lets a chosen call fail or do only a part of its work, and knows what a
 //! power cut leaves.
 //!
-//! Files are written through to real ones. The disk also keeps what is on the device: the bytes of
-//! each file and the names in each directory at their last sync. As on Linux, pages that a failed
-//! sync couldn't write are then treated as clean: the next sync succeeds without writing them.
+//! Files are written through to real ones. The simulated disk also tracks what is durable: the bytes of each file and
+//! the names in each directory at their last sync. As on Linux, pages that a failed sync couldn't write are then
+//! treated as clean: the next sync succeeds without writing them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,8 +26,7 @@ use crate::gate::Gate;
 pub(crate) enum Fault {
     /// The call fails with this error number. Later calls work.
     Once(i32),
-    /// The disk is full: the call fails, as do all later ones that need room. Each does a part of its
-    /// work first.
+    /// The disk is full: the call fails, as do all later ones that need space. Each does a part of its work first.
     Full,
     /// The power fails right before the call; see [`Disk::content_at_power_cut`]. All later calls
     /// fail.
@@ -195,8 +194,8 @@ impl Disk {
         state.fault = Some((at, fault));
     }
 
-    /// Removes the fault. A full disk has room again.
-    pub(crate) fn make_room(&self) {
+    /// Removes the fault. A full disk has space again.
+    pub(crate) fn free_space(&self) {
         self.state().fault = None;
     }
 
@@ -318,7 +317,7 @@ impl State {
         }
     }
 
-    /// Registers a file that is opened. If it existed before, it's on the device as it is.
+    /// Registers a file that is opened. If it existed before, it's durable as it is.
     fn note(&mut self, path: &Path, file: Arc<dyn StorageFile>, is_new: bool) -> usize {
         if let Some(node) = self.names.get(path).copied().filter(|_| !is_new) {
             return node;

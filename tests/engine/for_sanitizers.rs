@@ -27,7 +27,7 @@ fn append(log: &Log, value: &str) -> Offset {
 }
 
 #[test]
-fn threads_share_a_log_that_is_undone_closed_and_opened_again() {
+fn threads_share_a_log_that_is_truncated_closed_and_opened_again() {
     let memory = Memory::default();
     let log = open(&memory);
     thread::scope(|scope| {
@@ -46,7 +46,7 @@ fn threads_share_a_log_that_is_undone_closed_and_opened_again() {
     });
     let next = log.next_offset();
     assert_eq!(next, Offset(2 * N_THREADS * N_BATCHES));
-    log.truncate_after(Offset(next.0 - 3)).expect("undone");
+    log.truncate_after(Offset(next.0 - 3)).expect("truncated");
     append(&log, "instead");
     log.close().expect("closed");
     drop(log);
@@ -60,7 +60,7 @@ fn threads_share_a_log_that_is_undone_closed_and_opened_again() {
 
 /// Only atomic access protects these reads from the entries that are being removed.
 #[test]
-fn records_are_read_while_they_are_undone() {
+fn records_are_read_while_they_are_truncated() {
     let log = open(&Memory::default());
     for _ in 0..2 {
         append(&log, "stays or comes again");
@@ -77,7 +77,7 @@ fn records_are_read_while_they_are_undone() {
             }
         });
         for _ in 0..25 {
-            log.truncate_after(Offset(2)).expect("undone");
+            log.truncate_after(Offset(2)).expect("truncated");
             append(&log, "stays or comes again");
         }
     });

@@ -177,8 +177,8 @@ fn a_gap_is_damage_and_changes_nothing() {
     assert_eq!(damage.len(), 1, "{damage:?}");
     assert_eq!((damage[0].segment, damage[0].offset), (Offset(GAP.start), Offset(GAP.start)));
     assert_eq!(damage[0].reason, CorruptReason::Missing { next: Offset(GAP.end) });
-    let refused = append(&log, &[b"never"]);
-    assert!(matches!(refused, Err(LogError::Damaged { n_findings: 1, .. })), "{refused:?}");
+    let rejected = append(&log, &[b"never"]);
+    assert!(matches!(rejected, Err(LogError::Damaged { n_findings: 1, .. })), "{rejected:?}");
     assert!(matches!(log.refusal(), Some(LogError::Damaged { .. })), "{:?}", log.refusal());
     let wanted = manifest_records("crashed-gap", "records");
     assert_gap_reads(|offset| log.read(offset), &wanted);
@@ -214,8 +214,8 @@ fn assert_gap_reads(read: impl Fn(Offset) -> Result<Record, LogError>, wanted: &
         assert_eq!(read(record.offset).as_ref().ok(), Some(record));
     }
     for offset in GAP {
-        let answer = read(Offset(offset));
-        let Err(LogError::Corrupt(corruption)) = &answer else { panic!("{offset}: {answer:?}") };
+        let outcome = read(Offset(offset));
+        let Err(LogError::Corrupt(corruption)) = &outcome else { panic!("{offset}: {outcome:?}") };
         assert_eq!(corruption.offset, Offset(offset));
     }
 }
@@ -236,8 +236,8 @@ fn a_gap_is_given_up_only_with_consent() {
     assert!(report.lost > 0, "{report:?}");
     let log = Log::open(&dir.path(), go_settings()).expect("a log");
     for offset in GAP.map(Offset) {
-        let answer = log.read(offset);
-        assert!(matches!(answer, Err(LogError::Lost { offset: o }) if o == offset), "{answer:?}");
+        let outcome = log.read(offset);
+        assert!(matches!(outcome, Err(LogError::Lost { offset: o }) if o == offset), "{outcome:?}");
     }
     assert_eq!(append(&log, &[b"goes on"]).expect("an append").first_offset, Offset(25));
     let mut scan = log.scan(Offset(0)).expect("a scan");

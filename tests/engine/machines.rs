@@ -21,7 +21,7 @@ use crate::support::{LogDir, append, damage, records, small_segments};
 const EIO: i32 = 5;
 const ESTALE: i32 = 116;
 
-/// How long to wait for an answer. Generous, so that only a call that never returns fails the test.
+/// How long to wait for a result. Generous, so that only a call that never returns fails the test.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A machine that has mounted the directory. It takes locks on directories on one of its own.
@@ -152,22 +152,22 @@ impl StorageFile for ServerFile {
 }
 
 #[track_caller]
-fn assert_refused<T: std::fmt::Debug>(answer: Result<T, LogError>) {
-    assert!(matches!(answer, Err(LogError::InUse { .. })), "{answer:?}");
+fn assert_rejected<T: std::fmt::Debug>(outcome: Result<T, LogError>) {
+    assert!(matches!(outcome, Err(LogError::InUse { .. })), "{outcome:?}");
 }
 
 #[test]
-fn a_writer_on_another_machine_is_refused_until_the_first_has_closed() {
+fn a_writer_on_another_machine_is_rejected_until_the_first_has_closed() {
     let (dir, one, other) = (LogDir::new(), Machine::new(), Machine::new());
     let log = one.open(&dir).expect("a new log");
-    assert_refused(one.open(&dir));
-    assert_refused(other.open(&dir));
+    assert_rejected(one.open(&dir));
+    assert_rejected(other.open(&dir));
     append(&log, &[b"mine"]).expect("an append");
-    assert_refused(repair_on(Arc::new(other.clone()), &dir.path(), Consent::AcceptLoss));
+    assert_rejected(repair_on(Arc::new(other.clone()), &dir.path(), Consent::AcceptLoss));
     drop(log);
     let log = other.open(&dir).expect("the next writer");
     assert_eq!(log.next_offset(), Offset(1));
-    assert_refused(one.open(&dir));
+    assert_rejected(one.open(&dir));
 }
 
 #[test]
@@ -179,17 +179,17 @@ fn the_lock_is_kept_while_segments_come_and_go() {
         while log.segments().len() < 4 {
             append(&log, &[&[7; 100]]).expect("an append");
         }
-        assert_refused(other.open(&dir));
+        assert_rejected(other.open(&dir));
         log.truncate_before(log.next_offset()).expect("a truncated log");
         assert_eq!(log.segments().len(), 1, "in round {round}");
-        assert_refused(other.open(&dir));
+        assert_rejected(other.open(&dir));
         *other.outdated.lock().expect("no panic") = Some(before);
-        assert_refused(other.open(&dir));
+        assert_rejected(other.open(&dir));
     }
 }
 
 #[test]
-fn the_lock_is_kept_when_an_undo_follows_a_failed_removal() {
+fn the_lock_is_kept_when_a_truncation_follows_a_failed_removal() {
     let (dir, one, other) = (LogDir::new(), Machine::new(), Machine::new());
     let config = LogConfig { commit: CommitPolicy::Explicit, ..small_segments() };
     let log = Log::open_on(Arc::new(one.clone()), &dir.path(), config).expect("a new log");
@@ -199,13 +199,13 @@ fn the_lock_is_kept_when_an_undo_follows_a_failed_removal() {
     one.fails_removal.store(true, Ordering::SeqCst);
     let second = log.segments()[1].base_offset;
     assert!(log.truncate_before(second).is_err());
-    log.truncate_after(second).expect("an undo");
+    log.truncate_after(second).expect("a tail truncation");
     while log.segments().len() < 3 {
         append(&log, &[&[7; 100]]).expect("an append");
     }
     log.truncate_before(second).expect("a truncated log");
     assert_eq!(log.lowest_offset(), second);
-    assert_refused(other.open(&dir));
+    assert_rejected(other.open(&dir));
 }
 
 /// A link whose target is missing, for example.
@@ -214,10 +214,10 @@ fn a_store_that_is_listed_and_can_not_be_opened_is_an_error() {
     let (dir, machine) = (LogDir::new(), Machine::new());
     fs::create_dir(dir.path()).expect("a directory");
     symlink("nowhere", dir.file("0.store")).expect("a link");
-    let (answer, answered) = mpsc::channel();
+    let (outcome, answered) = mpsc::channel();
     // If the call never returns, its thread ends with the test process.
-    thread::spawn(move || answer.send(machine.open(&dir).map(drop)));
-    let opened = answered.recv_timeout(PATIENCE).expect("an answer");
+    thread::spawn(move || outcome.send(machine.open(&dir).map(drop)));
+    let opened = answered.recv_timeout(PATIENCE).expect("a result");
     assert!(matches!(opened, Err(LogError::Io { .. })), "{opened:?}");
 }
 
@@ -235,7 +235,7 @@ fn what_another_machine_removes_is_truncated_and_not_a_failed_read() {
     scan.next_record().expect("a record").expect("a record");
     let lowest = log.truncate_before(Offset(20)).expect("a truncated log");
     let is_truncated = |error: &LogError| matches!(error, LogError::OutOfRange { lowest: now, .. } if *now == lowest);
-    let scanned = scan.next_record().expect("an answer").map(|record| record.offset);
+    let scanned = scan.next_record().expect("a result").map(|record| record.offset);
     assert!(scanned.as_ref().is_err_and(is_truncated), "{scanned:?}");
     let read = reader.read(Offset(0));
     assert!(read.as_ref().is_err_and(is_truncated), "{read:?}");

@@ -1,11 +1,11 @@
 //! Tests of the log as a library, from outside: its formats, its promises, and what crashes leave.
 //!
 //! Reading and writing
-//! - `api`: what each call promises, and what it refuses
+//! - `api`: what each call promises, and what it rejects
 //! - `model`: random operations, compared with a plain vector
 //! - `many_segments`: more segments than open files, and segments that are removed while they are read
 //! - `read_ahead`: a scan that is long enough for the read-ahead threads
-//! - `tail_truncation`: the newest records are undone while other calls are running
+//! - `tail_truncation`: the newest records are truncated while other calls are running
 //! - `batches`: a batch is in the log as a whole or not at all
 //! - `committed`: what users see while consensus decides, and syncs on demand
 //! - `preallocation`: the zeros that are written ahead of the records
@@ -30,9 +30,10 @@
 //! - `for_sanitizers`: a short program in memory, for ThreadSanitizer
 //!
 //! Clusters
-//! - `member`: the log of a cluster's member, from outside, with failures and crashes at every call
+//! - `member`: the log of a cluster node, from outside, with failures and crashes at every call
 //!
-//! Helpers: `support`; frames in `stored_record`; the file systems `disk`, with `disk_call`, `after_power_cut` and `gate`, and `memory`.
+//! Helpers: `support`; frames in `stored_record`; the file systems `disk`, with `disk_call`, `after_power_cut` and
+//! `gate`, and `memory`.
 
 mod after_power_cut;
 mod api;

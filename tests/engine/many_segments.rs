@@ -83,7 +83,7 @@ fn what_a_writer_removes_beside_a_reader_is_truncated_and_not_damaged() {
     let read = reader.read(Offset(100));
     assert!(read.as_ref().is_err_and(is_truncated), "{read:?}");
     assert_eq!(reader.lowest_offset(), lowest);
-    let scanned = late.next_record().expect("an answer").map(|record| record.offset);
+    let scanned = late.next_record().expect("a result").map(|record| record.offset);
     assert!(scanned.as_ref().is_err_and(is_truncated), "{scanned:?}");
     // The scan reads its segment to the end.
     let mut n_read = 1;
@@ -177,7 +177,7 @@ fn a_record_is_durable_once_it_is_synced() {
     assert_eq!(log.durable_offset(), Offset(1));
     append(&log, &[b"not yet", b"nor this"]).expect("an append");
     assert_eq!((log.durable_offset(), log.next_offset()), (Offset(1), Offset(3)));
-    assert_eq!(log.committed_offset(), Offset(3), "nobody undoes it");
+    assert_eq!(log.committed_offset(), Offset(3), "nobody truncates it");
     log.close().expect("a clean close");
     assert_eq!(log.durable_offset(), Offset(3));
 }

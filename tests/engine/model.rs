@@ -155,9 +155,9 @@ impl World {
             Expected::Right => Some(Offset(next)),
             Expected::Wrong(offset) => Some(Offset(offset)),
         };
-        let answer = self.log().append(&Append { records: &new, expected_offset, term: 0 });
+        let outcome = self.log().append(&Append { records: &new, expected_offset, term: 0 });
         let is_wrong = expected_offset.is_some_and(|expected| expected.0 != next);
-        match answer {
+        match outcome {
             Err(LogError::EmptyBatch) => assert!(sizes.is_empty()),
             Err(LogError::OffsetMismatch { expected, next: actual }) => {
                 assert!(is_wrong && actual.0 == next && Some(expected) == expected_offset);
@@ -263,9 +263,9 @@ impl World {
             assert_eq!(&self.log().read(Offset(*offset)).expect("a record").value, value);
         }
         for outside in [Some(next), lowest.checked_sub(1)].into_iter().flatten().map(Offset) {
-            let answer = self.log().read(outside);
-            let Err(LogError::OutOfRange { offset, lowest: l, next: n }) = answer else {
-                panic!("{outside}: {answer:?}")
+            let outcome = self.log().read(outside);
+            let Err(LogError::OutOfRange { offset, lowest: l, next: n }) = outcome else {
+                panic!("{outside}: {outcome:?}")
             };
             assert_eq!((offset, l.0, n.0), (outside, lowest, next));
         }

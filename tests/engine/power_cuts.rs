@@ -1,5 +1,5 @@
-//! The power fails before each call in turn. Records that were acknowledged as synced are still
-//! there, whatever else has reached the device.
+//! The power fails before each call in turn. Records that were acknowledged as synced are still there, whatever else
+//! has reached the disk.
 //!
 //! `PROGLOG_MIXTURES` sets how many random parts of the unsynced changes are tried after each cut,
 //! and `PROGLOG_SEED` repeats those of an earlier run.
@@ -19,8 +19,8 @@ use crate::disk::{Call, Disk, Fault};
 use crate::faults::every_call::{Transcript, assert_goes_on, at_each_call, config, run};
 use crate::support::{LogDir, append, from_environment, records, seed, small_segments, walk};
 
-/// Tries several outcomes of a power cut: none of the unsynced changes have reached the device, all
-/// of them, and random parts drawn with `seed`.
+/// Tries several outcomes of a power cut: none of the unsynced changes have reached the disk, all of them, and random
+/// parts drawn with `seed`.
 pub(crate) fn for_each_outcome(
     left: &DiskContent,
     dir: &LogDir,
@@ -73,8 +73,8 @@ fn an_index_that_could_not_grow_does_not_say_that_the_segment_was_closed() {
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone()).expect("a log");
     append(&log, &[b"kept".as_slice(); 3]).expect("an append");
     disk.fail_next(Call::Reserve, 28);
-    let refused = append(&log, &[b"".as_slice(); 6000]);
-    assert!(matches!(refused, Err(LogError::DiskFull { .. })), "{refused:?}");
+    let rejected = append(&log, &[b"".as_slice(); 6000]);
+    assert!(matches!(rejected, Err(LogError::DiskFull { .. })), "{rejected:?}");
     let after = LogDir::quick();
     disk.content().lay_out(dir.parent(), after.parent(), Survivors::Everything);
     let store = fs::read(after.file("0.store")).expect("a store");

@@ -10,7 +10,7 @@ use crate::support::{LogDir, append, read_all, verify};
 
 const ENOSPC: i32 = 28;
 
-/// So many records need more entries than a new index has room for.
+/// So many records need more entries than a new index has space for.
 const MANY: &[&[u8]] = &[b"of many".as_slice(); 10_000];
 
 fn n_zeros(log: &Log, dir: &LogDir) -> u64 {
@@ -34,8 +34,8 @@ fn several_callers_wait_for_fewer_zeros_at_a_time_than_a_single_one() {
     let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
     let records = [NewRecord::new(&[7; 8 << 10])];
     let n_zeros_after = |n_callers| {
-        let answers = log.append_group(&vec![Append::new(&records); n_callers]);
-        assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+        let results = log.append_group(&vec![Append::new(&records); n_callers]);
+        assert!(results.iter().all(Result::is_ok), "{results:?}");
         n_zeros(&log, &dir)
     };
     // Under load some writes are for one caller only, while others wait.
@@ -50,7 +50,7 @@ fn zeros_make_way_for_the_index_on_a_full_disk() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
     let log = with_zeros(&disk, &dir);
     disk.fail_next(Call::Reserve, ENOSPC);
-    append(&log, MANY).expect("the room of the zeros is enough");
+    append(&log, MANY).expect("the space of the zeros is enough");
     assert!(!disk.is_to_fail(), "the index didn't grow");
     drop(log);
     assert_eq!(verify(&dir.path()).verdict(), Verdict::Sound);

@@ -34,7 +34,7 @@ fn flip(store: &Path, position: u64) {
 
 fn position(reader: &LogReader, offset: u64) -> u64 {
     let mut scan = reader.scan(Offset(offset)).expect("a scan");
-    scan.next_record().expect("a record").expect("a sound one").position.0
+    scan.next_record().expect("a record").expect("an intact one").position.0
 }
 
 /// The offsets that a scan has to skip. All other records have their values.

@@ -1,5 +1,5 @@
-//! Repair: steps that lose no record need no consent, others do, and every byte that is given up is
-//! kept in the quarantine.
+//! Repair: steps that lose no record need no consent, others do, and every byte that is discarded is kept in the
+//! quarantine.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,14 +26,14 @@ fn gives_up(step: &RepairStep, wanted: u64) -> bool {
         if (offsets.start.0..offsets.end.0) == (wanted..wanted + 1))
 }
 
-fn assert_sound(dir: &LogDir) -> Report {
+fn assert_intact(dir: &LogDir) -> Report {
     let report = verify(&dir.path());
     assert_eq!(report.verdict(), Verdict::Sound, "{:?}", report.findings);
     report
 }
 
 #[test]
-fn a_sound_log_needs_no_repair() {
+fn an_intact_log_needs_no_repair() {
     let dir = build(&small_segments(), N_RECORDS);
     let before = snapshot(&dir.path());
     assert!(plan_repair(&dir.path()).expect("a plan").is_empty());
@@ -65,7 +65,7 @@ fn a_plan_changes_nothing_and_a_lossless_repair_loses_nothing() {
     assert!(plan.steps.iter().any(rebuilds), "{plan:?}");
     let repaired = repair(&dir.path(), Consent::Lossless).expect("a repair");
     assert!(repaired.left.is_empty(), "{repaired:?}");
-    assert_sound(&dir);
+    assert_intact(&dir);
     assert_built(&read_all(&dir.path()).expect("all records"), 0, N_RECORDS);
 }
 
@@ -89,7 +89,7 @@ fn a_damaged_record_is_given_up_only_with_consent_and_its_bytes_are_kept() {
 }
 
 fn assert_given_up(dir: &LogDir, offset: u64) {
-    assert_eq!(assert_sound(dir).lost, 1);
+    assert_eq!(assert_intact(dir).lost, 1);
     let log = Log::open(&dir.path(), small_segments()).expect("a log");
     assert!(log.recovery().damage.is_empty(), "{:?}", log.recovery());
     let appended = append(&log, &[b"goes on"]).expect("an append");
@@ -98,7 +98,7 @@ fn assert_given_up(dir: &LogDir, offset: u64) {
         match log.read(Offset(other)) {
             Ok(record) if other != offset => assert_built(&[record], other, other + 1),
             Err(LogError::Lost { offset: lost }) if other == offset => assert_eq!(lost.0, other),
-            answer => panic!("{other}: {answer:?}"),
+            outcome => panic!("{other}: {outcome:?}"),
         }
     }
     log.close().expect("a clean close");
@@ -136,13 +136,13 @@ fn a_segment_without_its_store_is_damage_until_it_is_given_up() {
         match log.read(offset) {
             Ok(record) if !is_gone => assert_built(&[record], offset.0, offset.0 + 1),
             Err(LogError::Corrupt(corruption)) if is_gone => assert_eq!(corruption.offset, offset),
-            answer => panic!("{offset}: {answer:?}"),
+            outcome => panic!("{offset}: {outcome:?}"),
         }
     }
     drop(log);
     assert!(snapshot(&dir.path()) == before);
     repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
-    assert_sound(&dir);
+    assert_intact(&dir);
     let log = Log::open(&dir.path(), small_segments()).expect("a log");
     assert!(matches!(log.read(Offset(gone)), Err(LogError::Lost { .. })));
     assert_eq!(append(&log, &[b"goes on"]).expect("an append").first_offset, Offset(N_RECORDS));
@@ -162,18 +162,18 @@ fn whole_segments_that_are_gone_are_damage_until_they_are_given_up() {
     assert_built(&[log.read(Offset(bases[2])).expect("a record")], bases[2], bases[2] + 1);
     drop(log);
     repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
-    assert_sound(&dir);
+    assert_intact(&dir);
     let log = Log::open(&dir.path(), small_segments()).expect("a log");
     assert!(matches!(log.read(Offset(bases[1])), Err(LogError::Lost { .. })));
 }
 
 #[test]
-fn a_repair_beside_a_writer_is_refused() {
+fn a_repair_beside_a_writer_is_rejected() {
     let dir = LogDir::new();
     let log = Log::open(&dir.path(), small_segments()).expect("a new log");
     append(&log, &[b"x"]).expect("an append");
-    let refused = repair(&dir.path(), Consent::AcceptLoss);
-    assert!(matches!(refused, Err(LogError::InUse { .. })), "{refused:?}");
+    let rejected = repair(&dir.path(), Consent::AcceptLoss);
+    assert!(matches!(rejected, Err(LogError::InUse { .. })), "{rejected:?}");
     assert_eq!(append(&log, &[b"y"]).expect("an append").first_offset, Offset(1));
 }
 
@@ -218,7 +218,7 @@ fn a_second_repair_keeps_what_the_first_put_aside() {
         let is_kept = |bytes: &Vec<u8>| bytes.windows(frame.len()).any(|window| window == frame);
         assert!(snapshot(&aside.path()).values().any(is_kept));
     }
-    assert_eq!(assert_sound(&dir).lost, 2);
+    assert_eq!(assert_intact(&dir).lost, 2);
 }
 
 #[test]
@@ -239,7 +239,7 @@ fn a_segment_that_gets_the_name_of_another_does_not_take_its_place() {
     }
     let before = snapshot(&dir.path());
     let quarantine = repair(&dir.path(), Consent::AcceptLoss).expect("a repair").quarantine;
-    assert_sound(&dir);
+    assert_intact(&dir);
     let values: Vec<_> = read_all(&dir.path()).expect("all records");
     let values: Vec<_> = values.iter().map(|record| record.value.as_slice()).collect();
     assert_eq!(values, [b"a0", b"a1", b"a2", b"b3"]);

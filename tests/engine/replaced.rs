@@ -102,13 +102,13 @@ fn who_waits_at_the_end_without_having_read_notices_it_too() {
 }
 
 #[test]
-fn records_in_the_place_of_undone_ones_are_noticed() {
+fn records_in_the_place_of_truncated_ones_are_noticed() {
     let dir = LogDir::new();
     let config = LogConfig { commit: CommitPolicy::Explicit, ..one_segment() };
     let log = Log::open(&dir.path(), config).expect("a new log");
     fill(&log, 0..10);
     let (reader, mut scan) = follow(&dir.path());
-    log.truncate_after(Offset(5)).expect("an undo");
+    log.truncate_after(Offset(5)).expect("a tail truncation");
     fill(&log, 5..15);
     assert_replaced(next(&reader, &mut scan), 9);
 }

@@ -30,8 +30,8 @@ fn value(number: usize) -> Vec<u8> {
     format!("{number}, ").into_bytes().repeat(1 + number * 37 % 160)
 }
 
-/// Appends batches of two records, which fill several segments, until one is refused. Adds the
-/// acknowledged values to `acknowledged`.
+/// Appends batches of two records, which fill several segments, until one is rejected. Adds the acknowledged values to
+/// `acknowledged`.
 fn fill(log: &Log, acknowledged: &mut Vec<Vec<u8>>) -> Result<(), LogError> {
     for number in 0..12 {
         let batch = [value(2 * number), value(2 * number + 1)];
@@ -53,8 +53,8 @@ fn assert_holds(log: &Log, acknowledged: &[Vec<u8>], what: &str) {
     );
 }
 
-/// Fills the disk at call number `at` and makes room again after the first refused append. Returns
-/// `false` if the program ended before that call.
+/// Fills the disk at call number `at` and frees space again after the first rejected append. Returns `false` if the
+/// program ended before that call.
 fn fill_up_and_go_on(at: u64, sync: SyncPolicy, copies_on_write: bool) -> bool {
     let what = format!("full at call {at}, {sync:?}, copies on write: {copies_on_write}");
     let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, Fault::Full));
@@ -73,7 +73,7 @@ fn fill_up_and_go_on(at: u64, sync: SyncPolicy, copies_on_write: bool) -> bool {
         assert!(matches!(log.resume(), Err(LogError::DiskFull { .. })), "{what}: it is full still");
         assert!(log.refusal().is_some(), "{what}");
     }
-    disk.make_room();
+    disk.free_space();
     log.resume().unwrap_or_else(|error| panic!("{what}: {error}"));
     assert!(log.refusal().is_none(), "{what}: {:?}", log.refusal());
     assert_holds(&log, &acknowledged, &what);
@@ -84,11 +84,11 @@ fn fill_up_and_go_on(at: u64, sync: SyncPolicy, copies_on_write: bool) -> bool {
     assert_holds(&log, &acknowledged, &what);
     log.close().unwrap_or_else(|error| panic!("{what}: {error}"));
     drop(log);
-    assert_is_sound(&dir.path(), &acknowledged, &what);
+    assert_is_intact(&dir.path(), &acknowledged, &what);
     true
 }
 
-fn assert_is_sound(dir: &Path, acknowledged: &[Vec<u8>], what: &str) {
+fn assert_is_intact(dir: &Path, acknowledged: &[Vec<u8>], what: &str) {
     let report = verify(dir);
     assert_eq!(report.verdict(), Verdict::Sound, "{what}: {:?}", report.findings);
     let log = Log::open(dir, small_segments()).expect(what);
@@ -107,32 +107,31 @@ fn a_disk_that_was_full_is_written_on_without_a_new_open() {
     }
 }
 
-/// When there is no room for all index entries of a batch, some of them may already be written.
-/// Readers in other processes must not count them once another batch has taken the place of the
-/// refused one.
+/// When there is no space for all index entries of a batch, some of them may already be written. Readers in other
+/// processes must not count them once another batch has taken the place of the rejected one.
 #[test]
-fn entries_of_a_refused_batch_do_not_come_back() {
+fn entries_of_a_rejected_batch_do_not_come_back() {
     let (dir, disk) = (LogDir::quick(), Disk::default().copying_on_write());
     let log = open(&disk, &dir, SyncPolicy::Never).expect("a new log");
     append(&log, &[b"kept", b"kept"]).expect("an append");
-    let mut n_refused = 0;
+    let mut n_rejected = 0;
     // Each call of an append is tried, up to the first one that is late enough for the append to
     // succeed.
     for at in 0.. {
         disk.meet(at, Fault::Full);
-        let refused = append(&log, &[b"refused".as_slice(); 20]);
-        disk.make_room();
-        let Err(error) = refused else { break };
+        let rejected = append(&log, &[b"refused".as_slice(); 20]);
+        disk.free_space();
+        let Err(error) = rejected else { break };
         assert!(matches!(error, LogError::DiskFull { .. }), "{error}");
-        n_refused += 1;
-        log.resume().expect("room again");
+        n_rejected += 1;
+        log.resume().expect("space again");
         append(&log, &[b"kept"]).expect("an append");
         let reader = LogReader::open(&dir.path()).expect("a reader");
         assert_eq!(reader.next_offset(), log.next_offset(), "call {at}");
         let seen = records(reader.scan(Offset(0)).expect("a scan")).expect("all records");
         assert!(seen.iter().all(|record| record.value == b"kept"), "call {at}");
     }
-    assert!(n_refused >= 3, "only {n_refused} calls were refused");
+    assert!(n_rejected >= 3, "only {n_rejected} calls were rejected");
 }
 
 /// Opens a log whose records are committed by a consensus layer.
@@ -141,9 +140,9 @@ fn open_explicit(disk: &Disk, dir: &LogDir) -> Log {
     Log::open_on(Arc::new(disk.clone()), &dir.path(), config).expect("a log")
 }
 
-/// With five records kept, the undo also cuts a batch in two.
+/// With five records kept, the truncation also cuts a batch in two.
 #[test]
-fn an_undo_that_found_a_full_disk_is_finished_by_resuming() {
+fn a_truncation_that_found_a_full_disk_is_finished_by_resuming() {
     let mut n_resumed = 0;
     for (n_kept, copies_on_write) in [(5, false), (6, false), (5, true), (6, true)] {
         for at in 0.. {
@@ -152,17 +151,17 @@ fn an_undo_that_found_a_full_disk_is_finished_by_resuming() {
             let (dir, disk) = (LogDir::quick(), Disk::default());
             let disk = if copies_on_write { disk.copying_on_write() } else { disk };
             let mut values = Vec::new();
-            // Only records that were committed with their batch say that it goes on.
+            // Only records that were committed with their batch say that it continues.
             let log = open(&disk, &dir, SyncPolicy::Always).expect("a log");
             fill(&log, &mut values).expect("appends");
             drop(log);
             let log = open_explicit(&disk, &dir);
             disk.meet(at, Fault::Full);
-            let undone = log.truncate_after(Offset(n_kept));
+            let truncated = log.truncate_after(Offset(n_kept));
             if disk.hit().is_none() {
                 break;
             }
-            if undone.is_err() {
+            if truncated.is_err() {
                 // A server tries that each second, and may be killed meanwhile.
                 log.resume().expect_err(&what);
                 let killed = LogDir::copy_of(&dir.path());
@@ -171,8 +170,8 @@ fn an_undo_that_found_a_full_disk_is_finished_by_resuming() {
                 let kept = records(killed.scan(Offset(0)).expect("a scan")).expect(&what);
                 assert!(kept.iter().zip(&values).all(|(kept, value)| kept.value == *value));
             }
-            disk.make_room();
-            if undone.is_err() {
+            disk.free_space();
+            if truncated.is_err() {
                 log.resume().unwrap_or_else(|error| panic!("{what}: {error}"));
                 log.truncate_after(Offset(n_kept))
                     .unwrap_or_else(|error| panic!("{what}: {error}"));
@@ -193,15 +192,15 @@ fn an_undo_that_found_a_full_disk_is_finished_by_resuming() {
             );
             log.close().unwrap_or_else(|error| panic!("{what}: {error}"));
             drop(log);
-            assert_is_sound(&dir.path(), &values, &what);
+            assert_is_intact(&dir.path(), &values, &what);
         }
     }
-    assert!(n_resumed > 20, "only {n_resumed} undos were stopped");
+    assert!(n_resumed > 20, "only {n_resumed} tail truncations were stopped");
 }
 
 /// Otherwise the files that are still there would be in the way at the next start.
 #[test]
-fn an_undo_that_could_not_remove_a_segment_is_not_resumed() {
+fn a_truncation_that_could_not_remove_a_segment_is_not_resumed() {
     for call in [Call::Remove, Call::SyncDir] {
         let (dir, disk) = (LogDir::quick(), Disk::default());
         let log = open_explicit(&disk, &dir);
@@ -212,12 +211,12 @@ fn an_undo_that_could_not_remove_a_segment_is_not_resumed() {
         log.resume().expect_err("it is unknown what is there");
         drop(log);
         let log = open_explicit(&disk, &dir);
-        log.truncate_after(Offset(4)).expect("an undo");
+        log.truncate_after(Offset(4)).expect("a tail truncation");
         values.truncate(4);
         fill(&log, &mut values).expect("appends");
         log.close().expect("a closed log");
         drop(log);
-        assert_is_sound(&dir.path(), &values, &format!("{call:?}"));
+        assert_is_intact(&dir.path(), &values, &format!("{call:?}"));
     }
 }
 
@@ -233,7 +232,7 @@ fn a_disk_that_is_still_full_is_said_to_be() {
     disk.fail_next(Call::Create, ENOSPC);
     assert!(matches!(log.resume(), Err(LogError::DiskFull { .. })));
     assert!(matches!(append(&log, &[b"x"]), Err(LogError::Failed { .. })));
-    log.resume().expect("room again");
+    log.resume().expect("space again");
     assert_eq!(append(&log, &[&[2; 900]]).expect("an append").first_offset, Offset(1));
     drop(log);
     assert_eq!(read_all(&dir.path()).expect("all records").len(), 2);
@@ -255,7 +254,7 @@ fn a_log_keeps_no_blocks_that_it_could_not_reserve() {
 }
 
 #[test]
-fn no_other_failure_is_mended_by_room() {
+fn no_other_failure_is_fixed_by_free_space() {
     for (call, error) in [(Call::Write, EIO), (Call::Sync, ENOSPC), (Call::Sync, EIO)] {
         let (dir, disk) = (LogDir::quick(), Disk::default());
         let log = open(&disk, &dir, SyncPolicy::Always).expect("a new log");
@@ -299,9 +298,9 @@ fn a_closed_log_does_not_resume() {
     assert!(log.resume().is_err());
 }
 
-/// A sync in the background was to cover a batch that was then refused. Others have its offsets when the sync ends.
+/// A sync in the background was to cover a batch that was then rejected. Others have its offsets when the sync ends.
 #[test]
-fn a_sync_of_refused_records_does_not_vouch_for_those_in_their_place() {
+fn a_sync_of_rejected_records_does_not_vouch_for_those_in_their_place() {
     let (dir, disk) = (LogDir::quick(), Disk::default().copying_on_write());
     let log = open(&disk, &dir, SyncPolicy::Interval(Duration::from_millis(1))).expect("a new log");
     let gate = disk.hold_others(Call::Sync);
@@ -310,12 +309,12 @@ fn a_sync_of_refused_records_does_not_vouch_for_those_in_their_place() {
     disk.meet(0, Fault::Full);
     append(&log, &[b"refused".as_slice(); 20]).expect_err("a full disk");
     gate.let_one_through();
-    assert!(gate.wait_for(2), "no sync of what was refused");
-    disk.make_room();
+    assert!(gate.wait_for(2), "no sync of what was rejected");
+    disk.free_space();
     thread::scope(|scope| {
         let resuming = scope.spawn(|| log.resume());
         gate.open();
-        resuming.join().expect("no panic").expect("there is room");
+        resuming.join().expect("no panic").expect("there is free space");
     });
     let gate = disk.hold_others(Call::Sync);
     append(&log, &[b"new"]).expect("an append");

@@ -101,7 +101,7 @@ impl StoredRecord {
         };
         let n_bytes = payload.encoded_len() as u64 + 5;
         let mut frame = n_bytes.to_be_bytes().to_vec();
-        payload.encode(&mut frame).expect("room");
+        payload.encode(&mut frame).expect("space");
         // The tag of the checksum.
         frame.push(0x7D);
         let checksum = crc32c::crc32c(&frame);

@@ -117,8 +117,8 @@ pub(crate) fn build(config: &LogConfig, n: u64) -> LogDir {
     dir
 }
 
-/// A copy of `dir` while its log is open, as a killed process leaves it. Most of the zeros that
-/// were prepared ahead are cut off, since they would make many copies slow.
+/// A copy of `dir` while its log is open, as a killed process leaves it. Most of the zeros that were preallocated are
+/// cut off, since they would make many copies slow.
 pub(crate) fn killed_copy_of(dir: &Path) -> LogDir {
     let copy = LogDir::copy_of(dir);
     let base = *bases(dir).last().expect("a segment");
@@ -231,7 +231,7 @@ impl Frame {
         self.position + 8 + self.payload.len()
     }
 
-    /// Whether the next record belongs to the same batch. Right before the checksum, a stand-alone log says that and
+    /// Whether the next record belongs to the same batch. Right before the checksum, a standalone log says that and
     /// nothing else.
     pub(crate) fn has_more(&self) -> bool {
         self.payload[..self.payload.len().saturating_sub(5)].ends_with(b"\x48\x01")
@@ -242,7 +242,7 @@ impl Frame {
     }
 }
 
-/// The whole frames of a store, up to a torn tail or to the zeros that were prepared ahead.
+/// The whole frames of a store, up to a torn tail or to the zeros that were preallocated.
 pub(crate) fn walk(store: &[u8]) -> Vec<Frame> {
     let (mut frames, mut position): (Vec<Frame>, usize) = (Vec::new(), 0);
     while let Some((prefix, rest)) = store[position..].split_first_chunk::<8>() {

@@ -1,4 +1,4 @@
-//! Undoing the newest records, also while other threads are reading or syncing them.
+//! Truncating the tail, also while other threads are reading or syncing it.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +19,7 @@ fn explicit() -> LogConfig {
 }
 
 #[test]
-fn a_scan_over_an_undo_yields_what_is_in_the_log() {
+fn a_scan_over_a_truncation_yields_what_is_in_the_log() {
     for segment_bytes in [1024, 1 << 20] {
         let dir = LogDir::quick();
         let config = LogConfig { segment_bytes, ..explicit() };
@@ -29,7 +29,7 @@ fn a_scan_over_an_undo_yields_what_is_in_the_log() {
         }
         let mut scan = log.scan(Offset(0)).expect("a scan");
         assert_eq!(scan.next_record().expect("a record").expect("a record").value, b"old 0");
-        log.truncate_after(Offset(5)).expect("an undo");
+        log.truncate_after(Offset(5)).expect("a tail truncation");
         for number in 5..50 {
             append(&log, &[format!("new, and longer: {number}").as_bytes()]).expect("an append");
         }
@@ -44,9 +44,10 @@ fn a_scan_over_an_undo_yields_what_is_in_the_log() {
     }
 }
 
-/// A writer ends in the middle of an undo. The next one finds a sound log, which a power cut must not change.
+/// A writer ends in the middle of a tail truncation. The next one finds an intact log, which a power cut must not
+/// change.
 #[test]
-fn an_undone_segment_does_not_come_back_after_a_power_cut() {
+fn a_truncated_segment_does_not_come_back_after_a_power_cut() {
     for n_syncs in 0..6 {
         let (dir, disk) = (LogDir::quick(), Disk::default());
         let open = || Log::open_on(Arc::new(disk.clone()), &dir.path(), explicit()).expect("a log");
@@ -56,14 +57,14 @@ fn an_undone_segment_does_not_come_back_after_a_power_cut() {
         }
         let gate = disk.hold_others(Call::SyncDir);
         thread::scope(|scope| {
-            let undoing = scope.spawn(|| log.truncate_after(Offset(3)));
+            let truncating = scope.spawn(|| log.truncate_after(Offset(3)));
             for _ in 0..n_syncs {
                 gate.let_one_through();
             }
-            let is_reached = gate.wait_for_or(n_syncs + 1, || undoing.is_finished());
+            let is_reached = gate.wait_for_or(n_syncs + 1, || truncating.is_finished());
             disk.fail_next(Call::SyncDir, 5);
             gate.open();
-            assert_eq!(undoing.join().expect("no panic").is_err(), is_reached);
+            assert_eq!(truncating.join().expect("no panic").is_err(), is_reached);
         });
         drop(log);
         let left = open();
@@ -77,7 +78,7 @@ fn an_undone_segment_does_not_come_back_after_a_power_cut() {
     }
 }
 
-/// Before one read of the scan after another, all its records are undone and others appended.
+/// Before one read of the scan after another, all its records are truncated and others appended.
 #[test]
 fn a_scan_whose_records_are_replaced_while_it_reads_yields_what_is_in_the_log() {
     for n_reads_before in 0.. {
@@ -94,7 +95,7 @@ fn a_scan_whose_records_are_replaced_while_it_reads_yields_what_is_in_the_log() 
         let is_reached = thread::scope(|scope| {
             let scanning = scope.spawn(|| records(log.scan(Offset(7)).expect("a scan")));
             let is_reached = gate.wait_for_or(n_reads_before + 1, || scanning.is_finished());
-            log.truncate_after(Offset(5)).expect("an undo");
+            log.truncate_after(Offset(5)).expect("a tail truncation");
             for number in 5..45 {
                 append(&log, &[&[100 + number; 3001]]).expect("an append");
             }
@@ -106,9 +107,9 @@ fn a_scan_whose_records_are_replaced_while_it_reads_yields_what_is_in_the_log() 
             assert!(offsets.eq(7..next), "read {n_reads_before}: not dense");
             for record in records {
                 let number = record.offset.0 as u8;
-                let is_sound =
+                let is_intact =
                     record.value == [number; 5000] || record.value == [100 + number; 3001];
-                assert!(is_sound, "read {n_reads_before}: {record:?}");
+                assert!(is_intact, "read {n_reads_before}: {record:?}");
             }
             is_reached
         });
@@ -127,7 +128,7 @@ fn write_go_segment(dir: &LogDir, n_records: u32) {
         index.extend((store.len() as u64).to_be_bytes());
         let record = GoRecord { offset: u64::from(relative), ..GoRecord::default() };
         store.extend((record.encoded_len() as u64).to_be_bytes());
-        record.encode(&mut store).expect("room");
+        record.encode(&mut store).expect("space");
     }
     fs::create_dir(dir.path()).expect("a directory");
     fs::write(dir.file("0.store"), store).expect("a store");
@@ -135,21 +136,21 @@ fn write_go_segment(dir: &LogDir, n_records: u32) {
 }
 
 #[test]
-fn a_segment_with_more_records_than_its_size_asks_for_can_be_undone_and_continued() {
+fn a_segment_with_more_records_than_its_size_asks_for_can_be_truncated_and_continued() {
     const N_RECORDS: u32 = 3_500_000;
     let dir = LogDir::quick();
     write_go_segment(&dir, N_RECORDS);
     let log = Log::open(&dir.path(), explicit()).expect("a log");
     assert_eq!(log.next_offset(), Offset(u64::from(N_RECORDS)));
     let kept = Offset(u64::from(N_RECORDS) - 10);
-    log.truncate_after(kept).expect("an undo");
+    log.truncate_after(kept).expect("a tail truncation");
     assert_eq!(append(&log, &[b"goes on"]).expect("an append").first_offset, kept);
     assert_eq!(log.read(kept).expect("a record").value, b"goes on");
 }
 
-/// The sync is of a segment that the undo removes. An undo within one segment waits for the sync.
+/// The sync is of a segment that the truncation removes. A tail truncation within one segment waits for the sync.
 #[test]
-fn a_sync_that_was_under_way_does_not_vouch_for_what_came_after_an_undo() {
+fn a_sync_that_was_in_flight_does_not_vouch_for_what_came_after_a_truncation() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
     let sync = SyncPolicy::Interval(Duration::from_millis(1));
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), LogConfig { sync, ..explicit() });
@@ -160,19 +161,19 @@ fn a_sync_that_was_under_way_does_not_vouch_for_what_came_after_an_undo() {
     let gate = disk.hold_others(Call::Sync);
     append(&log, &[b"old"]).expect("an append");
     assert!(gate.wait_for(1), "no sync in the background");
-    log.truncate_after(Offset(5)).expect("an undo");
+    log.truncate_after(Offset(5)).expect("a tail truncation");
     append(&log, &[b"new"]).expect("an append");
     gate.let_one_through();
-    assert!(gate.wait_for(2), "what came after the undo is taken for synced");
+    assert!(gate.wait_for(2), "what came after the truncation is taken for synced");
     append(&log, &[b"last"]).expect("an append");
     let mut scan = log.scan(Offset(6)).expect("a scan");
     assert_eq!(scan.next_record().expect("a record").expect("a record").unsynced, 1);
     gate.open();
 }
 
-/// Some records may have been undone. The others are there, also after the next power cut.
+/// Some records may have been truncated. The others are there, also after the next power cut.
 #[test]
-fn an_undo_whose_sync_fails_leaves_a_beginning_of_the_log() {
+fn a_truncation_whose_sync_fails_leaves_a_beginning_of_the_log() {
     let sync = SyncPolicy::Always;
     let config = LogConfig { segment_bytes: 1 << 20, sync, ..explicit() };
     for n_syncs_before in 0.. {
@@ -183,7 +184,7 @@ fn an_undo_whose_sync_fails_leaves_a_beginning_of_the_log() {
             append(&log, &[&[number; 100]]).expect("an append");
         }
         disk.fail_after(n_syncs_before, Call::Sync, 5);
-        if log.truncate_after(Offset(UNDONE_FROM)).is_ok() {
+        if log.truncate_after(Offset(TRUNCATED_FROM)).is_ok() {
             assert!(n_syncs_before > 3, "only {n_syncs_before} syncs");
             break;
         }
@@ -193,7 +194,7 @@ fn an_undo_whose_sync_fails_leaves_a_beginning_of_the_log() {
         let log = open().expect("a log");
         assert!(log.refusal().is_none(), "{what}: {:?}", log.recovery());
         let next = log.next_offset().0;
-        assert!((UNDONE_FROM..=u64::from(N_APPENDED)).contains(&next), "{what}: {next}");
+        assert!((TRUNCATED_FROM..=u64::from(N_APPENDED)).contains(&next), "{what}: {next}");
         append(&log, &[&[next as u8; 100]]).expect("an append");
         let after = LogDir::quick();
         disk.content().lay_out(dir.parent(), after.parent(), Survivors::Synced);
@@ -206,9 +207,9 @@ fn an_undo_whose_sync_fails_leaves_a_beginning_of_the_log() {
     }
 }
 
-/// How far a program has come that appends, undoes the newest records, and appends another.
+/// How far a program has come that appends, truncates the newest records, and appends another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum UndoProgress {
+enum TruncationProgress {
     Appending,
     Begun,
     Done,
@@ -216,42 +217,42 @@ enum UndoProgress {
 }
 
 const N_APPENDED: u8 = 30;
-const UNDONE_FROM: u64 = 11;
+const TRUNCATED_FROM: u64 = 11;
 
-fn undo_and_replace(
+fn truncate_and_replace(
     disk: &Disk,
     dir: &Path,
     config: &LogConfig,
-    reached: &mut UndoProgress,
+    reached: &mut TruncationProgress,
 ) -> Result<(), LogError> {
     let log = Log::open_on(Arc::new(disk.clone()), dir, config.clone())?;
     for number in 0..N_APPENDED {
         append(&log, &[&[number; 100]])?;
     }
-    *reached = UndoProgress::Begun;
-    log.truncate_after(Offset(UNDONE_FROM))?;
-    *reached = UndoProgress::Done;
+    *reached = TruncationProgress::Begun;
+    log.truncate_after(Offset(TRUNCATED_FROM))?;
+    *reached = TruncationProgress::Done;
     append(&log, &[b"instead"])?;
-    *reached = UndoProgress::Replaced;
+    *reached = TruncationProgress::Replaced;
     log.close()
 }
 
-impl UndoProgress {
-    /// Checks the log that is left. Undone records stay undone, and the one in their place is
-    /// there, unless the program was just undoing or appending it.
+impl TruncationProgress {
+    /// Checks the log that is left. Truncated records stay gone, and the one in their place is there, unless the
+    /// program was just truncating or appending it.
     fn assert_left_in(self, dir: &Path, config: &LogConfig, what: &str) {
         let log = Log::open(dir, config.clone()).expect(what);
         assert!(log.refusal().is_none(), "{what}: {:?}", log.recovery());
         let expected = match self {
-            UndoProgress::Appending => 0..=u64::from(N_APPENDED),
-            UndoProgress::Begun => UNDONE_FROM..=u64::from(N_APPENDED),
-            UndoProgress::Done => UNDONE_FROM..=UNDONE_FROM + 1,
-            UndoProgress::Replaced => UNDONE_FROM + 1..=UNDONE_FROM + 1,
+            TruncationProgress::Appending => 0..=u64::from(N_APPENDED),
+            TruncationProgress::Begun => TRUNCATED_FROM..=u64::from(N_APPENDED),
+            TruncationProgress::Done => TRUNCATED_FROM..=TRUNCATED_FROM + 1,
+            TruncationProgress::Replaced => TRUNCATED_FROM + 1..=TRUNCATED_FROM + 1,
         };
         let next = log.next_offset().0;
         assert!(expected.contains(&next), "{what}, {self:?}: {next} is next");
         for record in records(log.scan(Offset(0)).expect(what)).expect(what) {
-            let is_new = self >= UndoProgress::Done && record.offset.0 >= UNDONE_FROM;
+            let is_new = self >= TruncationProgress::Done && record.offset.0 >= TRUNCATED_FROM;
             let value = if is_new { b"instead" } else { &[record.offset.0 as u8; 100][..] };
             assert!(record.value == value, "{what}, {self:?}: {record:?}");
         }
@@ -259,14 +260,14 @@ impl UndoProgress {
 }
 
 #[test]
-fn undoing_the_newest_survives_a_failure_of_each_call() {
+fn truncating_the_tail_survives_a_failure_of_each_call() {
     let config = LogConfig { sync: SyncPolicy::Always, ..explicit() };
     let seed = seed();
     for fault in [Fault::PowerCut, Fault::Once(5), Fault::Full] {
         for at in 0.. {
             let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, fault));
-            let mut reached = UndoProgress::Appending;
-            let result = undo_and_replace(&disk, &dir.path(), &config, &mut reached);
+            let mut reached = TruncationProgress::Appending;
+            let result = truncate_and_replace(&disk, &dir.path(), &config, &mut reached);
             let Some(call) = disk.hit() else {
                 assert!(result.is_ok() && at > 60, "{fault:?} {at}: {result:?}");
                 break;

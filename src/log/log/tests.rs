@@ -34,7 +34,7 @@ fn check(log: &Log, numbers: std::ops::Range<u64>) {
     }
     let mut scan = log.scan(Offset(numbers.start)).expect("a scan");
     for number in numbers {
-        let record = scan.next_record().expect("one more").expect("sound");
+        let record = scan.next_record().expect("one more").expect("intact");
         assert_eq!((record.offset, record.value), (Offset(number), &value(number)[..]));
     }
     assert!(scan.next_record().is_none());
@@ -111,8 +111,7 @@ fn a_torn_tail_is_cut_wherever_it_is_torn() {
         let n_whole = ends.iter().filter(|end| **end > 0 && **end <= cut).count() as u64;
         let reopened = open(&copy);
         check(&reopened, 0..n_whole);
-        // A length begins with zero bytes, which look like space prepared ahead and so are no torn
-        // frame.
+        // A length begins with zero bytes, which look like preallocated space and so are no torn frame.
         let torn = Some(cut - ends[n_whole as usize]).filter(|torn| *torn > 7).unwrap_or(0);
         let tails = &reopened.recovery().torn_tails;
         assert_eq!(tails.iter().map(|tail| tail.bytes).sum::<u64>(), torn);
@@ -140,7 +139,7 @@ fn records_that_were_synced_are_no_torn_tail() {
 }
 
 #[test]
-fn a_second_writer_is_refused() {
+fn a_second_writer_is_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let _log = open(&dir);
     assert!(matches!(Log::open(dir.path(), small_segments()), Err(LogError::InUse { .. })));
@@ -175,7 +174,7 @@ fn old_segments_go_whole_and_never_the_active_one() {
         append(&log, n..n + 1);
     });
     let mut scan = log.scan(Offset(0)).expect("a scan");
-    scan.next_record().expect("one").expect("sound");
+    scan.next_record().expect("one").expect("intact");
     let second = log.segments()[1].base_offset;
     assert_eq!(log.truncate_before(Offset(second.0 + 1)).expect("truncated"), second);
     assert!(matches!(log.read(Offset(0)), Err(LogError::OutOfRange { .. })));
@@ -196,12 +195,12 @@ fn a_scan_that_is_overtaken_ends_at_a_record_and_tells_the_range() {
     });
     let second = log.segments()[1].base_offset;
     let mut scan = log.scan(Offset(0)).expect("a scan");
-    let first = scan.next_record().expect("one").expect("sound").to_record();
+    let first = scan.next_record().expect("one").expect("intact").to_record();
     let lowest = log.truncate_before(Offset(90)).expect("truncated");
     assert!(lowest > second && first.value == value(0));
     // The scan reads its segment to the end, though the files are removed.
     for number in 1..second.0 {
-        let record = scan.next_record().expect("one more").expect("sound");
+        let record = scan.next_record().expect("one more").expect("intact");
         assert_eq!((record.offset, record.value), (Offset(number), &value(number)[..]));
     }
     for _ in 0..2 {
@@ -214,7 +213,7 @@ fn a_scan_that_is_overtaken_ends_at_a_record_and_tells_the_range() {
 }
 
 #[test]
-fn the_newest_records_can_be_undone_until_they_are_committed() {
+fn the_newest_records_can_be_truncated_until_they_are_committed() {
     let dir = tempfile::tempdir().expect("a directory");
     let config = LogConfig { commit: CommitPolicy::Explicit, ..small_segments() };
     let log = Log::open(dir.path(), config).expect("a log");
@@ -224,12 +223,12 @@ fn the_newest_records_can_be_undone_until_they_are_committed() {
     log.commit(Offset(10));
     assert!(matches!(log.truncate_after(Offset(9)), Err(LogError::Committed { .. })));
     for end in [99, 60, 59, 10] {
-        log.truncate_after(Offset(end)).expect("undone");
+        log.truncate_after(Offset(end)).expect("truncated");
         check(&log, 0..end);
         check(&open(&killed_copy(&dir)), 0..end);
         append(&log, end..end + 2);
         check(&log, 0..end + 2);
-        log.truncate_after(Offset(end)).expect("undone");
+        log.truncate_after(Offset(end)).expect("truncated");
     }
     drop(log);
     check(&open(&dir), 0..10);
@@ -272,8 +271,8 @@ fn waiting_ends_when_the_record_comes_or_the_log_is_closed() {
         log.close().expect("closed");
         assert!(!waiting.join().expect("joined"));
     });
-    let refused = log.append(&Append::new(&[NewRecord::new(b"x")]));
-    assert!(matches!(refused, Err(LogError::Closed)));
+    let rejected = log.append(&Append::new(&[NewRecord::new(b"x")]));
+    assert!(matches!(rejected, Err(LogError::Closed)));
 }
 
 #[test]

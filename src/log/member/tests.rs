@@ -1,4 +1,4 @@
-//! A node's log from founding to removal. `tests/engine/member` has the crashes.
+//! A node's log from bootstrap to removal. `tests/engine/member` has the crashes.
 
 mod damage;
 
@@ -80,19 +80,19 @@ fn users_see_committed_batches_here_and_in_other_processes() {
     assert_eq!(reader.next_offset(), Offset(8));
     member.close().expect("a clean close");
     drop(member);
-    let refused = Log::open(&path, small()).expect_err("a member's log");
-    assert_eq!(refused.code(), "cluster_member");
+    let rejected = Log::open(&path, small()).expect_err("a member's log");
+    assert_eq!(rejected.code(), "cluster_member");
     let member = MemberLog::open(&path, small()).expect("the member");
     assert_eq!((member.committed(), member.last()), (Some(id(4, 1)), Some(id(9, 1))));
     assert_eq!(member.identity(), Identity { node: 7, cluster: 70, n_starts: 2 });
 }
 
 #[test]
-fn another_leaders_entries_take_the_place_of_undone_ones() {
+fn another_leaders_entries_take_the_place_of_truncated_ones() {
     let (dir, member) = with_ten();
     member.commit(4).expect("a commit");
     assert_eq!(member.undo_after(Some(3)).expect_err("committed").code(), "committed");
-    member.undo_after(Some(6)).expect("an undo");
+    member.undo_after(Some(6)).expect("a tail truncation");
     assert_eq!((member.last(), member.id_at(7).expect("no read")), (Some(id(6, 1)), None));
     let records = [NewRecord::new(b"another leader's")];
     assert_eq!(member.append(&[blank(8, 2)]).expect_err("a gap").code(), "entry_refused");
@@ -150,7 +150,7 @@ fn a_commit_shows_no_record_of_an_entry_that_is_being_appended() {
 }
 
 #[test]
-fn a_boundary_keeps_what_follows_its_entry_and_wipes_any_other_log() {
+fn a_snapshot_keeps_what_follows_its_entry_and_wipes_any_other_log() {
     let (dir, member) = with_ten();
     member.commit(9).expect("a commit");
     let snapshot = member.boundary_after(id(5, 1)).expect("an entry");
@@ -160,7 +160,7 @@ fn a_boundary_keeps_what_follows_its_entry_and_wipes_any_other_log() {
     assert_eq!(member.entries(5..9, 1).expect_err("purged").code(), "no_such_entry");
     assert_eq!(member.entries(6..9, u64::MAX).expect("entries").len(), 3);
     let later = Boundary { last: Some(id(7, 2)), next_offset: Offset(500), ..Boundary::default() };
-    member.install(&later).expect("another log's boundary");
+    member.install(&later).expect("another log's snapshot");
     assert_eq!((member.last(), member.boundary()), (later.last, later.clone()));
     assert_eq!(member.records().next_offset(), Offset(500));
     let records = [NewRecord::new(b"after it")];

@@ -87,10 +87,10 @@ fn each_flipped_bit_and_each_missing_byte_is_found() {
     Vote::save(VOTES[3], &dir).expect("saved");
     for kind in [FileKind::Id, FileKind::Vote] {
         let path = dir.path(kind);
-        let sound = fs::read(&path).expect("read");
-        let shorter = (0..sound.len()).map(|len| sound[..len].to_vec());
-        let longer = [sound.clone(), vec![0; 4]].concat();
-        for bytes in flipped(&sound).chain(shorter).chain([longer]) {
+        let intact = fs::read(&path).expect("read");
+        let shorter = (0..intact.len()).map(|len| intact[..len].to_vec());
+        let longer = [intact.clone(), vec![0; 4]].concat();
+        for bytes in flipped(&intact).chain(shorter).chain([longer]) {
             fs::write(&path, &bytes).expect("written");
             let found = match kind {
                 FileKind::Id => is_damaged(Identity::load(&dir)),

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn defaults_are_valid_and_limits_are_refused() {
+    fn defaults_are_valid_and_limits_are_rejected() {
         assert_eq!(LogConfig::default().validate(), Ok(()));
         let config = LogConfig { segment_bytes: 1023, ..LogConfig::default() };
         assert!(matches!(config.validate(), Err(ConfigError::SegmentTooSmall { bytes: 1023, .. })));

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_relative_offset_fits_in_32_bits_or_is_refused() {
+    fn a_relative_offset_fits_in_32_bits_or_is_rejected() {
         let base = Offset(10);
         assert_eq!(Offset(10).relative_to(base), Some(RelativeOffset(0)));
         assert_eq!(

@@ -140,7 +140,7 @@ fn batches_of_a_group_succeed_and_fail_by_themselves() {
     let plain = Append { records: &short, ..Append::default() };
     let expecting = |offset| Append { expected_offset: Some(Offset(offset)), ..plain };
     let too_long = Append { records: &long, ..Append::default() };
-    let answers = log.append_group(&[
+    let results = log.append_group(&[
         plain,
         too_long,
         expecting(2),
@@ -149,14 +149,14 @@ fn batches_of_a_group_succeed_and_fail_by_themselves() {
         expecting(4),
     ]);
     let offsets: Vec<_> =
-        answers.iter().map(|answer| answer.as_ref().ok().map(|a| a.first_offset.0)).collect();
+        results.iter().map(|outcome| outcome.as_ref().ok().map(|a| a.first_offset.0)).collect();
     assert_eq!(offsets, [Some(0), None, Some(2), None, None, Some(4)]);
-    assert!(matches!(answers[1], Err(LogError::RecordTooLarge { .. })));
-    let Err(LogError::OffsetMismatch { expected, next }) = answers[3] else {
-        panic!("{answers:?}")
+    assert!(matches!(results[1], Err(LogError::RecordTooLarge { .. })));
+    let Err(LogError::OffsetMismatch { expected, next }) = results[3] else {
+        panic!("{results:?}")
     };
     assert_eq!((expected, next), (Offset(2), Offset(4)));
-    assert!(matches!(answers[4], Err(LogError::EmptyBatch)));
+    assert!(matches!(results[4], Err(LogError::EmptyBatch)));
     assert_eq!(log.next_offset(), Offset(6));
 }
 

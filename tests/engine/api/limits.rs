@@ -1,4 +1,4 @@
-//! What the library refuses, and what still works at the limits of sizes, offsets and names.
+//! What the library rejects, and what still works at the limits of sizes, offsets and names.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -10,17 +10,17 @@ use proglog::log::{
 use crate::support::{LogDir, append, build, read_all, records, small_segments, snapshot, verify};
 
 #[test]
-fn a_batch_with_a_record_too_large_is_refused_whole() {
+fn a_batch_with_a_record_too_large_is_rejected_whole() {
     let dir = LogDir::new();
     let config = LogConfig { max_record_bytes: 100, ..small_segments() };
     let log = Log::open(&dir.path(), config).expect("a new log");
-    let refused = append(&log, &[b"small", &[0; 101], b"small"]);
-    let Err(LogError::RecordTooLarge { bytes: 101, max: 100 }) = refused else {
-        panic!("{refused:?}")
+    let rejected = append(&log, &[b"small", &[0; 101], b"small"]);
+    let Err(LogError::RecordTooLarge { bytes: 101, max: 100 }) = rejected else {
+        panic!("{rejected:?}")
     };
     let with_key = NewRecord { key: Some(&[0; 60]), ..NewRecord::new(&[0; 41]) };
-    let refused = log.append(&Append { records: &[with_key], ..Append::default() });
-    assert!(matches!(refused, Err(LogError::RecordTooLarge { .. })), "{refused:?}");
+    let rejected = log.append(&Append { records: &[with_key], ..Append::default() });
+    assert!(matches!(rejected, Err(LogError::RecordTooLarge { .. })), "{rejected:?}");
     assert_eq!(log.next_offset(), Offset(0));
     assert_eq!(append(&log, &[&[0; 100]]).expect("an append").first_offset, Offset(0));
 }
@@ -51,9 +51,9 @@ fn an_empty_batch_has_no_offset() {
 fn a_bad_configuration_touches_nothing() {
     let dir = LogDir::new();
     let config = LogConfig { segment_bytes: 10, ..LogConfig::default() };
-    let refused = Log::open(&dir.path(), config);
-    let Err(LogError::Config(ConfigError::SegmentTooSmall { .. })) = refused else {
-        panic!("{refused:?}")
+    let rejected = Log::open(&dir.path(), config);
+    let Err(LogError::Config(ConfigError::SegmentTooSmall { .. })) = rejected else {
+        panic!("{rejected:?}")
     };
     assert!(!dir.path().exists());
 }

@@ -1,7 +1,7 @@
 //! The library's interface.
 //!
 //! - `calls`: what each call promises
-//! - `limits`: what is refused, and what still works at the limits of sizes, offsets and names
+//! - `limits`: what is rejected, and what still works at the limits of sizes, offsets and names
 
 mod calls;
 mod limits;

@@ -117,8 +117,8 @@ fn each_flipped_bit_is_found_and_costs_one_record() {
     });
 }
 
-fn assert_corrupt(answer: Result<Record, LogError>, place: &FramePlace) {
-    let Err(LogError::Corrupt(corruption)) = &answer else { panic!("{answer:?}") };
+fn assert_corrupt(outcome: Result<Record, LogError>, place: &FramePlace) {
+    let Err(LogError::Corrupt(corruption)) = &outcome else { panic!("{outcome:?}") };
     assert_eq!((corruption.segment.0, corruption.offset.0), (place.base, place.offset));
     assert_eq!(corruption.position.0, place.frame.position as u64);
 }

@@ -99,7 +99,7 @@ impl Trial<'_> {
         assert_eq!(n_more.count(), 0, "{what}: made up");
     }
 
-    /// Opening for writing either refuses appends and changes nothing, or continues without a loss.
+    /// Opening for writing either rejects appends and changes nothing, or continues without a loss.
     fn assert_opens(&self) {
         let (memory, what) = (self.memory(), &self.what);
         let log = Log::open_on(Arc::clone(&memory) as _, Path::new(DIR), config());
@@ -112,7 +112,7 @@ impl Trial<'_> {
         drop(log);
         match appended {
             Err(LogError::Damaged { .. }) => {
-                assert!(!self.hit.is_empty(), "{what}: refused");
+                assert!(!self.hit.is_empty(), "{what}: rejected");
                 assert!(memory.files(Path::new(DIR)) == self.damaged, "{what}: changed");
             }
             Ok(appended) => {

@@ -1,4 +1,4 @@
-//! Wrong length prefixes: they are refused before memory is allocated or a file is cut.
+//! Wrong length prefixes: they are rejected before memory is allocated or a file is truncated.
 
 use std::fs;
 use std::path::Path;
@@ -33,8 +33,8 @@ fn a_lying_length_in_a_clean_log_costs_one_record() {
         overwrite(&dir.file("0.store"), frame.position, &lie.to_be_bytes());
         assert_eq!(verify(&dir.path()).verdict(), Verdict::Damaged);
         let reader = LogReader::open(&dir.path()).expect("a reader");
-        let answer = reader.read(Offset(3));
-        let Err(LogError::Corrupt(corruption)) = &answer else { panic!("{lie}: {answer:?}") };
+        let outcome = reader.read(Offset(3));
+        let Err(LogError::Corrupt(corruption)) = &outcome else { panic!("{lie}: {outcome:?}") };
         if lie >= 1 << 40 {
             assert_eq!(corruption.reason, CorruptReason::BadLength { length: lie });
         }

@@ -1,5 +1,5 @@
-//! Damage in every place: intact records stay readable, damaged ones are never returned, and no
-//! acknowledged record is cut.
+//! Damage in every place: intact records stay readable, damaged ones are never returned, and no acknowledged record is
+//! truncated.
 
 mod bits;
 mod damages;

@@ -15,8 +15,7 @@ pub(crate) const DIR: &str = "/log";
 /// The size of all stores together.
 const STORE_BYTES: u64 = 16 << 10;
 
-/// The length of the index that is still open. It means that the records with an entry are on the
-/// device.
+/// The length of the index that is still open. It means that the records with an entry are durable.
 const OPEN_INDEX_BYTES: usize = 4097;
 
 pub(crate) fn config() -> LogConfig {
@@ -44,7 +43,7 @@ impl Original {
         Original::of(&memory, true)
     }
 
-    /// A log whose writer was killed. Most of the zeros that were prepared ahead are cut off.
+    /// A log whose writer was killed. Most of the zeros that were preallocated are cut off.
     pub(crate) fn killed() -> Original {
         let memory = Memory::default();
         let log = write(&memory, 1);
@@ -91,8 +90,7 @@ fn write(memory: &Memory, inner_us: u64) -> Log {
     log
 }
 
-/// Frames of another log that could follow the record at `offset`, and that claim it was on the
-/// device.
+/// Frames of another log that could follow the record at `offset`, and that claim it was durable.
 fn frames_behind(offset: Offset, timestamp_us: u64) -> Vec<u8> {
     let memory = Memory::default();
     let log = Log::open_on(Arc::new(memory.clone()), Path::new(DIR), config()).expect("a log");

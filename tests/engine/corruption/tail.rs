@@ -1,4 +1,4 @@
-//! The last store is cut at every byte, as a crash during a write leaves it.
+//! The last store is truncated at every byte, as a crash during a write leaves it.
 
 use std::fs;
 use std::path::Path;
@@ -75,13 +75,12 @@ impl KilledLog {
         assert_eq!(values(&all), wanted, "kept {kept}");
     }
 
-    /// Cuts the store after `kept` bytes.
+    /// Truncates the store after `kept` bytes.
     fn assert_cut_recovers(&self, kept: usize) {
         self.assert_recovers(&self.store[..kept], kept);
     }
 
-    /// Fills the store with zeros after `kept` bytes: its length has reached the device, but not
-    /// the data.
+    /// Fills the store with zeros after `kept` bytes: its length has reached the disk, but not the data.
     fn assert_zeroed_recovers(&self, kept: usize) {
         let mut store = self.store.clone();
         store[kept..].fill(0);
@@ -127,7 +126,7 @@ fn a_batch_torn_anywhere_is_given_up_as_a_whole() {
 }
 
 #[test]
-fn a_batch_whose_first_frame_never_got_to_the_device_is_cut_whole() {
+fn a_batch_whose_first_frame_never_reached_the_disk_is_cut_whole() {
     let dir = LogDir::quick();
     let log = Log::open(&dir.path(), always()).expect("a new log");
     append(&log, &[b"before"]).expect("an append");
@@ -167,7 +166,7 @@ fn a_torn_record_that_holds_a_log_is_a_torn_tail() {
     }
 }
 
-/// The later sectors of a record have reached the device, but not the first one.
+/// The later sectors of a record have reached the disk, but not the first one.
 #[test]
 fn a_log_in_a_record_that_lost_its_head_is_no_part_of_the_log_around_it() {
     let value = value_with_a_log_in_it();
@@ -195,13 +194,13 @@ fn a_killed_log_whose_last_store_is_gone_has_lost_something() {
     fs::remove_file(dir.file(&format!("{last}.store"))).expect("no store");
     assert_eq!(verify(&dir.path()).verdict(), Verdict::Damaged);
     let log = Log::open(&dir.path(), always()).expect("a log for reading");
-    let refused = append(&log, &[b"in the place of what was acknowledged"]);
-    assert!(matches!(refused, Err(LogError::Damaged { .. })), "{refused:?}");
+    let rejected = append(&log, &[b"in the place of what was acknowledged"]);
+    assert!(matches!(rejected, Err(LogError::Damaged { .. })), "{rejected:?}");
     drop(log);
     assert!(dir.file(&format!("{last}.index")).exists(), "the only witness is gone");
 }
 
-/// The end of the segment before it is sound, so nothing there is to be called damaged.
+/// The end of the segment before it is intact, so nothing there is to be called damaged.
 #[test]
 fn a_segment_in_the_middle_whose_files_are_gone_is_missing() {
     for dir in [build(&always(), 40), build_and_kill(&always(), 40)] {

@@ -98,7 +98,7 @@ fn zeros_before_a_vouching_frame_are_damage_even_without_an_index() {
 
 #[test]
 fn rot_in_a_sealed_segment_without_its_index_costs_one_record() {
-    // The next segment was started only when all of this one was on the device.
+    // The next segment was started only when all of this one was durable.
     let dir = build(&small_segments(), 40);
     let frames = walk(&fs::read(dir.file("0.store")).expect("a store"));
     assert!(frames.len() > 4 && frames.len() < 40);

@@ -11,7 +11,7 @@ use crate::after_power_cut::Survivors;
 use crate::disk::{Call, Disk, Fault};
 use crate::support::{LogDir, append, records, small_segments, verify};
 
-/// What a program has tried to append, and which answers it got.
+/// What a program has tried to append, and which results it got.
 #[derive(Debug, Default)]
 pub(crate) struct Transcript {
     /// The value that was tried for each offset.
@@ -42,7 +42,7 @@ impl Transcript {
         Ok(())
     }
 
-    /// Checks the content of the open log. A read may fail once, with the error of a failed call.
+    /// Checks the content of the open log. A read may fail once, with the injected error.
     fn assert_is_now(&self, log: &Log) {
         const WHAT: &str = "while it is open";
         if let Err(error) = self.assert_is(log, self.n_acknowledged, WHAT) {
@@ -60,7 +60,7 @@ impl Transcript {
         let slices: Vec<&[u8]> = values.iter().map(Vec::as_slice).collect();
         let result = append(log, &slices);
         if result.is_err() && log.refusal().is_none() {
-            // The batch was refused before anything was written, so the next one gets its offsets.
+            // The batch was rejected before anything was written, so the next one gets its offsets.
             return Ok(());
         }
         self.tried.extend(values.iter().cloned());
@@ -163,9 +163,8 @@ fn a_failed_call_costs_nothing_that_was_acknowledged() {
     }
 }
 
-/// Opens a log after a failed call, appends, and cuts the power. All records that were visible are
-/// still there.
-fn assert_is_on_the_device(disk: &Disk, dir: &LogDir, config: &LogConfig, what: &str) {
+/// Opens a log after an I/O error, appends, and cuts the power. All records that were visible are still there.
+fn assert_is_durable(disk: &Disk, dir: &LogDir, config: &LogConfig, what: &str) {
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone()).expect(what);
     append(&log, &[b"behind it"]).expect(what);
     let seen = records(log.scan(log.lowest_offset()).expect(what)).expect(what);
@@ -183,7 +182,7 @@ fn assert_is_on_the_device(disk: &Disk, dir: &LogDir, config: &LogConfig, what: 
 fn a_failed_sync_is_not_believed_since_the_next_one_works() {
     at_each_call(Fault::Once(EIO), SyncPolicy::Always, |dir, disk, _, what| {
         if disk.hit().is_some() {
-            assert_is_on_the_device(disk, dir, &config(SyncPolicy::Always), what);
+            assert_is_durable(disk, dir, &config(SyncPolicy::Always), what);
         }
     });
 }
@@ -200,7 +199,7 @@ fn what_a_failed_sync_left_is_found_without_the_index() {
     append(&log, &[value; 9]).expect_err("a failed sync");
     drop(log);
     disk.remove_file(&dir.path().join("0.index")).expect("an index");
-    assert_is_on_the_device(&disk, &dir, &config, "a batch of 270 kB");
+    assert_is_durable(&disk, &dir, &config, "a batch of 270 kB");
 }
 
 /// Without syncs the system writes pages when it likes. Nobody who opens the log later learns that

@@ -25,7 +25,7 @@ fn an_interrupted_call_is_repeated_or_an_error() {
     for sync in POLICIES {
         at_each_call(Fault::Once(EINTR), sync, |dir, disk, transcript, what| {
             let is_repeated = disk.hit().is_none_or(|call| REPEATED.contains(&call));
-            assert!(transcript.is_done || !is_repeated, "{what}: given up");
+            assert!(transcript.is_done || !is_repeated, "{what}: aborted");
             assert_goes_on(&dir.path(), transcript, transcript.n_acknowledged, what);
         });
     }
@@ -35,7 +35,7 @@ fn an_interrupted_call_is_repeated_or_an_error() {
 fn a_short_write_is_completed() {
     for sync in POLICIES {
         at_each_call(Fault::ShortWrite, sync, |dir, _, transcript, what| {
-            assert!(transcript.is_done, "{what}: given up");
+            assert!(transcript.is_done, "{what}: aborted");
             assert_goes_on(&dir.path(), transcript, transcript.n_acknowledged, what);
         });
     }
@@ -46,7 +46,7 @@ fn short_and_interrupted_reads_are_completed() {
     for fault in [Fault::ShortReads, Fault::OnceReading(EINTR)] {
         at_each_call(fault, SyncPolicy::Never, |dir, disk, transcript, what| {
             let is_repeated = disk.hit().is_none_or(|call| REPEATED.contains(&call));
-            assert!(transcript.is_done || !is_repeated, "{what}: given up");
+            assert!(transcript.is_done || !is_repeated, "{what}: aborted");
             assert_goes_on(&dir.path(), transcript, transcript.n_acknowledged, what);
         });
     }
@@ -108,8 +108,8 @@ fn assert_all_there(dir: &LogDir, n_records: u64, what: &str) {
     assert_eq!(verify(&dir.path()).verdict(), Verdict::Sound, "{what}");
 }
 
-/// Entries are written after the sync, so the records are on the device. But the append has failed,
-/// so they mustn't be visible until the log is opened again.
+/// Entries are written after the sync, so the records are durable. But the append has failed, so they mustn't be
+/// visible until the log is opened again.
 #[test]
 fn an_index_that_can_not_be_mapped_latches_the_log() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
@@ -119,8 +119,8 @@ fn an_index_that_can_not_be_mapped_latches_the_log() {
     let failed = append(&log, &[b"not acknowledged"]);
     assert!(matches!(failed, Err(LogError::Io { .. })), "{failed:?}");
     assert!(failed.is_err_and(|error| error.to_string().contains("0.index")));
-    let refused = append(&log, &[b"nor this"]);
-    assert!(matches!(refused, Err(LogError::Failed { .. })), "{refused:?}");
+    let rejected = append(&log, &[b"nor this"]);
+    assert!(matches!(rejected, Err(LogError::Failed { .. })), "{rejected:?}");
     assert_eq!(log.next_offset(), Offset(0), "it can be seen");
     drop(log);
     let log = Log::open(&dir.path(), LogConfig::default()).expect("a log");

@@ -45,7 +45,7 @@ fn a_failed_removal_leaves_no_gap_behind_the_next_one() {
 
 /// Readers don't see the segment any more, but its files still have to be removed.
 #[test]
-fn an_undo_after_a_failed_removal_gives_out_no_offset_twice() {
+fn a_truncation_after_a_failed_removal_gives_out_no_offset_twice() {
     let config = LogConfig { commit: CommitPolicy::Explicit, ..small_segments() };
     // The calls that remove a segment: index, directory, store, directory.
     for at in 0..4 {
@@ -63,8 +63,8 @@ fn an_undo_after_a_failed_removal_gives_out_no_offset_twice() {
         disk.meet(0, Fault::Once(EIO));
         let failed = log.truncate_after(lowest);
         assert!(matches!(failed, Err(LogError::Io { .. })), "call {at}: {failed:?}");
-        assert_eq!(log.next_offset(), Offset(20), "call {at}: undone in part");
-        log.truncate_after(lowest).expect("an undo");
+        assert_eq!(log.next_offset(), Offset(20), "call {at}: truncated in part");
+        log.truncate_after(lowest).expect("a tail truncation");
         assert_eq!((log.lowest_offset(), log.next_offset()), (lowest, lowest), "call {at}");
         drop(log);
         let log = Log::open(&dir.path(), config.clone()).expect("a log");
@@ -105,7 +105,7 @@ fn nobody_sees_a_part_of_a_batch_whose_entries_are_not_all_there() {
                 assert_eq!(
                     log.next_offset(),
                     Offset(n_before),
-                    "call {at}: what was refused is there"
+                    "call {at}: what was rejected is there"
                 );
             }
             n_failed += 1;
@@ -157,8 +157,7 @@ fn append_while_removing_waits_for(call: Call) {
     assert_eq!(read_all(&dir.path()).expect("all records").len(), 20);
 }
 
-/// Acknowledges a record after the first open has failed halfway, and cuts the power. The record is
-/// still there.
+/// Acknowledges a record after the first open has failed halfway, and cuts the power. The record is still there.
 fn assert_survives(dir: &LogDir, disk: &Disk) {
     let config = LogConfig { sync: SyncPolicy::Always, ..small_segments() };
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config).expect("a second open");
@@ -191,7 +190,7 @@ fn a_directory_that_someone_else_made_is_synced_in_its_parent() {
     assert_survives(&dir, &disk);
 }
 
-/// An undo and a repair write a new file, and rename it. A kill in between leaves it.
+/// A tail truncation and a repair write a new file, and rename it. A kill in between leaves it.
 #[test]
 fn files_that_a_killed_process_left_half_written_are_removed() {
     let dir = build(&small_segments(), 40);
@@ -215,18 +214,18 @@ fn a_disk_that_is_full_for_a_moment_does_not_latch_an_empty_log() {
     disk.fail_next(Call::Reserve, ENOSPC);
     let records = [NewRecord::new(&[1; 900])];
     let batch = Append { records: &records, ..Append::default() };
-    let answers = log.append_group(&[batch, batch]);
-    assert!(matches!(answers[0], Err(LogError::DiskFull { .. })), "{answers:?}");
+    let results = log.append_group(&[batch, batch]);
+    assert!(matches!(results[0], Err(LogError::DiskFull { .. })), "{results:?}");
     assert!(log.refusal().is_none(), "{:?}", log.refusal());
     append(&log, &[b"there is room again"]).expect("an append");
-    let n_acknowledged = 1 + answers.iter().filter(|answer| answer.is_ok()).count() as u64;
+    let n_acknowledged = 1 + results.iter().filter(|outcome| outcome.is_ok()).count() as u64;
     assert_eq!(log.next_offset(), Offset(n_acknowledged));
 }
 
-/// The frames are written, but there is no room for their index entries. The frames are cut again,
-/// and the sync of that fails too.
+/// The frames are written, but there is no space for their index entries. The frames are truncated again, and the sync
+/// of that fails too.
 #[test]
-fn a_batch_whose_entries_find_no_room_is_gone_even_if_the_sync_of_its_cut_fails() {
+fn a_batch_whose_entries_find_no_space_is_gone_even_if_the_sync_of_its_cut_fails() {
     for sync in [SyncPolicy::Always, SyncPolicy::Never] {
         let (dir, disk) = (LogDir::quick(), Disk::default().copying_on_write());
         let config = LogConfig { sync, ..LogConfig::default() };
@@ -237,10 +236,10 @@ fn a_batch_whose_entries_find_no_room_is_gone_even_if_the_sync_of_its_cut_fails(
         }
         disk.fail_after(1, Call::Write, ENOSPC);
         disk.fail_after(u64::from(sync == SyncPolicy::Always), Call::Sync, EIO);
-        let refused = append(&log, &[b"refused"]);
-        assert!(matches!(refused, Err(LogError::DiskFull { .. })), "{sync:?}: {refused:?}");
+        let rejected = append(&log, &[b"refused"]);
+        assert!(matches!(rejected, Err(LogError::DiskFull { .. })), "{sync:?}: {rejected:?}");
         assert!(!disk.is_to_fail(), "{sync:?}: nothing was synced");
-        log.resume().expect_err("a failed sync isn't mended by room");
+        log.resume().expect_err("a failed sync isn't fixed by space");
         assert_eq!(log.next_offset(), Offset(3), "{sync:?}");
         drop(log);
         let log = open().expect("a log");
@@ -253,7 +252,7 @@ fn a_batch_whose_entries_find_no_room_is_gone_even_if_the_sync_of_its_cut_fails(
 }
 
 #[test]
-fn a_batch_that_is_refused_starts_no_segment() {
+fn a_batch_that_is_rejected_starts_no_segment() {
     let dir = LogDir::quick();
     let config = LogConfig { max_record_bytes: 1000, ..small_segments() };
     let log = Log::open(&dir.path(), config).expect("a new log");
@@ -299,13 +298,13 @@ fn an_early_sync_that_fails_latches_the_log() {
     let log = much_appended(&disk, &dir);
     let end = Instant::now() + Duration::from_secs(20);
     while append(&log, &[b"x"]).is_ok() {
-        assert!(Instant::now() < end, "appends go on behind a failed sync");
+        assert!(Instant::now() < end, "appends continue behind a failed sync");
     }
     assert!(matches!(log.refusal(), Some(LogError::Failed { .. })), "{:?}", log.refusal());
 }
 
 #[test]
-fn undoing_records_tells_of_an_early_sync_that_failed() {
+fn truncating_records_tells_of_an_early_sync_that_failed() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
     disk.fail_next(Call::Sync, EIO);
     let log = much_appended(&disk, &dir);
@@ -313,7 +312,7 @@ fn undoing_records_tells_of_an_early_sync_that_failed() {
     while disk.is_to_fail() {
         assert!(Instant::now() < end, "nothing is synced");
     }
-    // The syncs of the undo itself would succeed.
-    let undone = log.truncate_after(Offset(60));
-    assert!(matches!(undone, Err(LogError::Io { .. })), "{undone:?}");
+    // The syncs of the truncation itself would succeed.
+    let truncated = log.truncate_after(Offset(60));
+    assert!(matches!(truncated, Err(LogError::Io { .. })), "{truncated:?}");
 }

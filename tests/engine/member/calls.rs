@@ -1,4 +1,4 @@
-//! Short forms of a member's calls, for tests that give it single entries.
+//! Short forms of a node's calls, for tests that give it single entries.
 
 use proglog::log::member::{Boundary, Control, Entry, EntryId, MemberLog, Payload, StoredPayload};
 use proglog::log::{LogConfig, LogError, Offset, Record};
@@ -14,7 +14,7 @@ pub(super) fn id(index: u64, term: u64) -> EntryId {
     EntryId { index, term }
 }
 
-/// Appends what another member's log holds.
+/// Appends what another node's log holds.
 pub(super) fn receive(log: &MemberLog, id: EntryId, frames: &[u8]) -> Result<(), LogError> {
     log.append(&[Entry { id, payload: Payload::Frames(frames) }]).map(drop)
 }

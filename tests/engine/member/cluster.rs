@@ -1,4 +1,4 @@
-//! What a member's peers know: the logs of all leaders, and what is committed. The current leader's log is a `MemberLog`
+//! What a node's peers know: the logs of all leaders, and what is committed. The current leader's log is a `MemberLog`
 //! of its own, whose disk never fails.
 
 use std::collections::HashMap;
@@ -64,10 +64,10 @@ impl Request {
                 Payload::Batch { records: &new, expected_offset: *expected_offset }
             }
         };
-        let answers = log.append(&[Entry { id, payload }])?;
+        let results = log.append(&[Entry { id, payload }])?;
         let stored = self.find_in(log, id)?.expect("the entry that was just appended");
         let payload = &stored.payload;
-        let answer_holds = match answers[..] {
+        let result_holds = match results[..] {
             [Stored::Control] => matches!(self, Request::Control(_)),
             [Stored::Void { expected, next }] => {
                 *payload == StoredPayload::Control(Control::Void { expected, next })
@@ -75,7 +75,7 @@ impl Request {
             [Stored::Records { first, next }] => next.0 - first.0 == new.len() as u64,
             _ => false,
         };
-        assert!(answer_holds, "{answers:?} for {stored:?}");
+        assert!(result_holds, "{results:?} for {stored:?}");
         Ok(stored)
     }
 
@@ -201,7 +201,7 @@ impl Cluster {
             self.log().iter().zip(&log).take_while(|(old, new)| old.id() == new.id()).count();
         if same < self.log().len() {
             let last = (same as u64).checked_sub(1);
-            self.leader.undo_after(last).expect("an undo on the leader");
+            self.leader.undo_after(last).expect("a tail truncation on the leader");
         }
         let others: Vec<_> = log[same..].iter().map(|entry| entry.stored.as_received()).collect();
         self.leader.append(&others).expect("entries of an earlier leader");
@@ -276,7 +276,7 @@ impl Cluster {
         EntryId { index: self.log().len() as u64, term: self.term }
     }
 
-    /// Takes an entry that the tested member has stored as the leader.
+    /// Takes an entry that the tested node has stored as the leader.
     pub(super) fn receive(&mut self, stored: StoredEntry) {
         self.leader.append(&[stored.as_received()]).expect("an entry of the tested member");
         self.add(stored);

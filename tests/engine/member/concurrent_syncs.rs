@@ -1,4 +1,4 @@
-//! Syncs run while others append. What they report is on the device.
+//! Syncs run while others append. What they report is durable.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ fn append_and_sync_until_power_cut(log: &MemberLog, disk: &MemoryDisk, n_calls: 
         }
         has_ended.store(true, Ordering::Release);
         let synced = syncing.join().expect("no panic");
-        assert!(disk.has_ended(), "the log refuses entries");
+        assert!(disk.has_ended(), "the log rejects entries");
         synced.expect("a synced entry")
     })
 }

@@ -1,5 +1,5 @@
-//! Each call of a member that changes something fails once, or the power fails before it. When the log is opened again, the
-//! member has kept its promises, and follows the leader.
+//! Each call of a node that changes something fails once, or the power fails before it. When the log is opened again,
+//! the node has kept its promises, and follows the leader.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::support::{LogDir, seed, small_segments};
 const EIO: i32 = 5;
 const ENOSPC: i32 = 28;
 
-/// A member and its cluster, as far as the program has come.
+/// A node and its cluster, as far as the program has come.
 struct World {
     cluster: Cluster,
     promises: Promises,
@@ -36,7 +36,7 @@ fn open_or_create(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<MemberLog, LogE
     }
 }
 
-/// Does everything that a member does, until a call fails.
+/// Does everything that a node does, until a call fails.
 fn run(disk: &Disk, dir: &Path) -> World {
     let (cluster, promises) = (Cluster::new(Offset(0)), Promises::default());
     let mut world = World { cluster, promises, is_done: false };
@@ -63,7 +63,7 @@ impl World {
         cluster.commit(6);
         log.commit(5)?;
 
-        // The next leader doesn't have the others. The member votes while its newest ones are on their way to the device.
+        // The next leader doesn't have the others. The node votes while its newest ones aren't durable yet.
         let n_before = cluster.log().len();
         (1..=4).for_each(|number| cluster.append_values(&[&[number; 400], &[number; 200]]));
         promises.append(&log, &cluster.log()[n_before..])?;
@@ -78,7 +78,7 @@ impl World {
         log.close()?;
         drop(log);
 
-        // While this member was away, the cluster has moved its boundary past the end of this log.
+        // While this node was away, the cluster has moved its snapshot past the end of this log.
         let log = open_or_create(fs, dir)?;
         promises.opened(&log);
         cluster.elect_with_committed();
@@ -90,7 +90,7 @@ impl World {
     }
 }
 
-/// Opens the log, which has kept the member's promises, and lets it catch up with the leader.
+/// Opens the log, which has kept the node's promises, and lets it catch up with the leader.
 fn assert_goes_on(
     fs: Arc<dyn FileSystem>,
     dir: &Path,
@@ -129,11 +129,12 @@ fn a_failed_call_breaks_no_promise() {
     });
 }
 
-/// The system treats pages as clean that a failed sync couldn't write. So the next start must not believe what it reads.
+/// The system treats pages as clean that a failed sync couldn't write. So the next start must not believe what it
+/// reads.
 #[test]
 fn a_failed_call_and_a_power_cut_after_the_next_start_break_no_promise() {
     at_each_call(Fault::Once(EIO), |dir, disk, world, what| {
-        disk.make_room();
+        disk.free_space();
         let mut promises = world.promises.clone();
         let fs = Arc::new(disk.clone());
         let _log = assert_goes_on(fs, &dir.path(), world, &mut promises, what);
@@ -168,7 +169,7 @@ fn a_power_cut_breaks_no_promise() {
 #[test]
 fn a_kill_and_a_power_cut_after_the_next_start_break_no_promise() {
     at_each_call(Fault::PowerCut, |dir, disk, world, what| {
-        disk.make_room();
+        disk.free_space();
         let mut promises = world.promises.clone();
         let log = open_or_create(Arc::new(disk.clone()), &dir.path()).expect(what);
         promises.opened(&log);
@@ -178,7 +179,7 @@ fn a_kill_and_a_power_cut_after_the_next_start_break_no_promise() {
     });
 }
 
-/// Follows a new leader. After a failure it can be tried again, like [`begin_after_boundary`].
+/// Follows a new leader. After a failure it can be retried, like [`begin_after_snapshot`].
 fn follow(log: &MemberLog, world: &mut World) -> Result<(), LogError> {
     let World { cluster, promises, .. } = world;
     promises.save_vote(log, Vote { term: cluster.term, node: Some(1), committed: true })?;
@@ -186,15 +187,15 @@ fn follow(log: &MemberLog, world: &mut World) -> Result<(), LogError> {
     promises.purge(log, cluster.log()[3].id())
 }
 
-/// Follows a leader that has no longer what this member lacks.
-fn begin_after_boundary(log: &MemberLog, world: &mut World) -> Result<(), LogError> {
+/// Follows a leader that has no longer what this node lacks.
+fn begin_after_snapshot(log: &MemberLog, world: &mut World) -> Result<(), LogError> {
     let World { cluster, promises, .. } = world;
     promises.install(log, &cluster.boundary_after(cluster.n_committed))?;
     promises.catch_up(log, cluster)
 }
 
-/// Lets the disk be full from one call after another on, until there is room and the member resumes. Returns how many members
-/// couldn't.
+/// Lets the disk be full from one call after another on, until there is free space and the node resumes. Returns how
+/// many nodes couldn't.
 fn count_lasting_failures(run: fn(&MemberLog, &mut World) -> Result<(), LogError>) -> usize {
     let (mut n_resumed, mut n_lasting) = (0, 0);
     for at in 0.. {
@@ -217,11 +218,11 @@ fn count_lasting_failures(run: fn(&MemberLog, &mut World) -> Result<(), LogError
             assert!(n_resumed > 10, "{n_resumed} resumed");
             return n_lasting;
         }
-        disk.make_room();
+        disk.free_space();
         if is_stopped && log.resume().is_ok() {
             world.promises.check(&log, &world.cluster);
             let again = run(&log, &mut world);
-            again.unwrap_or_else(|error| panic!("{at}: resumed, but doesn't go on: {error}"));
+            again.unwrap_or_else(|error| panic!("{at}: resumed, but doesn't continue: {error}"));
             world.promises.check(&log, &world.cluster);
             n_resumed += 1;
         } else {
@@ -238,14 +239,14 @@ fn a_member_that_resumes_after_a_full_disk_follows_the_leader_again() {
 
 #[test]
 fn a_member_that_was_emptied_on_a_full_disk_resumes() {
-    assert_eq!(count_lasting_failures(begin_after_boundary), 0);
+    assert_eq!(count_lasting_failures(begin_after_snapshot), 0);
 }
 
-/// A full disk has room for the first of two batches, so both are refused, and what was written of them can't be cut off. The
-/// next leader's blank entry, for which there is room, takes their place.
+/// A full disk has space for the first of two batches, so both are rejected, and what was written of them can't be cut
+/// off. The next leader's blank entry, which fits, takes their place.
 #[test]
-fn refused_batches_do_not_come_back_in_place_of_a_later_entry() {
-    let (seed, mut n_refused) = (seed(), 0);
+fn rejected_batches_do_not_come_back_in_place_of_a_later_entry() {
+    let (seed, mut n_rejected) = (seed(), 0);
     for at in 0.. {
         let (dir, disk) = (LogDir::quick(), Disk::default());
         let log = open_or_create(Arc::new(disk.clone()), &dir.path()).expect("a new member");
@@ -258,17 +259,17 @@ fn refused_batches_do_not_come_back_in_place_of_a_later_entry() {
         cluster.append_values(&[&[3; 400]]);
         disk.meet(at, Fault::Full);
         disk.fail_next(Call::SetLen, ENOSPC);
-        let is_refused = promises.append(&log, &cluster.log()[2..]).is_err();
+        let is_rejected = promises.append(&log, &cluster.log()[2..]).is_err();
         if disk.hit().is_none() {
-            assert!(n_refused > 0, "no call has found a full disk");
+            assert!(n_rejected > 0, "no call has found a full disk");
             return;
         }
-        disk.make_room();
+        disk.free_space();
         cluster.elect_with_committed();
-        if !is_refused || promises.append(&log, &cluster.log()[2..]).is_err() {
+        if !is_rejected || promises.append(&log, &cluster.log()[2..]).is_err() {
             continue;
         }
-        n_refused += 1;
+        n_rejected += 1;
         let world = World { cluster, promises, is_done: true };
         for_each_outcome(&disk.content(), &dir, seed, |after, outcome| {
             let (fs, mut promises) = (Arc::new(OsFileSystem), world.promises.clone());
@@ -280,7 +281,7 @@ fn refused_batches_do_not_come_back_in_place_of_a_later_entry() {
 
 /// The store has zeros for later batches. If they stayed there, the log would look as if it hadn't been closed.
 #[test]
-fn a_member_whose_index_had_no_room_is_closed_cleanly() {
+fn a_member_whose_index_had_no_space_is_closed_cleanly() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
     let (fs, config) = (Arc::new(disk.clone()), LogConfig::default());
     let log =
@@ -295,11 +296,11 @@ fn a_member_whose_index_had_no_room_is_closed_cleanly() {
         append(index, 1).expect("a batch");
         log.sync().expect("a sync");
     }
-    // More than the index has room for, also once the zeros are freed.
+    // More than the index has space for, also once the zeros are freed.
     disk.fail_next(Call::Reserve, ENOSPC);
     disk.fail_next(Call::Reserve, ENOSPC);
     assert_eq!(append(10, 6000).expect_err("the disk is full").code(), "disk_full");
-    log.resume().expect("there is room");
+    log.resume().expect("there is free space");
     append(10, 6000).expect("the same batch");
     log.close().expect("a closed log");
     drop(log);
@@ -307,7 +308,7 @@ fn a_member_whose_index_had_no_room_is_closed_cleanly() {
     assert!(log.recovery().is_clean(), "{:?}", log.recovery());
 }
 
-/// Whether there is a segment of which the member needs no record.
+/// Whether there is a segment of which the node needs no record.
 fn has_old_segment(log: &MemberLog, dir: &Path) -> bool {
     let names = std::fs::read_dir(dir).expect("a directory").flatten().map(|entry| entry.path());
     let stores = names.filter(|name| name.extension().is_some_and(|kind| kind == "store"));

@@ -1,4 +1,4 @@
-//! What a member keeps of a batch that it received, and what it refuses.
+//! What a node keeps of a batch that it received, and what it rejects.
 
 use std::path::Path;
 
@@ -66,7 +66,7 @@ fn a_member_counts_its_own_unsynced_records() {
 }
 
 #[test]
-fn a_mark_for_a_lost_record_stays_one() {
+fn a_tombstone_for_a_lost_record_stays_one() {
     let dir = LogDir::quick();
     let log = new_member(&dir, LogConfig::default());
     store_blank(&log, id(0, 3)).expect("an entry");
@@ -101,7 +101,7 @@ fn records_of_the_go_original_stay_without_timestamps() {
     }
 }
 
-/// A member whose log ends with a batch of three records in entry 1 of term 3.
+/// A node whose log ends with a batch of three records in entry 1 of term 3.
 fn member_with_a_batch(dir: &LogDir) -> MemberLog {
     let log = new_member(dir, LogConfig::default());
     store_blank(&log, id(0, 3)).expect("an entry");
@@ -109,16 +109,16 @@ fn member_with_a_batch(dir: &LogDir) -> MemberLog {
     log
 }
 
-/// Nothing of a refused batch is in the log, which accepts the right one afterwards.
-fn assert_refused(log: &MemberLog, id: EntryId, frames: &[u8], what: &str) {
+/// Nothing of a rejected batch is in the log, which accepts the right one afterwards.
+fn assert_rejected(log: &MemberLog, id: EntryId, frames: &[u8], what: &str) {
     let last = log.last();
-    let refused = receive(log, id, frames);
-    assert!(refused.is_err(), "{what} is accepted");
+    let rejected = receive(log, id, frames);
+    assert!(rejected.is_err(), "{what} is accepted");
     assert_eq!(log.last(), last, "after {what}");
 }
 
 #[test]
-fn a_batch_that_does_not_follow_is_refused() {
+fn a_batch_that_does_not_follow_is_rejected() {
     let dir = LogDir::quick();
     let log = member_with_a_batch(&dir);
     let good = batch(2, 3, &[b"d", b"e"]);
@@ -128,7 +128,7 @@ fn a_batch_that_does_not_follow_is_refused() {
         to_frames(&batch)
     };
     let frames = to_frames(&good);
-    assert_refused(
+    assert_rejected(
         &log,
         id(3, 3),
         &with(&|batch| {
@@ -136,7 +136,7 @@ fn a_batch_that_does_not_follow_is_refused() {
         }),
         "a hole",
     );
-    assert_refused(
+    assert_rejected(
         &log,
         id(1, 3),
         &with(&|batch| {
@@ -144,7 +144,7 @@ fn a_batch_that_does_not_follow_is_refused() {
         }),
         "an index that is taken",
     );
-    assert_refused(
+    assert_rejected(
         &log,
         id(2, 2),
         &with(&|batch| {
@@ -152,31 +152,36 @@ fn a_batch_that_does_not_follow_is_refused() {
         }),
         "a lower term",
     );
-    assert_refused(&log, id(2, 4), &frames, "a batch of another term");
-    assert_refused(&log, id(2, 3), &to_frames(&batch(3, 3, &[b"d"])), "a batch of another index");
-    assert_refused(&log, id(2, 3), &to_frames(&batch(2, 4, &[b"d"])), "a gap between offsets");
-    assert_refused(&log, id(2, 3), &to_frames(&batch(2, 2, &[b"d"])), "an offset that is taken");
-    assert_refused(&log, id(2, 3), &with(&|batch| batch[1].has_more = true), "a batch without end");
-    assert_refused(&log, id(2, 3), &with(&|batch| batch[0].has_more = false), "two batches");
-    assert_refused(
+    assert_rejected(&log, id(2, 4), &frames, "a batch of another term");
+    assert_rejected(&log, id(2, 3), &to_frames(&batch(3, 3, &[b"d"])), "a batch of another index");
+    assert_rejected(&log, id(2, 3), &to_frames(&batch(2, 4, &[b"d"])), "a gap between offsets");
+    assert_rejected(&log, id(2, 3), &to_frames(&batch(2, 2, &[b"d"])), "an offset that is taken");
+    assert_rejected(
+        &log,
+        id(2, 3),
+        &with(&|batch| batch[1].has_more = true),
+        "a batch without end",
+    );
+    assert_rejected(&log, id(2, 3), &with(&|batch| batch[0].has_more = false), "two batches");
+    assert_rejected(
         &log,
         id(2, 3),
         &with(&|batch| batch[1].record.offset = Offset(3)),
         "one offset twice",
     );
-    assert_refused(
+    assert_rejected(
         &log,
         id(2, 3),
         &with(&|batch| batch[1].record.timestamp_us = Some(1)),
         "an older record",
     );
-    assert_refused(&log, id(2, 3), b"", "an empty batch");
+    assert_rejected(&log, id(2, 3), b"", "an empty batch");
     receive(&log, id(2, 3), &frames).expect("the right batch");
     assert_eq!(parse(&frames_of(&log, 2)).len(), 2);
 }
 
 #[test]
-fn a_damaged_batch_is_refused() {
+fn a_damaged_batch_is_rejected() {
     let dir = LogDir::quick();
     let log = member_with_a_batch(&dir);
     let frames = to_frames(&batch(2, 3, &[b"d", b"", b"a longer one"]));
@@ -184,12 +189,12 @@ fn a_damaged_batch_is_refused() {
         for bit in 0..8 {
             let mut damaged = frames.clone();
             damaged[at] ^= 1 << bit;
-            assert_refused(&log, id(2, 3), &damaged, &format!("bit {bit} of byte {at}, flipped,"));
+            assert_rejected(&log, id(2, 3), &damaged, &format!("bit {bit} of byte {at}, flipped,"));
         }
-        assert_refused(&log, id(2, 3), &frames[..at], &format!("a batch cut at {at}"));
+        assert_rejected(&log, id(2, 3), &frames[..at], &format!("a batch cut at {at}"));
     }
     let longer = [&frames[..], &[0]].concat();
-    assert_refused(&log, id(2, 3), &longer, "a byte too many");
+    assert_rejected(&log, id(2, 3), &longer, "a byte too many");
     receive(&log, id(2, 3), &frames).expect("the right batch");
 }
 
@@ -223,8 +228,8 @@ fn a_members_directory_is_readable_up_to_what_is_committed_and_no_log_to_write_t
     assert_eq!(read_all(&dir.path()).expect("records").len(), 3);
     let reader = LogReader::open(&dir.path()).expect("a reader");
     assert!(matches!(reader.read(Offset(3)), Err(LogError::OutOfRange { .. })));
-    let refused = Log::open(&dir.path(), LogConfig::default()).expect_err("a member's directory");
-    assert_eq!(refused.code(), "cluster_member", "{refused}");
+    let rejected = Log::open(&dir.path(), LogConfig::default()).expect_err("a member's directory");
+    assert_eq!(rejected.code(), "cluster_member", "{rejected}");
     let log = MemberLog::open(&dir.path(), LogConfig::default()).expect("a member");
     assert_eq!(log.last(), Some(id(2, 3)));
 }

@@ -1,5 +1,5 @@
-//! A member that becomes the only one of a new cluster. Each call fails once, or the power fails before it: then it is the
-//! old member or the new one, has all of its records, and the next attempt finishes.
+//! A node that becomes the only one of a new cluster. Each call fails once, or the power fails before it: then it is
+//! the old node or the new one, has all of its records, and the next attempt finishes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ fn members(members: &[u8]) -> Control {
     Control::Membership(members.to_vec())
 }
 
-/// Makes a member of several. The cluster has committed the first half of its records.
+/// Makes a node of several. The cluster has committed the first half of its records.
 fn make_old_member(disk: &Disk, dir: &Path) {
     let fs = Arc::new(disk.clone());
     let log = MemberLog::create_on(fs, dir, small_segments(), OLD, &Boundary::default());
@@ -70,7 +70,7 @@ fn assert_new(log: &MemberLog, all: &[Record], what: &str) {
     );
 }
 
-/// The directory is that of the old member or of the new one, and the next attempt makes it the new one.
+/// The directory is that of the old node or of the new one, and the next attempt makes it the new one.
 fn assert_old_or_new(dir: &Path, all: &[Record], what: &str) {
     let log = MemberLog::open(dir, small_segments()).unwrap_or_else(|e| panic!("{what}: {e}"));
     if log.identity().node == OLD.0 {

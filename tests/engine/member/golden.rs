@@ -1,4 +1,4 @@
-//! The bytes of a member's log, compared with golden files.
+//! The bytes of a node's log, compared with golden files.
 
 use std::path::Path;
 
@@ -8,8 +8,8 @@ use proglog::log::{LogConfig, LogReader, NewRecord, Offset, Verdict};
 use crate::format::{assert_same_files, batches, files, golden};
 use crate::support::{LogDir, verify};
 
-/// The log of a cluster's server, with every kind of entry: the blank one of a leader, batches, a refused batch, and a
-/// boundary after the first two.
+/// The log of a cluster node, with every kind of entry: the blank one of a leader, batches, a rejected batch, and a
+/// snapshot after the first two.
 fn write_member(dir: &Path) {
     let config = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
     let member = MemberLog::create(dir, config, (7, 70), &Boundary::default());
@@ -62,6 +62,6 @@ fn assert_is_read(golden: &Path) {
     let member = MemberLog::open(&dir.path(), LogConfig::default()).expect("the member");
     assert_eq!(member.refusal().map(|refusal| refusal.to_string()), None);
     assert_eq!(member.last(), Some(EntryId { index: 7, term: 1 }));
-    assert_eq!(member.records().lowest_offset(), Offset(1), "the floor is committed");
+    assert_eq!(member.records().lowest_offset(), Offset(1), "the log start offset is committed");
     assert_eq!(member.entries(2..100, u64::MAX).expect("entries").len(), 6);
 }

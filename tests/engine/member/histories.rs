@@ -1,8 +1,8 @@
-//! Random histories of a cluster, in which one member is killed or loses power between any two writes. It keeps what it
+//! Random histories of a cluster, in which one node is killed or loses power between any two writes. It keeps what it
 //! has promised, and whatever it holds is what the cluster knows under that index and term.
 //!
-//! `PROGLOG_HISTORIES` sets how many are tried, and `PROGLOG_SEED` repeats those of an earlier run. With `PROGLOG_CALLS=1`
-//! each call is printed that changes something on the member's disk.
+//! `PROGLOG_HISTORIES` sets how many are tried, and `PROGLOG_SEED` repeats those of an earlier run. With
+//! `PROGLOG_CALLS=1` each call is printed that changes something on the node's disk.
 
 use std::path::Path;
 use std::rc::Rc;
@@ -28,13 +28,13 @@ struct Tally {
     power_cuts: u64,
     /// The program ended while it opened the log.
     ended_opening: u64,
-    undos: u64,
-    /// A boundary was installed whose entry the log had.
+    truncations: u64,
+    /// A snapshot was installed whose entry the log had.
     kept_by_install: u64,
-    /// A boundary was installed whose entry the log didn't have.
+    /// A snapshot was installed whose entry the log didn't have.
     wiped_by_install: u64,
     purges: u64,
-    /// The member was the leader.
+    /// The node was the leader.
     led: u64,
 }
 
@@ -45,9 +45,9 @@ impl Tally {
             ("with a kill", &mut self.kills),
             ("with a power cut", &mut self.power_cuts),
             ("that end while opening", &mut self.ended_opening),
-            ("with an undo", &mut self.undos),
-            ("with a boundary that was in the log", &mut self.kept_by_install),
-            ("with a boundary that was not", &mut self.wiped_by_install),
+            ("with a tail truncation", &mut self.truncations),
+            ("with a snapshot that was in the log", &mut self.kept_by_install),
+            ("with a snapshot that was not", &mut self.wiped_by_install),
             ("with a purge", &mut self.purges),
             ("in which the member leads", &mut self.led),
         ]
@@ -95,7 +95,7 @@ struct History {
     trace: Trace,
 }
 
-/// What the tested member is in its cluster.
+/// What the tested node is in its cluster.
 #[derive(Debug)]
 enum Role {
     Follower,
@@ -213,7 +213,7 @@ impl History {
         });
     }
 
-    /// Lets the member lead from a later term on.
+    /// Lets the node lead from a later term on.
     fn take_over(&mut self) -> Result<(), LogError> {
         let log = self.log.as_ref().expect("an open log");
         let term = self.cluster.term + 1;
@@ -231,7 +231,7 @@ impl History {
         self.store(Request::Control(Control::Blank))
     }
 
-    /// Stores a request in the member's log, as the leader.
+    /// Stores a request in the node's log, as the leader.
     fn store(&mut self, request: Request) -> Result<(), LogError> {
         let id = self.cluster.next_id();
         self.trace.steps.push(format!("store {id:?}"));
@@ -358,9 +358,9 @@ impl History {
         self.append(n_same)
     }
 
-    /// Installs the boundary after entry `last` of the leader, who has `n_same` entries in common with this log. An entry
-    /// with that index, but of another term, is undone first. If the log has no entry with that index, installing the
-    /// boundary has to empty it.
+    /// Installs the snapshot after entry `last` of the leader, who has `n_same` entries in common with this log. An
+    /// entry with that index, but of another term, is truncated first. If the log has no entry with that index,
+    /// installing the snapshot has to empty it.
     fn install(&mut self, last: u64, n_same: u64) -> Result<(), LogError> {
         let log = self.log.as_ref().expect("an open log");
         let found = log.id_at(last)?;
@@ -368,7 +368,7 @@ impl History {
         if found.is_some() && found != boundary.last {
             self.trace.steps.push(format!("undo after {:?}", n_same.checked_sub(1)));
             self.promises.undo_after(log, n_same.checked_sub(1))?;
-            self.tally.undos += 1;
+            self.tally.truncations += 1;
         }
         self.trace.steps.push(format!("install {boundary:?}"));
         match found == boundary.last {
@@ -396,7 +396,7 @@ impl History {
         if has_others {
             self.trace.steps.push(format!("undo after {:?}", n_same.checked_sub(1)));
             self.promises.undo_after(log, n_same.checked_sub(1))?;
-            self.tally.undos += 1;
+            self.tally.truncations += 1;
         }
         let n_new = self.random.within(0..=5).min(leader.len() as u64 - n_same);
         let n_both = n_same + n_new;
@@ -429,7 +429,7 @@ impl History {
         Ok(())
     }
 
-    /// Tells the member that the first `n_entries` are committed.
+    /// Tells the node that the first `n_entries` are committed.
     fn commit(&mut self, n_entries: u64) -> Result<(), LogError> {
         let Some(last) = n_entries.checked_sub(1) else { return Ok(()) };
         self.trace.steps.push(format!("commit up to {last}"));

@@ -1,4 +1,4 @@
-//! A member whose files are gone, emptied, shortened or old copies. Either it still has all that it acknowledged, or it
+//! A node whose files are gone, emptied, shortened or old copies. Either it still has all that it acknowledged, or it
 //! doesn't vote and `verify` says so.
 
 use std::fs;
@@ -39,7 +39,7 @@ fn copy_of(dir: &LogDir) -> LogDir {
     copy
 }
 
-/// The directory of a member at several moments.
+/// The directory of a node at several moments.
 struct Moments {
     /// In an earlier start, and twice in the last one.
     older: [LogDir; 3],
@@ -103,7 +103,7 @@ impl Moments {
         left.map_or_else(|| fs::remove_file(&path), |left| fs::write(&path, left)).expect(name);
     }
 
-    /// Returns whether the member may vote.
+    /// Returns whether the node may vote.
     fn check(&self, dir: &LogDir, what: &str) -> bool {
         let (report, before) = (verify(&dir.path()), snapshot(&dir.path()));
         let opened = MemberLog::open(&dir.path(), small_segments());
@@ -207,7 +207,7 @@ fn remove_watermark(dir: &Path) {
     fs::write(&path, &committed[..FIRST_ITEM_BYTES]).expect("a file");
 }
 
-/// A quorum may commit entries before this member has synced them.
+/// A quorum may commit entries before this node has synced them.
 #[test]
 fn after_a_power_cut_more_may_be_committed_than_the_log_holds() {
     for has_watermark in [true, false] {
@@ -231,7 +231,7 @@ fn after_a_power_cut_more_may_be_committed_than_the_log_holds() {
     }
 }
 
-/// After a downgrade, entries are undone and the watermark stays as it was.
+/// After a downgrade, entries are truncated and the watermark stays as it was.
 #[test]
 fn the_watermark_of_an_earlier_start_accuses_nobody() {
     let dir = LogDir::quick();
@@ -240,7 +240,7 @@ fn the_watermark_of_an_earlier_start_accuses_nobody() {
     log.close().expect("a clean close");
     drop(log);
     let earlier = fs::read(dir.file("raft/durable")).expect("a file");
-    open(&dir).undo_after(Some(0)).expect("an undo");
+    open(&dir).undo_after(Some(0)).expect("a tail truncation");
     fs::write(dir.file("raft/durable"), earlier).expect("a file");
     assert_eq!(open(&dir).last(), Some(id(0, 3)));
 }

@@ -1,8 +1,8 @@
-//! A simulated disk in memory, fast enough for many thousands of logs. The program can end at a chosen call: it's killed,
-//! or the power fails.
+//! A simulated disk in memory, fast enough for many thousands of logs. The program can end at a chosen call: it's
+//! killed, or the power fails.
 //!
-//! The disk keeps what is on the device: the bytes of each file and the names in each directory at their last sync. After
-//! a power cut some of the later changes have reached the device, too, by sector, length and name.
+//! The simulated disk tracks what is durable: the bytes of each file and the names in each directory at their last
+//! sync. After a power cut some of the later changes have reached the disk, too, by sector, length and name.
 #![expect(
     clippy::host_endian_bytes,
     reason = "the words of a mapping lie in memory as the bytes of the file do"
@@ -105,7 +105,7 @@ impl MemoryDisk {
         state.end = Some(state.n_calls + n_calls);
     }
 
-    /// Lets the program go on if it hasn't ended yet.
+    /// Lets the program continue if it hasn't ended yet.
     pub(super) fn never_end(&self) {
         self.state().end = None;
     }
@@ -221,8 +221,8 @@ impl DiskImage {
 }
 
 impl FileImage {
-    /// Combines sectors of both versions. A file that was cut has zeros from its end to the end of that page; the pages
-    /// after it disappear only together with the old length.
+    /// Combines sectors of both versions. A file that was truncated has zeros from its end to the end of that page; the
+    /// pages after it disappear only together with the old length.
     fn lose_some(&self, random: &mut Random) -> Bytes {
         let FileImage { now, durable } = self;
         if now.len == durable.len && now.start == durable.start {

@@ -1,17 +1,17 @@
-//! The log of a cluster's member.
+//! The log of a cluster node.
 //!
 //! - `snapshots`: where the log begins, and what is kept after that
-//! - `concurrent_syncs`: what is on the device if others append during a sync
+//! - `concurrent_syncs`: what is durable if others append during a sync
 //! - `every_call`: each call of a program fails in turn, or the power fails before it
-//! - `frames`: what is kept of a batch that another member has sent, and what is refused
-//! - `fresh_starts`: a member becomes the only one of a new cluster
+//! - `frames`: what is kept of a batch that another node has sent, and what is rejected
+//! - `fresh_starts`: a node becomes the only one of a new cluster
 //! - `golden`: every byte, compared with golden files
 //! - `histories`: random histories with crashes between any two writes
 //! - `losses`: files that are gone, emptied, shortened or old copies
-//! - `truncations`: undos that fail, or that run while others read
+//! - `truncations`: tail truncations that fail, or that run while others read
 //!
-//! Helpers: the file system `memory_disk`, the other members in `cluster`, what the member has to keep in `promises`, and short
-//! forms in `calls`.
+//! Helpers: the file system `memory_disk`, the other nodes in `cluster`, what the node has to keep in `promises`, and
+//! short forms in `calls`.
 
 mod calls;
 mod cluster;

@@ -1,5 +1,5 @@
-//! What a member has promised, and the check that it's true. The methods that are named like those of a `MemberLog` call
-//! them, and note what their answers promise.
+//! What a node has promised, and the check that it's true. The methods that are named like those of a `MemberLog` call
+//! them, and note what their results promise.
 
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -12,10 +12,10 @@ use proglog::log::member::{
 use super::cluster::{Cluster, ClusterEntry, parse_as_synced};
 use crate::support::records;
 
-/// What a member has promised.
+/// What a node has promised.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Promises {
-    /// The newest entry that was reported as being on the device.
+    /// The newest entry that was reported as durable.
     durable: Option<EntryId>,
     vote: Option<Vote>,
     /// A vote that was being saved when the program ended.
@@ -25,7 +25,7 @@ pub(super) struct Promises {
     compared: HashMap<(u64, u64), Vec<u8>>,
 }
 
-/// How many entries the leader's log and this one have in common. Those before the boundary count.
+/// How many entries the leader's log and this one have in common. Those before the snapshot count.
 pub(super) fn n_same(log: &MemberLog, cluster: &Cluster) -> Result<u64, LogError> {
     let mut n_same = log.boundary().last.map_or(0, |last| last.index + 1);
     while let Some(entry) = cluster.log().get(n_same as usize) {
@@ -40,7 +40,7 @@ pub(super) fn n_same(log: &MemberLog, cluster: &Cluster) -> Result<u64, LogError
 impl Promises {
     /// Notes that the log was opened.
     pub(super) fn opened(&mut self, log: &MemberLog) {
-        assert!(log.refusal().is_none(), "the log refuses entries: {:?}", log.refusal());
+        assert!(log.refusal().is_none(), "the log rejects entries: {:?}", log.refusal());
         let n_starts = log.identity().n_starts;
         assert!(n_starts > self.n_starts, "start {n_starts} after start {}", self.n_starts);
         self.n_starts = n_starts;
@@ -78,7 +78,7 @@ impl Promises {
     pub(super) fn sync(&mut self, log: &MemberLog) -> Result<(), LogError> {
         let last = log.last();
         let synced = log.sync()?;
-        assert_eq!(synced, last, "the newest entry that is on the device");
+        assert_eq!(synced, last, "the newest entry that is durable");
         self.note_durable(synced);
         Ok(())
     }
@@ -88,15 +88,19 @@ impl Promises {
         log: &MemberLog,
         after: Option<u64>,
     ) -> Result<(), LogError> {
-        let is_undone = |id: EntryId| after.is_none_or(|after| id.index > after);
-        if self.durable.is_some_and(is_undone) {
+        let is_truncated = |id: EntryId| after.is_none_or(|after| id.index > after);
+        if self.durable.is_some_and(is_truncated) {
             self.durable = match after {
                 Some(after) => log.id_at(after)?,
                 None => None,
             };
         }
         log.undo_after(after)?;
-        assert_eq!(log.last().map(|id| id.index), after, "the newest entry after an undo");
+        assert_eq!(
+            log.last().map(|id| id.index),
+            after,
+            "the newest entry after a tail truncation"
+        );
         Ok(())
     }
 
@@ -108,7 +112,7 @@ impl Promises {
 
     pub(super) fn purge(&mut self, log: &MemberLog, up_to: EntryId) -> Result<(), LogError> {
         log.purge(up_to)?;
-        assert_eq!(log.boundary().last, Some(up_to), "the boundary after a purge");
+        assert_eq!(log.boundary().last, Some(up_to), "the snapshot after a purge");
         self.note_durable(Some(up_to));
         Ok(())
     }
@@ -177,7 +181,10 @@ impl Promises {
         let floor = cluster.boundary_after(committed.map_or(0, |id| id.index as usize + 1)).floor;
         let lowest = log.records().lowest_offset();
         let at_most = log.boundary().next_offset.max(floor);
-        assert!((floor..=at_most).contains(&lowest), "{lowest} is the lowest, {floor} the floor");
+        assert!(
+            (floor..=at_most).contains(&lowest),
+            "{lowest} is the lowest, {floor} the log start offset"
+        );
         let seen = records(log.records().scan(lowest).expect("a scan")).expect("records");
         assert_eq!(seen, cluster.committed(lowest, next), "what users see");
     }

@@ -1,4 +1,4 @@
-//! Where a member's log begins: a boundary that the leader sends, and one that the member moves itself.
+//! Where a node's log begins: a snapshot that the leader sends, and one that the node moves itself.
 
 use proglog::log::member::{Boundary, MemberLog};
 use proglog::log::{LogConfig, Offset};
@@ -7,7 +7,7 @@ use super::calls::{batch, id, new_member, receive, seen, store_blank};
 use crate::stored_record::to_frames;
 use crate::support::{LogDir, small_segments};
 
-/// A member with a blank entry of term 1 and three records of term 3, each an entry of its own.
+/// A node with a blank entry of term 1 and three records of term 3, each an entry of its own.
 fn member_with_three_records(dir: &LogDir) -> MemberLog {
     let log = new_member(dir, small_segments());
     store_blank(&log, id(0, 1)).expect("an entry");
@@ -19,17 +19,17 @@ fn member_with_three_records(dir: &LogDir) -> MemberLog {
     log
 }
 
-/// The leader of term 3 has died, and nobody else has its records. The cluster went on with blank entries, so the boundary
-/// has a higher index than they do, but a lower offset.
+/// The leader of term 3 has died, and nobody else has its records. The cluster continued with blank entries, so the
+/// snapshot has a higher index than they do, but a lower offset.
 #[test]
-fn records_that_the_cluster_never_had_do_not_become_entries_after_a_boundary() {
+fn records_that_the_cluster_never_had_do_not_become_entries_after_a_snapshot() {
     let dir = LogDir::quick();
     let log = member_with_three_records(&dir);
     let boundary = Boundary { last: Some(id(4, 2)), ..Boundary::default() };
-    log.install(&boundary).expect("a boundary");
+    log.install(&boundary).expect("a snapshot");
     let assert_empty = |log: &MemberLog| {
         assert_eq!(log.boundary(), boundary);
-        assert_eq!(log.last(), boundary.last, "there are entries after the boundary");
+        assert_eq!(log.last(), boundary.last, "there are entries after the snapshot");
         assert_eq!(log.entries(5..u64::MAX, u64::MAX).expect("no entries"), []);
         assert_eq!((log.records().next_offset(), seen(log)), (Offset(0), vec![]));
     };
@@ -46,12 +46,12 @@ fn records_that_the_cluster_never_had_do_not_become_entries_after_a_boundary() {
 }
 
 #[test]
-fn entries_after_a_boundary_that_the_log_has_are_kept() {
+fn entries_after_a_snapshot_that_the_log_has_are_kept() {
     let dir = LogDir::quick();
     let log = member_with_three_records(&dir);
     let last = Some(id(2, 3));
     let boundary = Boundary { last, next_offset: Offset(2), ..Boundary::default() };
-    log.install(&boundary).expect("a boundary");
+    log.install(&boundary).expect("a snapshot");
     drop(log);
     let log = MemberLog::open(&dir.path(), LogConfig::default()).expect("a member");
     assert_eq!((log.boundary(), log.last()), (boundary, Some(id(3, 3))));

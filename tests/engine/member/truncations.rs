@@ -1,4 +1,4 @@
-//! Undos that fail, or that run while others read.
+//! Tail truncations that fail, or that run while others read.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::support::{LogDir, small_segments};
 
 const EIO: i32 = 5;
 
-/// A member on `disk` with a blank entry and then single records up to entry `last`, all of term 3 and synced. A segment
+/// A node on `disk` with a blank entry and then single records up to entry `last`, all of term 3 and synced. A segment
 /// holds three of them.
 fn member_with_entries(dir: &LogDir, disk: &Disk, last: u64) -> MemberLog {
     let (fs, config) = (Arc::new(disk.clone()), small_segments());
@@ -37,8 +37,8 @@ fn append(log: &MemberLog, first: u64, last: u64, term: u64) {
     }
 }
 
-/// Runs `read` in a thread of its own, which waits before its read number `n_before` of a file until `change` has returned.
-/// `None` if it makes fewer reads.
+/// Runs `read` in a thread of its own, which waits before its read number `n_before` of a file until `change` has
+/// returned. `None` if it makes fewer reads.
 fn change_at_read<T: Send>(
     disk: &Disk,
     n_before: u64,
@@ -60,7 +60,7 @@ fn change_at_read<T: Send>(
 }
 
 #[test]
-fn entries_that_are_read_during_an_undo_are_those_of_one_leader() {
+fn entries_that_are_read_during_a_truncation_are_those_of_one_leader() {
     for n_before in 0.. {
         let (dir, disk) = (LogDir::quick(), Disk::default());
         let log = member_with_entries(&dir, &disk, 12);
@@ -69,7 +69,7 @@ fn entries_that_are_read_during_an_undo_are_those_of_one_leader() {
             n_before,
             || log.entries(1..13, u64::MAX),
             || {
-                log.undo_after(Some(2)).expect("an undo");
+                log.undo_after(Some(2)).expect("a tail truncation");
                 append(&log, 3, 12, 4);
             },
         );
@@ -85,7 +85,7 @@ fn entries_that_are_read_during_an_undo_are_those_of_one_leader() {
 }
 
 #[test]
-fn a_sync_reports_no_entry_that_has_come_during_an_undo() {
+fn a_sync_reports_no_entry_that_has_come_during_a_truncation() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
     let log = member_with_entries(&dir, &disk, 12);
     append(&log, 13, 13, 3);
@@ -94,11 +94,11 @@ fn a_sync_reports_no_entry_that_has_come_during_an_undo() {
         let syncing = scope.spawn(|| log.sync());
         assert!(syncs.wait_for(1), "no sync");
         append(&log, 14, 14, 3);
-        // The sync has ended, and the member looks which entry was the first one after it.
+        // The sync has ended, and the node looks which entry was the first one after it.
         let reads = disk.hold_others(Call::Read);
         syncs.open();
         assert!(reads.wait_for(1), "no read");
-        log.undo_after(Some(12)).expect("an undo");
+        log.undo_after(Some(12)).expect("a tail truncation");
         append(&log, 13, 15, 4);
         reads.open();
         syncing.join().expect("no panic")
@@ -106,13 +106,14 @@ fn a_sync_reports_no_entry_that_has_come_during_an_undo() {
     assert_eq!(synced.expect("a sync"), Some(id(12, 3)));
 }
 
-/// The log still has the undone records then, and the next start removes them together with all that follows.
+/// The log then still has the records that were to be truncated, and the next start removes them together with all that
+/// follows.
 #[test]
-fn after_a_failed_undo_no_entry_is_accepted_and_lost() {
+fn after_a_failed_truncation_no_entry_is_accepted_and_lost() {
     let (dir, disk) = (LogDir::quick(), Disk::default());
     let log = member_with_entries(&dir, &disk, 12);
     log.commit(9).expect("a commit");
-    // A purge fails that has moved the boundary. An undo begins with removing the same segment.
+    // A purge fails that has moved the snapshot. A tail truncation begins with removing the same segment.
     disk.fail_after(1, Call::Remove, EIO);
     log.purge(id(8, 3)).expect_err("the first segment can't be removed");
     assert_eq!(log.boundary().last, Some(id(8, 3)));
@@ -128,10 +129,10 @@ fn after_a_failed_undo_no_entry_is_accepted_and_lost() {
     assert_eq!(log.last(), Some(last), "acknowledged: {is_acknowledged}");
 }
 
-/// The member is killed before a call of an undo, and the power fails before a call of the next start. What the undo had to
-/// keep is there afterwards.
+/// The node is killed before a call of a tail truncation, and the power fails before a call of the next start. What the
+/// truncation had to keep is there afterwards.
 #[test]
-fn a_power_cut_while_a_killed_undo_is_recovered_damages_nothing() {
+fn a_power_cut_while_a_killed_truncation_is_recovered_damages_nothing() {
     const KEPT: u64 = 3;
     let (dir, config) = (Path::new("/log"), LogConfig::default());
     for n_before_kill in 0.. {
@@ -156,7 +157,7 @@ fn a_power_cut_while_a_killed_undo_is_recovered_damages_nothing() {
             disk.end_after(n_before_cut);
             let is_open = MemberLog::open_on(Arc::new(disk.clone()), dir, config.clone()).is_ok();
             if !disk.has_ended() {
-                assert!(is_open, "after {n_before_kill} calls of the undo");
+                assert!(is_open, "after {n_before_kill} calls of the truncation");
                 break;
             }
             for outcome in 0..8 {

@@ -1,7 +1,7 @@
 //! A disk with a power cord: it counts operations, and is cut off at a chosen one.
 //!
 //! Invariant: after the cut nothing is synced. Nothing is changed either, except by writes of the page cache that were
-//! under way, if the round allows them.
+//! in flight, if the round allows them.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -94,7 +94,7 @@ impl Device {
         if is_last { Err(CutOff) } else { Ok(changed) }
     }
 
-    /// Changes the disk in a way that needs room on it, which this disk always has.
+    /// Changes the disk in a way that needs space on it, which this disk always has.
     pub(crate) fn grow<T>(&self, change: impl FnOnce(&mut Disk) -> T) -> Result<T, CutOff> {
         self.change(change)
     }

@@ -1,5 +1,5 @@
 //! Cuts the power under the `proglog` binary, over and over. Everything that it has acknowledged as durable has to be
-//! there afterwards, and the log has to be sound.
+//! there afterwards, and the log has to be intact.
 //!
 //! The binary works on a file system of this program's own, mounted by FUSE, which tracks what has been synced. A cut
 //! keeps that, and of everything else whatever a disk may keep: nothing, all, single sectors, single names.
@@ -110,7 +110,7 @@ fn explain(error: String, number: u64, round: &Round) -> String {
     format!("in round {number}, {round:?}:\n{error}")
 }
 
-/// Checks that the log takes another record after the last cut, and that it is sound then.
+/// Checks that the log takes another record after the last cut, and that it is intact then.
 fn goes_on(disk: Disk, mount: &Path) -> Result<(), String> {
     let device = device::Device::new(disk);
     let session = fuse::mount(&device, mount)?;

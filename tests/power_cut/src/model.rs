@@ -102,7 +102,7 @@ impl Model {
     }
 }
 
-/// Reads the whole log with the program, which has to find it sound.
+/// Reads the whole log with the program, which has to find it intact.
 fn look(program: &Program) -> Result<Model, String> {
     let report = program.output(&["verify", "--output", "json"]);
     // The cut came before there was a segment. An empty log lacks acknowledged records as well, so none goes unnoticed.

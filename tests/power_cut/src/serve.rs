@@ -129,7 +129,7 @@ impl Connection {
         Ok(Connection(BufReader::new(stream)))
     }
 
-    /// Appends a value, and returns its offset if there is a complete answer with status 200.
+    /// Appends a value, and returns its offset if there is a complete response with status 200.
     fn post(&mut self, value: &str) -> io::Result<Option<u64>> {
         let body = format!("{{\"record\":{{\"value\":\"{}\"}}}}", STANDARD.encode(value));
         let head = format!("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}", body.len());

@@ -82,7 +82,7 @@ fn join(threads: Vec<thread::JoinHandle<()>>) {
 }
 
 #[test]
-fn each_append_is_answered_once_and_offsets_are_dense() {
+fn each_append_is_acknowledged_once_and_offsets_are_dense() {
     explore("appends", || {
         let log = open(Memory::default(), config());
         join(appenders(&log, 4, 2));
@@ -92,7 +92,7 @@ fn each_append_is_answered_once_and_offsets_are_dense() {
 }
 
 #[test]
-fn nobody_waits_for_ever_for_room() {
+fn nobody_waits_for_ever_for_queue_capacity() {
     explore("a full queue", || {
         let log = open(Memory::default(), LogConfig { max_waiting_bytes: 1, ..config() });
         join(appenders(&log, 4, 2));
@@ -131,7 +131,7 @@ fn readers_see_whole_batches_and_all_below_the_next_offset() {
                     (0..next.0).for_each(|offset| drop(log.read(Offset(offset)).expect("there")));
                     let mut scan = log.scan(Offset(0)).expect("a scan");
                     while let Some(record) = scan.next_record() {
-                        record.expect("a sound record");
+                        record.expect("an intact record");
                     }
                     assert!(scan.position() >= next, "the scan ends at {}", scan.position());
                 }

@@ -48,7 +48,7 @@ fn frames_of_the_go_original_are_read() {
 }
 
 #[test]
-fn anything_not_canonical_is_refused() {
+fn anything_not_canonical_is_rejected() {
     let cases: [(&str, &[u8]); 15] = [
         ("unknown field", b"\x6A\x01a"),
         ("batch without checksum", b"\x48\x01"),
@@ -64,7 +64,7 @@ fn anything_not_canonical_is_refused() {
         ("value past the end", b"\x0A\x05abc"),
         ("timestamp without checksum", b"\x29\0\0\0\0\0\0\0\0"),
         ("key without checksum", b"\x3A\x01k"),
-        ("value of a mark", b"\x0A\x01v\x20\xD4\xA6\xBD\xE2\x04"),
+        ("value of a tombstone", b"\x0A\x01v\x20\xD4\xA6\xBD\xE2\x04"),
     ];
     for (name, payload) in cases {
         assert!(decode(&go_frame(payload)).is_err(), "{name} was accepted");
@@ -167,7 +167,7 @@ fn a_checksum_that_looks_like_an_offset_is_a_wrong_one() {
 }
 
 #[test]
-fn a_length_is_refused_before_anything_is_allocated() {
+fn a_length_is_rejected_before_anything_is_allocated() {
     assert_eq!(
         frame_len((1_u64 << 63).to_be_bytes()),
         Err(CorruptReason::BadLength { length: 1 << 63 })

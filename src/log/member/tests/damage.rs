@@ -54,7 +54,7 @@ fn verify_finds_what_is_wrong_with_a_members_entries() {
 }
 
 #[test]
-fn the_sound_entries_of_a_damaged_log_can_be_read() {
+fn the_intact_entries_of_a_damaged_log_can_be_read() {
     let (dir, member) = with_ten();
     member.commit(9).expect("a commit");
     member.close().expect("a clean close");
@@ -110,12 +110,12 @@ fn a_control_entry_shows_that_the_records_before_it_are_lost() {
     for name in ["12.store", "12.index", "raft/durable", "raft/committed"] {
         fs::remove_file(path.join(name)).expect("a file");
     }
-    let refused = MemberLog::open(&path, small()).expect_err("missing entries");
-    assert!(refused.to_string().contains("records 12 to 17 are missing"), "{refused}");
+    let rejected = MemberLog::open(&path, small()).expect_err("missing entries");
+    assert!(rejected.to_string().contains("records 12 to 17 are missing"), "{rejected}");
 }
 
 #[test]
-fn entries_that_were_being_undone_are_gone_from_a_damaged_log_too() {
+fn entries_that_were_being_truncated_are_gone_from_a_damaged_log_too() {
     let (dir, member) = with_ten();
     member.commit(4).expect("a commit");
     member.save_committed().expect("a write");
@@ -164,7 +164,7 @@ fn one_damaged_record_hides_few_entries_and_no_record() {
 }
 
 #[test]
-fn a_member_goes_on_with_a_damaged_record_next_to_a_control_entry() {
+fn a_member_continues_with_a_damaged_record_next_to_a_control_entry() {
     let (dir, member) = new_member();
     let records = [NewRecord::new(&[7; 200])];
     let entries = (0..20).map(|index| match index {
@@ -195,7 +195,7 @@ fn old_entries_are_removed_up_to_a_damaged_record() {
 }
 
 #[test]
-fn records_of_another_leader_may_be_older_than_undone_ones_also_after_a_damaged_one() {
+fn records_of_another_leader_may_be_older_than_truncated_ones_also_after_a_damaged_one() {
     let (dir, member) = new_member();
     let at = |timestamp_us| NewRecord { timestamp_us: Some(timestamp_us), ..NewRecord::new(b"a") };
     let append = |member: &MemberLog, times: [u64; 3]| {
@@ -208,7 +208,7 @@ fn records_of_another_leader_may_be_older_than_undone_ones_also_after_a_damaged_
     let frame_len = member.records().segments()[0].store_bytes as usize / 3;
     flip_bit(&store, frame_len + 12);
     assert_eq!(member.log.read(Offset(1)).expect_err("damage").code(), "corrupt");
-    member.undo_after(Some(1)).expect("an undo");
+    member.undo_after(Some(1)).expect("a tail truncation");
 
     let (_other_dir, other) = new_member();
     append(&other, [10, 20, 30]);
@@ -222,7 +222,7 @@ fn records_of_another_leader_may_be_older_than_undone_ones_also_after_a_damaged_
 }
 
 #[test]
-fn a_second_undo_remembers_how_new_a_damaged_record_may_be() {
+fn a_second_truncation_remembers_how_new_a_damaged_record_may_be() {
     let (dir, member) = new_member();
     let at = |timestamp_us| NewRecord { timestamp_us: Some(timestamp_us), ..NewRecord::new(b"a") };
     for (index, timestamp_us) in (0..).zip([10, 20, 30, 90]) {
@@ -233,7 +233,7 @@ fn a_second_undo_remembers_how_new_a_damaged_record_may_be() {
     for damaged in [1, 2] {
         flip_bit(&store, damaged * frame_len + 12);
     }
-    member.undo_after(Some(2)).expect("an undo");
+    member.undo_after(Some(2)).expect("a tail truncation");
     member.undo_after(Some(1)).expect("another one");
     member.append(&[batch(2, 1, &[at(40)])]).expect("an entry");
     assert_eq!(member.log.read(Offset(2)).expect("a record").timestamp_us, Some(90));

@@ -60,14 +60,14 @@ fn history(dir: &RaftDir) -> Vec<(ControlLog, usize)> {
 }
 
 #[test]
-fn the_newest_membership_and_floor_up_to_an_entry_are_found() {
+fn the_newest_membership_and_log_start_up_to_an_entry_are_found() {
     let (_temporary, dir) = raft_dir();
     assert_eq!(Journal::open(&dir).expect_err("no file").code(), "member_damaged");
     history(&dir);
     let journal = reopened(&dir);
     let state = journal.state();
     assert_eq!(state.entries().keys().copied().collect::<Vec<_>>(), [4, 5, 9, 11]);
-    assert_eq!(state.membership_at(4), Some((id(2, 1), &b"a"[..])), "that of the boundary");
+    assert_eq!(state.membership_at(4), Some((id(2, 1), &b"a"[..])), "that of the snapshot");
     assert_eq!(state.membership_at(10), Some((id(5, 2), &b"ab"[..])));
     assert_eq!(state.membership_at(11), Some((id(11, 4), &b"abc"[..])));
     assert_eq!((state.log_start_at(8), state.log_start_at(9)), (Offset(4), Offset(0)));
@@ -95,7 +95,7 @@ fn what_is_being_removed_is_known_until_it_is_gone() {
 }
 
 #[test]
-fn entries_after_a_new_boundary_are_kept() {
+fn entries_after_a_new_snapshot_are_kept() {
     let (_temporary, dir) = raft_dir();
     history(&dir);
     let mut journal = reopened(&dir);
@@ -104,11 +104,11 @@ fn entries_after_a_new_boundary_are_kept() {
     assert_eq!(reopened(&dir).state(), journal.state());
     assert_eq!(journal.state().entries().keys().copied().collect::<Vec<_>>(), [9, 11, 13]);
     assert_eq!(journal.state().snapshot(), &snapshot(5, 2));
-    journal.replace(snapshot(4, 2), Keep::EntriesAfter).expect_err("a boundary before it");
+    journal.replace(snapshot(4, 2), Keep::EntriesAfter).expect_err("a snapshot before it");
 }
 
 #[test]
-fn a_change_that_breaks_a_rule_is_refused_and_costs_nothing() {
+fn a_change_that_breaks_a_rule_is_rejected_and_costs_nothing() {
     let (_temporary, dir) = raft_dir();
     history(&dir);
     let mut journal = reopened(&dir);
@@ -117,7 +117,7 @@ fn a_change_that_breaks_a_rule_is_refused_and_costs_nothing() {
     journal.add_entries(&[entry(14, 3, Control::Blank)]).expect_err("a lower term");
     let descending = [entry(15, 5, Control::Blank), entry(14, 5, Control::Blank)];
     journal.add_entries(&descending).expect_err("out of order");
-    journal.begin_truncation(Some(2)).expect_err("before the boundary");
+    journal.begin_truncation(Some(2)).expect_err("before the snapshot");
     journal.finish().expect_err("nothing is being removed");
     assert_eq!(journal.state(), &before);
     journal.add_entries(&[entry(14, 4, Control::Blank)]).expect("it still works");
@@ -130,9 +130,9 @@ fn after_a_failed_write_the_journal_has_to_be_opened_again() {
     journal.file = dir.open(KIND, Access::Read).expect("opened").expect("a file");
     let blank = [entry(0, 1, Control::Blank)];
     assert_eq!(journal.add_entries(&blank).expect_err("not writable").code(), "io");
-    assert_eq!(journal.add_entries(&blank).expect_err("refused").code(), "failed");
+    assert_eq!(journal.add_entries(&blank).expect_err("rejected").code(), "failed");
     let replaced = journal.replace(snapshot(7, 3), Keep::Nothing);
-    assert_eq!(replaced.expect_err("refused").code(), "failed");
+    assert_eq!(replaced.expect_err("rejected").code(), "failed");
     reopened(&dir).add_entries(&blank).expect("added");
 }
 
@@ -196,7 +196,7 @@ fn any_sectors_that_a_power_cut_has_lost_are_a_torn_tail() {
 fn what_a_newer_version_has_added_is_no_damage() {
     let (_temporary, dir) = raft_dir();
     history(&dir);
-    let sound = fs::read(dir.path(KIND)).expect("read");
+    let intact = fs::read(dir.path(KIND)).expect("read");
     let unknown_item = item::encode(KIND, |message| message.number(7, 1));
     let unknown_control = item::encode(KIND, |message| {
         message.message(4, |entry| {
@@ -205,14 +205,14 @@ fn what_a_newer_version_has_added_is_no_damage() {
         });
     });
     for item in [unknown_item, unknown_control] {
-        let bytes = [sound.clone(), item.expect("encoded")].concat();
+        let bytes = [intact.clone(), item.expect("encoded")].concat();
         fs::write(dir.path(KIND), bytes).expect("written");
         assert_eq!(Journal::open(&dir).expect_err("unknown").code(), "newer_format");
     }
 }
 
 #[test]
-fn sound_items_that_contradict_each_other_are_damage() {
+fn intact_items_that_contradict_each_other_are_damage() {
     let start = ControlItem::Start { snapshot: beginning(), wipe: false };
     let entries =
         ControlItem::Entries(vec![entry(2, 1, Control::Blank), entry(1, 1, Control::Blank)]);

@@ -48,7 +48,7 @@ fn a_commit_is_reported_with_all_its_batches() {
     let (log, notes) = open(dir.path(), SyncPolicy::Always, Notes::default());
     let records = [NewRecord::new(b"value"); 3];
     let group = [Append::new(&records), Append::new(&records[..1]), Append::new(&[])];
-    assert_eq!(log.append_group(&group).iter().filter(|answer| answer.is_ok()).count(), 2);
+    assert_eq!(log.append_group(&group).iter().filter(|outcome| outcome.is_ok()).count(), 2);
     log.append(&Append::new(&records[..1])).expect("an append");
     let commits = notes.commits.lock().expect("notes").clone();
     let shape = |commit: &Commit| (commit.n_records, commit.n_batches, commit.sync.is_some());

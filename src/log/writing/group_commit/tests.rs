@@ -49,7 +49,7 @@ impl Observer for Panicking {
 }
 
 #[test]
-fn after_a_panic_while_writing_the_log_refuses_appends() {
+fn after_a_panic_while_writing_the_log_rejects_appends() {
     let records = [NewRecord::new(b"value")];
     let batch = Append::new(&records);
     let single = |log: &Log| drop(log.append(&batch));

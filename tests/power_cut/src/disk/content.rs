@@ -31,7 +31,7 @@ impl Change {
             }
             Change::Length(length) => {
                 content.resize(*length, 0);
-                // Files are cut once they are complete, and many of them stay.
+                // Files are truncated once they are complete, and many of them stay.
                 content.shrink_to_fit();
             }
         }
