@@ -1,4 +1,4 @@
-//! The addresses at which clients reach the server, as it tells them.
+//! The addresses that the server advertises to clients.
 
 use std::net::SocketAddr;
 
@@ -11,12 +11,12 @@ pub(super) struct Addresses {
     pub(super) grpc: Option<String>,
 }
 
-/// Where clients of one gRPC listener reach the server.
+/// The advertised address of one gRPC listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum GrpcEndpoint {
-    /// From the network of the servers, at this `HOST:PORT`.
+    /// For clients in the cluster's network, as `HOST:PORT`.
     Internal(String),
-    /// From outside, where addresses of that network lead nowhere.
+    /// For clients outside of it, which can't reach internal addresses.
     External(String),
 }
 
@@ -28,7 +28,7 @@ impl GrpcEndpoint {
     }
 }
 
-/// The address that clients are given for a listener: `advertised` if there is one.
+/// The address to advertise for a listener: `advertised` if there is one.
 pub(super) fn public_address(
     advertised: Option<&String>,
     listener: Option<&TcpListener>,
@@ -37,8 +37,8 @@ pub(super) fn public_address(
     advertised.cloned().or_else(|| listener.local_addr().ok().map(reachable))
 }
 
-/// The address as others can use it. A server that listens on all addresses of its machine goes by the machine's name,
-/// since `0.0.0.0` leads every client to its own machine.
+/// An address that clients can connect to. A wildcard address is replaced by the host name, since `0.0.0.0` leads every
+/// client to its own machine.
 pub(crate) fn reachable(address: SocketAddr) -> String {
     if address.ip().to_canonical().is_unspecified() {
         let system = rustix::system::uname();

@@ -1,7 +1,7 @@
-//! Decides whether a request is allowed, for HTTP and gRPC alike.
+//! Authenticates and authorizes requests, for HTTP and gRPC alike.
 //!
-//! The guard decides, by the credentials that the request shows. While records are being streamed, the permission is
-//! checked again, and the stream ends when it is withdrawn.
+//! The guard decides by the request's credentials. While records are being streamed, the permission is checked again,
+//! and the stream ends when it is revoked.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) enum Access {
     /// Everybody who can connect. For probes.
     Open,
-    /// Everybody who shows valid credentials.
+    /// Any authenticated caller.
     Known,
     /// Those with the permission for this action.
     Needs(Action),
@@ -39,15 +39,15 @@ impl Access {
     }
 }
 
-/// The client certificate that a connection's handshake has verified. An extension of each request.
+/// The client certificate that the TLS handshake has verified. An extension of each request.
 #[derive(Clone, Debug)]
 pub(super) struct Certificate {
     pub(super) subject: Arc<str>,
-    /// When the certificate expires, in seconds since 1970.
+    /// When the certificate expires, in Unix seconds.
     pub(super) expires_at_s: u64,
 }
 
-/// Allows or refuses requests.
+/// Allows or rejects requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Admission {
     /// `None` if everybody is allowed everything.
@@ -59,7 +59,7 @@ impl Admission {
         Admission { guard: guard.filter(|guard| guard.demands_identity()) }
     }
 
-    /// Whether callers have to show credentials.
+    /// Whether callers have to authenticate.
     pub(super) const fn is_guarded(&self) -> bool {
         self.guard.is_some()
     }
@@ -97,7 +97,7 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
     Some(token.unwrap_or_default())
 }
 
-/// Who makes an allowed request.
+/// The caller of an admitted request.
 #[derive(Debug, Default)]
 pub(super) struct Caller {
     /// `None` if the request needs no credentials.
@@ -106,7 +106,7 @@ pub(super) struct Caller {
     lease: Option<Lease>,
 }
 
-/// A permission that has to be renewed while a request goes on.
+/// A permission that has to be renewed while a request is in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Lease {
     guard: Arc<Guard>,
@@ -133,8 +133,8 @@ impl Caller {
     }
 
     /// Attaches the caller's name to the response. While records are being streamed, checks the permission again each
-    /// second, and ends the body with `end(refusal)` when it is withdrawn. Answers to appends and to administrators are
-    /// never cut: their callers must learn the outcome.
+    /// second, and ends the body with `end(rejection)` when it is revoked. Responses to appends and to admin requests
+    /// are never aborted: their callers must learn the outcome.
     pub(super) fn guard_response(self, mut response: Response, end: RejectionTrailers) -> Response {
         if let Some(subject) = self.subject {
             response.extensions_mut().insert(subject);
@@ -150,7 +150,7 @@ pub(super) fn subject_of(response: &Response) -> Option<&str> {
     response.extensions().get::<Subject>().and_then(Subject::name)
 }
 
-/// Makes the trailers that end a body after a refusal; the body ends with an error if there are none.
+/// Makes the trailers that end a body after a rejection; without trailers, the body ends with an error.
 pub(super) type RejectionTrailers = fn(&Refusal) -> Option<HeaderMap>;
 
 /// A body that ends when its caller loses the permission to read it.

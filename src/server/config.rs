@@ -1,4 +1,4 @@
-//! The settings of a server: protection, limits and deadlines.
+//! The settings of a server: security, limits and timeouts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ pub(super) const MAX_BATCH_RECORDS: usize = crate::text::json_record::MAX_DOCUME
 /// The most headers of all records in one request, for the same reason.
 pub(super) const MAX_BATCH_HEADERS: usize = crate::wire::codec::MAX_HEADERS;
 
-/// The least value of [`ServerConfig::max_header_bytes`]: hyper needs as much.
+/// The minimum of [`ServerConfig::max_header_bytes`], which hyper requires.
 pub const MIN_HEADER_BYTES: usize = 8 * 1024;
 
 /// The most bytes that JSON takes for one byte of a record: a control character is written as `\u0001`.
@@ -22,61 +22,62 @@ const MAX_ESCAPE_BYTES: u64 = 6;
 /// Space for the JSON around a record and around each of [`MAX_BATCH_HEADERS`] headers.
 const BODY_SLACK_BYTES: u64 = 8 << 20;
 
-/// The least default of [`ServerConfig::max_body_bytes`]. Log shippers send 10 MB at a time, whatever their events are.
+/// The minimum default of [`ServerConfig::max_body_bytes`]. Log shippers send 10 MB at a time, whatever their events
+/// are.
 const MIN_BODY_BYTES: u64 = 32 << 20;
 
-/// The least default of [`ServerConfig::max_bodies_bytes`].
+/// The minimum default of [`ServerConfig::max_bodies_bytes`].
 const MIN_BODIES_BYTES: u64 = 64 << 20;
 
 /// The settings of a server. Each limit applies to each listener separately.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
-    /// Encryption and access control. Default none: everybody may do everything.
+    /// TLS and access control. Default none: everybody may do everything.
     pub protection: Protection,
-    /// Connections at a time. Further ones wait in the system's queue. Default 4,096.
+    /// Concurrent connections. Further ones wait in the listen backlog. Default 4,096.
     pub max_connections: usize,
-    /// Connections at a time from one address, or from one network of 64 bits with IPv6. Further ones wait, as long as
-    /// a quarter of [`ServerConfig::max_connections`] is left to other addresses, and are closed beyond. Default 2,048.
+    /// Concurrent connections from one address, or from one /64 prefix with IPv6. Further ones are queued, as long as a
+    /// quarter of [`ServerConfig::max_connections`] is left to other addresses, and are closed beyond. Default 2,048.
     pub max_connections_per_address: usize,
     /// How long a TLS handshake may take. Default 5 s.
     pub tls_handshake_timeout: Duration,
-    /// How long a connection of HTTP may wait for the first byte of a request, and how long one of gRPC may have no
-    /// open call. Default 60 s.
+    /// How long an HTTP connection may wait for the first byte of a request, and how long a gRPC connection may have no
+    /// call in flight. Default 60 s.
     pub idle_timeout: Duration,
-    /// Calls at a time on one connection of gRPC that may last for ever, such as followers of the log. Further ones are
-    /// refused. In addition, a connection may have 128 other calls. Default 1,024.
+    /// Concurrent long-lived streams on one gRPC connection, such as tailing readers. Further ones are rejected. In
+    /// addition, a connection may have 128 other calls. Default 1,024.
     pub max_concurrent_streams: u32,
-    /// Longest header of an HTTP request, from its first byte to the end of its empty line. A longer one is answered
+    /// Longest header of an HTTP request, from its first byte to the end of its empty line. A longer one is rejected
     /// with status 431. Default 64 KiB, at least 8 KiB.
     pub max_header_bytes: usize,
-    /// Longest header of a gRPC call, as HTTP/2 counts its bytes. A longer one is refused. Default 16 KiB.
+    /// Longest header of a gRPC call, as HTTP/2 counts its bytes. A longer one is rejected. Default 16 KiB.
     pub max_header_list_bytes: u32,
-    /// How long a request's header may take from its first byte on, and how long a client of gRPC may take to start
+    /// How long a request's header may take from its first byte on, and how long a gRPC client may take to start
     /// HTTP/2. Default 10 s.
     pub header_read_timeout: Duration,
     /// How long a request's whole body may take. Default 30 s.
     pub body_read_timeout: Duration,
-    /// How long a client may go without taking a byte of its answer. Default 10 s.
+    /// How long a client may go without reading a byte of its response. Default 10 s.
     pub write_stall_timeout: Duration,
-    /// Calls of gRPC that a client may have reset before the server has dealt with them. A client with more is
-    /// disconnected. Default 64.
+    /// Streams that a gRPC client may have reset before the server has handled them (HTTP/2 rapid reset). A client with
+    /// more is disconnected. Default 64.
     pub max_pending_resets: usize,
-    /// How long a client of gRPC may be silent before the server pings it. Default 30 s.
+    /// How long a gRPC client may be silent before the server sends a keepalive ping. Default 30 s.
     pub keep_alive_interval: Duration,
-    /// How long the client may take to answer such a ping. Default 20 s.
+    /// How long the client may take to acknowledge that ping. Default 20 s.
     pub keep_alive_timeout: Duration,
-    /// How long requests may go on after a shutdown is requested. Default 10 s.
+    /// The grace period for requests in flight after a shutdown is requested. Default 10 s.
     pub grace: Duration,
     /// Longest body of an HTTP request; see [`ServerConfig::for_records_of`].
     pub max_body_bytes: u64,
-    /// Memory for the bodies of all requests together. A request beyond gets an error that tells it to try again later.
-    /// Default 64 MiB, or twice the longest body if that is more.
+    /// Memory for the bodies of all requests together. A request beyond it is rejected with a retryable error. Default
+    /// 64 MiB, or twice the longest body if that is more.
     pub max_bodies_bytes: u64,
     /// How far ahead of the server's clock the timestamp of a client's record may be. Default 1 hour.
     pub max_timestamp_ahead: Duration,
-    /// Host names that clients of HTTP may use for the server, in addition to addresses, `localhost` and
+    /// Host names that HTTP clients may use for the server, in addition to addresses, `localhost` and
     /// [`ServerConfig::http_host`]. They are checked only if the server listens on a loopback address and demands no
-    /// credentials. Web pages from these hosts may send requests, and see the answers.
+    /// credentials. Web pages from these hosts may send requests, and see the responses.
     ///
     /// An entry with a scheme, such as `https://app.example.com`, is no name of the server but the origin of other web
     /// pages that may do the same (CORS), as a browser writes it in `Origin`. Default none.
@@ -88,17 +89,17 @@ pub struct ServerConfig {
     pub max_record_bytes: u64,
 }
 
-/// How a server is protected.
+/// TLS and access control of a server.
 #[derive(Clone, Debug, Default)]
 pub struct Protection {
-    /// Encryption, and the check of client certificates. `None` is no encryption.
+    /// TLS, and the verification of client certificates. `None` is plaintext.
     pub tls: Option<Arc<ServerTls>>,
-    /// Who may do what. `None` lets everybody do everything.
+    /// Authentication and authorization. `None` lets everybody do everything.
     pub guard: Option<Arc<Guard>>,
 }
 
 impl ServerConfig {
-    /// How many connections from one address may wait until others from there end.
+    /// How many connections from one address may be queued.
     pub(super) fn max_waiting(&self) -> usize {
         let for_others = (self.max_connections / 4).max(1);
         let of_one_address = self.max_connections.saturating_sub(for_others);

@@ -12,12 +12,12 @@ use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
 use crate::service::CommitLog;
 use crate::telemetry::{Metrics, Protocol};
 
-/// Connections at a time for probes, and how many of them may come from one address. A kubelet, a load balancer and
-/// Prometheus need one each.
+/// Concurrent connections for probes, in total and per address. A kubelet, a load balancer and Prometheus need one
+/// each.
 const MAX_PROBE_CONNECTIONS: usize = 64;
 const MAX_PROBE_CONNECTIONS_PER_ADDRESS: usize = 32;
 
-/// How long a probe may still take when the listener for them is closed.
+/// The grace period for probes in flight when their listener is closed.
 const PROBE_GRACE: Duration = Duration::from_secs(1);
 
 /// The listeners of a server. An interface without one is not served.
@@ -58,12 +58,12 @@ pub struct Server<L> {
     config: Arc<ServerConfig>,
     metrics: Arc<Metrics>,
     advertised: Addresses,
-    /// For clients from outside: the listener, and the address at which they reach it.
+    /// For external clients: the listener, and its advertised address.
     external_grpc: Option<(TcpListener, String)>,
 }
 
 impl<L: CommitLog> Server<L> {
-    /// Creates a server with metrics of its own. Clients are given the addresses that it listens on.
+    /// Creates a server with metrics of its own. It advertises the addresses that it listens on.
     #[must_use]
     pub fn new(log: Arc<L>, config: ServerConfig) -> Server<L> {
         let (config, metrics) = (Arc::new(config), Arc::default());
@@ -76,22 +76,22 @@ impl<L: CommitLog> Server<L> {
         Server { metrics, ..self }
     }
 
-    /// Gives clients this address of HTTP, as `HOST:PORT`, instead of the one that the server listens on.
+    /// Advertises this HTTP address, as `HOST:PORT`, instead of the one that the server listens on.
     #[must_use]
     pub fn advertise_http(mut self, address: impl Into<String>) -> Server<L> {
         self.advertised.http = Some(address.into());
         self
     }
 
-    /// Gives clients this address of gRPC, as `HOST:PORT`, instead of the one that the server listens on.
+    /// Advertises this gRPC address, as `HOST:PORT`, instead of the one that the server listens on.
     #[must_use]
     pub fn advertise_grpc(mut self, address: impl Into<String>) -> Server<L> {
         self.advertised.grpc = Some(address.into());
         self
     }
 
-    /// Serves gRPC here as well, for clients outside of the servers' network. They are told where they reach the servers
-    /// from there, and `address` as `HOST:PORT` for this one.
+    /// Serves gRPC on this listener as well, for clients outside of the cluster's network. They are given the external
+    /// addresses of the nodes, and `address` as `HOST:PORT` for this one.
     #[must_use]
     pub fn with_external_grpc(
         mut self,
@@ -153,11 +153,11 @@ impl<L: CommitLog> Server<L> {
         tokio::join!(http, grpc(internal), grpc(external));
     }
 
-    /// Serves only health checks and metrics, as plain HTTP and to everybody who can connect, whatever the
-    /// configuration protects. For a kubelet, load balancers and Prometheus, which have no certificate.
+    /// Serves only health checks and metrics, without TLS and authentication, whatever the configuration says. For a
+    /// kubelet, load balancers and Prometheus, which have no certificate.
     ///
-    /// `/readyz` refuses once `shutdown` is requested. The listener stays until `end` is, so that probes are answered
-    /// while the server stops. Neither the connections nor the requests are counted, and they have a limit of their own.
+    /// `/readyz` fails once `shutdown` is requested. The listener stays until `end` is, so that probes are served while
+    /// the server stops. Neither the connections nor the requests are counted, and they have a limit of their own.
     pub async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
         let config = Arc::new(ServerConfig {
             protection: Protection::default(),
@@ -177,7 +177,7 @@ impl<L: CommitLog> Server<L> {
         let accept_loop = AcceptLoop {
             protocol: Protocol::Http,
             config: Arc::clone(&config),
-            // Nobody sees these.
+            // This registry is never scraped.
             metrics: Arc::default(),
             shutdown: end.clone(),
         };

@@ -3,19 +3,19 @@
 //! `listen` runs the server, and `serve_connection` passes each connection to `http` or `grpc`. Those two import
 //! `connection`, which imports `limits`. The other files are shared by the folders, and import none of them.
 //!
-//! How a server stops
+//! Graceful shutdown
 //! 1. A signal or a test requests the [`Shutdown`] that was passed to [`run`].
 //! 2. The listeners are closed, so there are no new connections.
 //! 3. Idle connections are closed, the others after their current request.
 //! 4. Connections that are left after the grace period are dropped, and [`run`] returns.
 //! 5. The caller closes the log, which finishes the appends that it has accepted, syncs, and releases its directory.
-//!    Until that is done, [`Server::run_probes`] answers probes.
+//!    Until that is done, [`Server::run_probes`] serves probes.
 //!
 //! Invariants
-//! - Every phase of a connection has a deadline: the handshake, the wait for a request, its header, its body, and a
-//!   client that takes no bytes. The number of connections and the memory that requests and answers hold are limited.
+//! - Every phase of a connection has a timeout: the handshake, the wait for a request, its header, its body, and a
+//!   stalled write. The number of connections and the memory that requests and responses hold are limited.
 //! - Each route and each method declares who has access. One guard decides for both interfaces.
-//! - A panic ends one request only: its client gets an error, and the server goes on.
+//! - A panic ends one request only: its client gets an error, and the server keeps running.
 //! - This layer doesn't know about files.
 
 mod addresses;

@@ -1,4 +1,4 @@
-//! Confines a panic to its request: the client gets an answer, and the connection and the server go on.
+//! Confines a panic to its request: the client gets an error, and the connection and the server keep running.
 
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::telemetry::Protocol;
 
-/// The most warnings with one code in each interval. A flood of one kind hides no other kind.
+/// The rate limit: warnings per code and interval. A flood of one kind hides no other kind.
 const MAX_WARNINGS: u32 = 10;
 const INTERVAL: Duration = Duration::from_secs(60);
 

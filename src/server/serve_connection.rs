@@ -1,6 +1,6 @@
 //! Serves one connection: HTTP/1.1 for the HTTP interface, HTTP/2 for gRPC.
 //!
-//! hyper drives the connections directly, because the servers of axum and tonic set no deadlines. The HTTP interface
+//! hyper drives the connections directly, because the servers of axum and tonic set no timeouts. The HTTP interface
 //! doesn't offer HTTP/2: without TLS, its clients never ask for it.
 
 use std::convert::Infallible;
@@ -41,19 +41,19 @@ use crate::wire::preface_deadline::PrefaceDeadline;
 use crate::wire::read_deadline::ReadDeadline;
 use crate::wire::shared_write::SharedWrite;
 
-/// The bytes that a client of gRPC may send before the server has read them: for one call, and for all of a connection.
+/// The HTTP/2 flow-control windows for a gRPC client: per stream and per connection.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 2 << 20;
 
-/// The bytes of a call's answer that wait for the client to take them.
+/// The send buffer of one call.
 const MAX_SEND_BUFFER_BYTES: usize = 64 << 10;
 
-/// How long a client of gRPC may take to close a connection that has to end for another one. Then a different
-/// connection is asked to end instead.
+/// How long a gRPC client may take to close a connection that is being evicted. Then a different connection is evicted
+/// instead.
 const MAX_GRPC_END: Duration = Duration::from_secs(5);
 
-/// Serves HTTP until the client closes the connection, a deadline passes, or the server stops. In the last case, the
-/// current request is still answered.
+/// Serves HTTP until the client closes the connection, a timeout expires, or the server stops. In the last case, the
+/// request in flight is completed.
 pub(super) async fn serve_http(
     stream: TcpStream,
     router: Router,
@@ -78,8 +78,8 @@ pub(super) async fn serve_http(
 struct Client {
     address: Option<ClientAddress>,
     certificate: Option<Certificate>,
-    /// `None` over TLS: there the socket can't tell whether the client has left, since its last message looks like any
-    /// other.
+    /// `None` over TLS: there the socket can't tell whether the client has disconnected, since its `close_notify` looks
+    /// like any other data.
     peer: Option<Peer>,
 }
 
@@ -91,15 +91,15 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     config: Arc<ServerConfig>,
     shutdown: Shutdown,
 ) {
-    // A client may close its sending half after the request (`nc -N`), and still gets its answer. Over TLS no client
-    // does that, and hyper notices by itself when one leaves.
+    // A client may half-close after the request (`nc -N`), and still gets its response. Over TLS no client does that,
+    // and hyper itself detects a disconnect.
     let half_closes = client.peer.is_some();
     let tracker = RequestTracker::default();
     let (header_tracker, holder) = (tracker.clone(), Arc::clone(&slots));
     let progress = ResponseProgress::default();
     let stream = ResettingStream::new(stream, progress.clone());
     let service = service_fn(move |mut request: Request<Incoming>| {
-        // Only reads may wait for long, and have to notice that their client has left.
+        // Only reads may wait for long, and have to detect that their client has disconnected.
         if let Some(peer) = client.peer.clone().filter(|_| request.method() == Method::GET) {
             request.extensions_mut().insert(peer);
         }
@@ -129,7 +129,7 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     serve(connection, slots.http_end(), pending(), shutdown).await;
 }
 
-/// Fails a write that makes no progress within `limit`. hyper would wait for ever for a client that doesn't read.
+/// Fails a write that makes no progress within `limit`. hyper would wait forever for a client that doesn't read.
 fn with_write_timeout<S: AsyncWrite>(stream: S, limit: Duration) -> Pin<Box<TimeoutWriter<S>>> {
     let mut stream = TimeoutWriter::new(stream);
     // Over a century, and yet no overflow when it is added to the time.
@@ -137,7 +137,7 @@ fn with_write_timeout<S: AsyncWrite>(stream: S, limit: Duration) -> Pin<Box<Time
     Box::pin(stream)
 }
 
-/// Keeps `held` until the answer's body is dropped.
+/// Keeps `held` until the response's body is dropped.
 async fn hold_until_sent<T: Send + 'static, B: Body<Data = Bytes>>(
     held: T,
     responding: impl Future<Output = Result<Response<B>, Infallible>>,
@@ -164,7 +164,7 @@ async fn handshake(
         accepted.inspect_err(|error| tracing::debug!(%error, "a TLS handshake failed")).ok()?;
     let subject = tls::peer_subject(&stream);
     let subject = subject
-        .inspect_err(|error| tracing::warn!(%error, "a client certificate is refused"))
+        .inspect_err(|error| tracing::warn!(%error, "a client certificate is rejected"))
         .ok()?;
     let certificate = subject.map(|subject| Certificate {
         subject: subject.as_str().into(),
@@ -173,8 +173,8 @@ async fn handshake(
     Some((stream, certificate))
 }
 
-/// Serves gRPC until the client closes the connection, a deadline passes, or the server stops. In the last case, the
-/// open calls are still answered.
+/// Serves gRPC until the client closes the connection, a timeout expires, or the server stops. In the last case, the
+/// calls in flight are completed.
 pub(super) async fn serve_grpc<L: CommitLog>(
     stream: TcpStream,
     calls: Arc<Calls<L>>,
@@ -234,7 +234,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
         tokio::select! { () = open_calls.idle_for(config.idle_timeout) => {} () = slots.grpc_end() => {} }
     };
     let unresponsive = async {
-        // A call may have begun before the client learned that the connection ends, and may go on for ever.
+        // A call may have begun before the client received GOAWAY, and may never end.
         sleep(MAX_GRPC_END).await;
         slots.keep_slots();
         // A client that still responds would have closed the connection by then.
@@ -258,7 +258,7 @@ async fn serve<C>(
         tokio::select! { () = idle => {} () = shutdown.requested() => {} }
     };
     let served = tokio::select! {
-        // Polls the connection first, so that a request that has already arrived is still answered.
+        // Polls the connection first, so that a request that has already arrived is still served.
         biased;
         served = connection.as_mut() => served,
         () = end => {

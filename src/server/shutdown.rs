@@ -49,7 +49,7 @@ impl Shutdown {
 /// as one. Has to be called within a Tokio runtime.
 ///
 /// # Errors
-/// The system refuses to handle a signal.
+/// A signal handler can't be installed.
 pub fn trigger_on_signals(trigger: ShutdownTrigger) -> io::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;

@@ -11,7 +11,7 @@ use crate::service::ServiceError;
 pub(super) struct StatusRow {
     pub(super) http: StatusCode,
     pub(super) grpc: Code,
-    /// The seconds after which a retry may succeed; `None` if a person has to act first.
+    /// The seconds after which a retry may succeed; `None` if an operator has to act first.
     pub(super) retry_after: Option<u32>,
 }
 
@@ -55,7 +55,7 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
         ServiceError::Failed(
             LogError::NoLeader | LogError::CatchingUp | LogError::DiskHangs { .. },
         ) => temporary(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, 1),
-        // Others of the cluster go on, and gRPC's clients turn to one of them only after this status.
+        // Other nodes are still available, and gRPC clients fail over only after this status.
         ServiceError::Failed(LogError::TakesNoPart { .. } | LogError::Removed) => {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable)
         }

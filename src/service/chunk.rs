@@ -1,4 +1,4 @@
-//! Chunks: some records of the log in order, read in one go.
+//! Chunks: consecutive records of the log, read in one go.
 
 use std::mem;
 use std::ops::Range;
@@ -28,7 +28,7 @@ pub struct Chunk {
     pub records: Vec<Record>,
     /// Records in this range that can't be read any more.
     pub missing: Vec<Missing>,
-    /// The offset from which to read on.
+    /// The offset at which to continue.
     pub next: Offset,
 }
 
@@ -39,7 +39,7 @@ pub struct Missing {
     pub offsets: Range<Offset>,
     /// Why they can't be read, for people.
     pub reason: String,
-    /// Whether a repair gave them up. Otherwise their bytes are damaged.
+    /// Whether a repair discarded them. Otherwise their bytes are damaged.
     pub is_lost: bool,
 }
 
@@ -84,7 +84,7 @@ struct ChunkBuilder<'a> {
     n_bytes: usize,
     records: Vec<BufferedRecord>,
     missing: Vec<Missing>,
-    /// The offset from which to read on, if that isn't the scan's position.
+    /// The offset at which to continue, if that isn't the scan's position.
     next: Option<Offset>,
 }
 
@@ -149,7 +149,7 @@ impl<'a> ChunkBuilder<'a> {
         let next = self.next.unwrap_or(scan.position());
         for offsets in scan.take_lost() {
             let offsets = offsets.start..offsets.end.min(next);
-            self.miss(offsets, "lost to damage and given up by a repair", true);
+            self.miss(offsets, "lost to damage and discarded by a repair", true);
         }
         self.missing.sort_by_key(|missing| missing.offsets.start);
         Chunk { records, missing: self.missing, next }

@@ -1,4 +1,4 @@
-//! The servers of a replicated log, as one of them sees the cluster.
+//! The nodes of a cluster, as one of them sees it.
 
 use std::time::Duration;
 
@@ -7,73 +7,73 @@ use super::Offset;
 /// The cluster that holds a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterInfo {
-    /// The number of the cluster, drawn when it was founded.
+    /// The cluster ID, chosen at random at bootstrap.
     pub id: u64,
-    /// The name of the server that sees it so.
+    /// The name of the reporting node.
     pub seen_by: String,
-    /// Its servers, by name.
+    /// Its nodes, sorted by name.
     pub servers: Vec<ServerInfo>,
     /// What is wrong with the cluster as a whole, and what to do, in plain words.
     pub problems: Vec<String>,
 }
 
 impl ClusterInfo {
-    /// What the server does that sees the cluster so.
+    /// The role of the reporting node.
     #[must_use]
     pub fn role(&self) -> ServerRole {
         let mut servers = self.servers.iter();
-        // A server that lost its disk may still be listed beside the one that came back under its name.
+        // A node that lost its disk may still be listed beside its replacement of the same name.
         let me = servers
             .find(|server| server.name == self.seen_by && server.silence == Some(Duration::ZERO));
         me.map_or(ServerRole::Learner, |server| server.role)
     }
 }
 
-/// A server of a cluster.
+/// A node of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerInfo {
     /// Its name.
     pub name: String,
-    /// Its number, drawn when it was first started with its directory.
+    /// Its node ID, chosen at random when its data directory was initialized.
     pub id: u64,
-    /// What it does in the cluster.
+    /// Its Raft role.
     pub role: ServerRole,
     /// Where clients reach it over HTTP, as `HOST:PORT`.
     pub http_address: Option<String>,
     /// Where clients reach it over gRPC, as `HOST:PORT`.
     pub grpc_address: Option<String>,
-    /// Where clients outside of the servers' network reach it over gRPC, as `HOST:PORT`.
+    /// Where clients outside of the cluster's network reach it over gRPC, as `HOST:PORT`.
     pub external_grpc_address: Option<String>,
-    /// Where the other servers reach it, as `HOST:PORT`.
+    /// Where its peers reach it, as `HOST:PORT`.
     pub peer_address: String,
-    /// The version of proglog that it runs; empty if it has never answered.
+    /// The version of proglog that it runs; empty if it has never responded.
     pub version: String,
-    /// The offset after its last record, when it last answered.
+    /// The offset after its last record, at the last contact.
     pub next_offset: Offset,
-    /// How many records of the leader it lacks, if that is known.
+    /// Its replication lag in records, if that is known.
     pub lag_records: Option<u64>,
-    /// How long ago the oldest record was appended that it lacks, in milliseconds, if that is known; 0 if it lacks none.
+    /// Its replication lag in milliseconds, if that is known: the age of the oldest record that it lacks, or 0.
     pub lag_ms: Option<u64>,
-    /// How full its disk was when it last answered, in percent.
+    /// Its disk usage at the last contact, in percent.
     pub disk_percent: Option<u8>,
-    /// How far its clock is ahead of that of the server that sees it so, in milliseconds; negative if it is behind.
+    /// Its clock skew against the reporting node, in milliseconds; negative if it is behind.
     pub clock_ms: Option<i64>,
-    /// How long ago it last answered. `None` if it never did since this server was started.
+    /// The time since the last contact. `None` if there was none since the reporting node started.
     pub silence: Option<Duration>,
     /// What is wrong with it, and what to do, in plain words.
     pub problem: Option<String>,
 }
 
-/// What a server does in its cluster.
+/// The Raft role of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ServerRole {
-    /// Takes appends.
+    /// Accepts appends and replicates them.
     Leader,
-    /// Has a vote, and follows the leader.
+    /// A voter that replicates the leader's log.
     #[default]
     Follower,
-    /// Gets the log, and has no vote.
+    /// Replicates the log, but doesn't vote.
     Learner,
 }
 
@@ -96,16 +96,16 @@ impl ServerRole {
     }
 }
 
-/// A change of a cluster that a person asks for. Servers go by their names.
+/// A membership change or leadership transfer that an operator requests. Nodes are identified by name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ClusterChange {
-    /// Gives a learner a vote.
+    /// Promotes a learner to voter.
     Add(String),
-    /// Removes a server.
+    /// Removes a node.
     Remove(String),
-    /// Gives the vote of a server that lost its disk to the one that came back under its name.
+    /// Replaces a voter that lost its disk by the new node of the same name.
     Replace(String),
-    /// Lets this server lead, or any other one than now.
+    /// Transfers leadership to this node, or to any other voter.
     Lead(Option<String>),
 }

@@ -14,10 +14,10 @@ use crate::log::{Appended, Offset};
 /// choice is made once, where it starts, and no call has to box its future. Tests pass logs of their own in the
 /// same way. The futures are `Send`, since the servers run on many threads.
 pub trait CommitLog: Send + Sync + 'static {
-    /// Hands over a batch, and returns once it is accepted. The [`PendingAppend`] resolves to the outcome.
+    /// Submits a batch, and returns once it is accepted. The [`PendingAppend`] resolves to the outcome.
     ///
-    /// Batches are appended in the order in which they were accepted. To have many under way in a certain order,
-    /// submit one after the other.
+    /// Batches are appended in the order in which they were accepted. To pipeline many in a certain order, submit one
+    /// after the other.
     ///
     /// # Errors
     /// [`ServiceError::Busy`], [`ServiceError::DiskNearlyFull`] and [`ServiceError::Closed`]: the batch was not
@@ -27,9 +27,9 @@ pub trait CommitLog: Send + Sync + 'static {
         batch: Batch,
     ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send;
 
-    /// Appends a batch, and returns once it has the durability that the answer names.
+    /// Appends a batch, and returns once it has the durability that the result names.
     ///
-    /// Dropping the future early doesn't undo the append: it may still happen.
+    /// Dropping the future early doesn't cancel the append: it may still happen.
     ///
     /// # Errors
     /// [`ServiceError::Busy`], [`ServiceError::DiskNearlyFull`] and [`ServiceError::Closed`] if the batch was not
@@ -59,8 +59,8 @@ pub trait CommitLog: Send + Sync + 'static {
     /// Waits until the log has a record at `offset`.
     ///
     /// # Errors
-    /// [`ServiceError::Closed`] if the log is closed first. In a cluster, why this server gets no more records: another one
-    /// may have them.
+    /// [`ServiceError::Closed`] if the log is closed first. In a cluster, why this node gets no more records: another
+    /// one may have them.
     fn wait_for(&self, offset: Offset) -> impl Future<Output = Result<(), ServiceError>> + Send;
 
     /// Finds the first offset whose timestamp is at or after `timestamp_us` (Unix microseconds); the next offset if
@@ -82,8 +82,8 @@ pub trait CommitLog: Send + Sync + 'static {
         offset: Offset,
     ) -> impl Future<Output = Result<Offset, ServiceError>> + Send;
 
-    /// Why clients should ask another server, if they should. That is so while appends are refused. A replicated log
-    /// may have other reasons, and ignore a refusal that passes while requests wait. Never waits.
+    /// Why the log isn't ready, so that clients should fail over. That is so while appends are rejected. A replicated
+    /// log may have other reasons, and ignore a transient rejection that requests wait out. Never waits.
     fn unready(&self) -> Option<ServiceError> {
         self.info().refusal
     }
@@ -100,26 +100,26 @@ pub trait CommitLog: Send + Sync + 'static {
         None
     }
 
-    /// Waits until the log is open, so that it can be read. It may still refuse appends.
+    /// Waits until the log is open, so that it can be read. It may still reject appends.
     fn opened(&self) -> impl Future<Output = ()> + Send {
         async {}
     }
 
-    /// The extent of the log now, and whether it accepts appends. Never waits, so the offsets of a replicated log may be
-    /// stale; see [`latest_info`](CommitLog::latest_info).
+    /// The extent of the log now, and whether it accepts appends. Never waits, so the offsets of a replicated log may
+    /// be stale; see [`latest_info`](CommitLog::latest_info).
     fn info(&self) -> LogInfo;
 
-    /// The cluster that holds the log; `None` if only this server has it. Never waits.
+    /// The cluster that holds the log; `None` if the server is standalone. Never waits.
     fn cluster(&self) -> Option<ClusterInfo> {
         None
     }
 
-    /// Whether others hold the log, too. That is known before [`cluster`](CommitLog::cluster) is.
+    /// Whether the log is replicated. That is known before [`cluster`](CommitLog::cluster) is.
     fn is_replicated(&self) -> bool {
         self.cluster().is_some()
     }
 
-    /// Changes the cluster, and returns once that is agreed.
+    /// Changes the membership or the leader, and returns once that is done.
     ///
     /// # Errors
     /// Why it can't be done, for people.
@@ -139,11 +139,12 @@ pub trait CommitLog: Send + Sync + 'static {
         async { Ok(self.info()) }
     }
 
-    /// For diagnostics: like [`latest_info`](CommitLog::latest_info), but returns at once if the log rejects appends. The
-    /// result then has the refusal, and its offsets are unconfirmed: they may be stale, so don't act on them.
+    /// For diagnostics: like [`latest_info`](CommitLog::latest_info), but returns at once if the log rejects appends.
+    /// The result then has the reason, and its offsets are without a read index: they may be stale, so don't act on
+    /// them.
     ///
     /// # Errors
-    /// [`ServiceError::Failed`]: there was somebody to ask, but no answer.
+    /// [`ServiceError::Failed`]: the read index request failed.
     fn info_or_refusal(&self) -> impl Future<Output = Result<LogInfo, ServiceError>> + Send {
         async {
             let info = self.info();

@@ -1,7 +1,7 @@
-//! How full a disk is, and from which point on appends to a log are refused.
+//! Disk usage, and the watermarks at which appends are rejected.
 //!
-//! On a full disk nothing works that has to write there. Refusing appends earlier leaves room for what frees space:
-//! retention, and the people who log in to help.
+//! On a full disk nothing works that has to write there. Rejecting appends earlier leaves headroom for what frees
+//! space: retention, and operators.
 
 pub(super) mod monitor;
 
@@ -38,7 +38,7 @@ impl DiskUse {
     /// Measures the file system that holds a directory.
     ///
     /// # Errors
-    /// The call to the system failed.
+    /// `statvfs` failed.
     pub fn measure(dir: &Path) -> io::Result<DiskUse> {
         let stat = statvfs(dir)?;
         let bytes = |n_blocks: u64| n_blocks.saturating_mul(stat.f_frsize);
@@ -49,7 +49,7 @@ impl DiskUse {
         })
     }
 
-    /// Returns the figures that metrics show, with the share at which appends stop.
+    /// Returns the disk metrics, with the high watermark.
     #[must_use]
     #[doc(hidden)]
     pub fn figures(&self, watermarks: Option<Watermarks>) -> DiskFigures {
@@ -63,15 +63,14 @@ impl DiskUse {
     }
 }
 
-/// The used shares of a disk at which appends stop and go on. They differ, so that appends don't stop and go on with
-/// every record.
+/// The disk usage at which appends stop and resume. The two differ for hysteresis, so that the state doesn't flap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Watermarks {
     high: u8,
     low: u8,
 }
 
-/// The error for watermarks in the wrong order, or at which appends would never stop or never go on.
+/// The error for watermarks in the wrong order, or at which appends would never stop or never resume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error(
     "watermarks of {high} % and {low} % can't work: the low one has to be below the high one, which is at most 99 %"
@@ -82,7 +81,7 @@ pub struct WatermarkError {
 }
 
 impl Watermarks {
-    /// Makes appends stop from `high` percent on, and go on below `low` percent.
+    /// Makes appends stop at `high` percent, and resume below `low` percent.
     ///
     /// # Errors
     /// `low` is 0 or not below `high`, or `high` is over 99.
@@ -93,13 +92,13 @@ impl Watermarks {
         Ok(Watermarks { high, low })
     }
 
-    /// Whether appends are to be refused. Between the marks, that stays as it was.
+    /// Whether appends are to be rejected. Between the watermarks, that stays as it was.
     pub(crate) fn is_over(self, was_over: bool, disk: DiskUse) -> bool {
         disk.used_percent() >= if was_over { self.low } else { self.high }
     }
 
-    /// How much may still be written above the high mark by who can't do without: half of it, so that there is always some
-    /// room left.
+    /// How much essential writes may still use above the high watermark: half of that space, so that some always stays
+    /// free.
     pub(crate) fn spare_bytes(self, disk: DiskUse) -> u64 {
         let total_bytes = u128::from(disk.used_bytes) + u128::from(disk.available_bytes);
         let kept_bytes = total_bytes * u128::from(100 - self.high) / 200;
@@ -115,7 +114,7 @@ impl Watermarks {
 pub struct DiskWatch {
     /// Measures the disk.
     pub gauge: Box<dyn Fn() -> io::Result<DiskUse> + Send>,
-    /// The shares at which appends stop and go on. With `None` they stop when the disk is full.
+    /// The usage at which appends stop and resume. With `None` they stop when the disk is full.
     pub watermarks: Option<Watermarks>,
     /// The time between two measurements.
     pub pause: Duration,
@@ -205,7 +204,7 @@ mod tests {
     #[test]
     fn invalid_watermarks_are_rejected() {
         for (high, low) in [(90, 90), (90, 91), (100, 90), (1, 0), (0, 0)] {
-            let error = Watermarks::new(high, low).expect_err("refused");
+            let error = Watermarks::new(high, low).expect_err("rejected");
             assert!(error.to_string().contains(&format!("{high} % and {low} %")), "{error}");
         }
         Watermarks::new(99, 1).expect("accepted");

@@ -1,4 +1,4 @@
-//! What a service call can answer instead of a result, with a stable code, a message and a hint.
+//! The errors of service calls, each with a stable code, a message and a hint.
 //!
 //! The codes are part of the interface: HTTP, gRPC and the command line show the same ones.
 
@@ -9,8 +9,8 @@ use thiserror::Error;
 use crate::log::{Corruption, LogError, Offset, RecoveryProgress};
 use crate::text::time::display_time;
 
-/// The codes by which a client recognizes what may pass: an election, a server in whose place another one may answer, and an
-/// append whose outcome the server itself doesn't know.
+/// The codes that a client acts on: an election, an unavailable node to fail over from, and an append whose outcome is
+/// unknown.
 pub(crate) const NO_LEADER: &str = "no_leader";
 pub(crate) const TAKES_NO_PART: &str = "takes_no_part";
 pub(crate) const ANSWER_LOST: &str = "answer_lost";
@@ -33,7 +33,7 @@ pub enum ServiceError {
     /// The bytes of a record are not what was written.
     #[error(transparent)]
     Corrupt(Corruption),
-    /// The record was damaged, and a repair gave it up.
+    /// The record was damaged, and a repair discarded it.
     #[error("{}", self.message_of_log())]
     Lost {
         /// The offset that was requested.
@@ -66,7 +66,7 @@ pub enum ServiceError {
         /// The limit in force.
         max: u64,
     },
-    /// A record has the type that marks records lost to damage.
+    /// A record has the type that is reserved for the tombstones of a repair.
     #[error("{}", self.message_of_log())]
     ReservedType {
         /// The type of the record.
@@ -80,7 +80,7 @@ pub enum ServiceError {
     },
     /// The timestamp of a record is too far in the future.
     #[error(
-        "a record's time, {}, is too far in the future: the latest that is taken now is {}; nothing was appended",
+        "a record's time, {}, is too far in the future: the latest that is accepted now is {}; nothing was appended",
         display_time(*timestamp_us), display_time(*latest_us)
     )]
     TimestampAhead {
@@ -89,29 +89,29 @@ pub enum ServiceError {
         /// The latest timestamp that is accepted now, in Unix microseconds.
         latest_us: u64,
     },
-    /// The batch has no record, so there is no offset to answer with.
+    /// The batch has no record, so there is no offset to return.
     #[error("{}", self.message_of_log())]
     EmptyBatch,
-    /// The memory for requests was full, and stayed so for as long as a request waits.
-    #[error("too much is under way: {waiting_bytes} bytes wait already; nothing was done")]
+    /// Backpressure: the memory for requests was full, and stayed so until the request timed out.
+    #[error("too much is in flight: {waiting_bytes} bytes are queued already; nothing was done")]
     Busy {
         /// The number of bytes that wait.
         waiting_bytes: u64,
     },
-    /// An earlier write or sync failed, so appends are refused; or the log is replicated, and no server leads
-    /// now, or this one lacks records.
+    /// An earlier write or sync failed, so appends are rejected; or the log is replicated, and there is no leader, or
+    /// this node is catching up or unavailable.
     #[error(transparent)]
     Failed(LogError),
     /// The log is closed, or is being closed.
     #[error("{}", self.message_of_log())]
     Closed,
-    /// Damage was found when the log was opened, so appends are refused.
+    /// Damage was found when the log was opened, so appends are rejected.
     #[error(transparent)]
     Damaged(LogError),
-    /// There is no space left on the device, or there was none when an earlier append failed.
+    /// There is no space left on the disk, or there was none when an earlier append failed.
     #[error(transparent)]
     DiskFull(LogError),
-    /// The disk is nearly full. Appends are refused so that the space left can be used to free some.
+    /// The disk is nearly full. Appends are rejected so that the space left can be used to free some.
     #[error(
         "the disk is {used_percent} % full: nothing was appended, and nothing will be until it is below {low_percent} %"
     )]
@@ -121,13 +121,14 @@ pub enum ServiceError {
         /// Appends are accepted again below this share.
         low_percent: u8,
     },
-    /// A call to the operating system failed.
+    /// A system call failed.
     #[error(transparent)]
     Io(LogError),
-    /// The log ended before it reported the outcome of an append.
-    #[error("the answer was lost: the batch may have been appended or not")]
+    /// The outcome of an append is unknown: the log ended, or the leader changed or didn't respond, before it was
+    /// reported.
+    #[error("the outcome is unknown: the batch may have been appended or not")]
     AnswerLost,
-    /// There is a mistake in this program.
+    /// A bug in this program.
     #[error("internal error: {message}")]
     Internal {
         /// What went wrong.
@@ -170,7 +171,7 @@ impl ServiceError {
         }
     }
 
-    /// What the caller, or the person who runs the server, can do next.
+    /// What the caller or the operator can do next.
     #[must_use]
     pub const fn hint(&self) -> &'static str {
         match self {
@@ -183,7 +184,7 @@ impl ServiceError {
             ServiceError::Lost { .. } => "the records before and after it can be read",
             ServiceError::InUse(_) => "stop the other writer, or use another directory",
             ServiceError::OffsetMismatch { .. } => {
-                "read what was appended in the meantime, then try again"
+                "read what was appended in the meantime, then retry"
             }
             ServiceError::RecordTooLarge { .. } => {
                 "split the record, or start the server with a greater --max-record-bytes"
@@ -191,45 +192,45 @@ impl ServiceError {
             ServiceError::BatchTooLarge { .. } => "append the batch in parts",
             ServiceError::ReservedType { .. } => "leave the type out, or use another one",
             ServiceError::Starting { .. }
-            | ServiceError::Failed(LogError::WaitsForCluster { .. }) => "try again shortly",
+            | ServiceError::Failed(LogError::WaitsForCluster { .. }) => "retry shortly",
             ServiceError::TimestampAhead { .. } => {
                 "leave the timestamp out, correct the clock that it comes from, or start the server with a greater \
                  --max-timestamp-ahead"
             }
             ServiceError::EmptyBatch => "send at least one record",
-            ServiceError::Busy { .. } => "try again shortly, and slower",
+            ServiceError::Busy { .. } => "retry shortly, with backoff",
             ServiceError::Failed(LogError::NoLeader) => {
                 "retry shortly; if it lasts, `proglog cluster status` says why"
             }
-            ServiceError::Failed(LogError::CatchingUp) => "ask another server, or try again later",
-            ServiceError::Failed(LogError::Removed) => "ask another server",
+            ServiceError::Failed(LogError::CatchingUp) => "use another node, or retry later",
+            ServiceError::Failed(LogError::Removed) => "use another node",
             ServiceError::Failed(LogError::TakesNoPart { .. }) => {
-                "ask another node; `proglog cluster status` says what this one needs"
+                "use another node; `proglog cluster status` says what this one needs"
             }
             ServiceError::Failed(LogError::DiskHangs { .. }) => {
-                "ask another server; this one goes on by itself once its disk takes writes again: if it is full, free some \
+                "use another node; this one resumes once its disk accepts writes again: if it is full, free some \
                  space"
             }
             ServiceError::Failed(_) => {
-                "records can still be read; look at the first failure, mend it, and restart the server"
+                "records can still be read; look at the first failure, fix its cause, and restart the server"
             }
-            ServiceError::Closed => "the server is stopping; try again once it runs",
+            ServiceError::Closed => "the server is stopping; retry once it runs again",
             ServiceError::Damaged(_) => {
                 "records can still be read; stop the server, run `proglog verify`, then `proglog repair`, and start it \
                  again"
             }
             ServiceError::DiskFull(_) => {
-                "records can still be read; free some space: the server then goes on by itself, or its log says why not"
+                "records can still be read; free some space: the server then resumes by itself, or its log says why not"
             }
             ServiceError::DiskNearlyFull { .. } => {
-                "records can still be read; free some space, or remove old records: the server then goes on by itself"
+                "records can still be read; free some space, or remove old records: the server then resumes by itself"
             }
             ServiceError::Io(_) => "look at the server's log and at its disk",
             ServiceError::AnswerLost => {
                 "look at the end of the log before appending it again, or send it with an expected offset"
             }
             ServiceError::Internal { .. } => {
-                "this is a mistake in proglog: please report it with the server's log"
+                "this is a bug in proglog: please report it with the server's log"
             }
         }
     }

@@ -10,14 +10,14 @@ pub struct LogInfo {
     pub lowest: Offset,
     /// The offset the next append will get.
     pub next: Offset,
-    /// The offset below which no record can be undone, not even by a loss of power: all of them are on the device,
-    /// and committed as the log's policy demands. Unless each append is synced, it lags behind `next`.
+    /// The offset below which no record can be lost, not even by a power loss: all of them are durable, and committed
+    /// as the log's policy demands. Unless each append is synced, it lags behind `next`.
     pub committed: Offset,
     /// What an acknowledged append survives.
     pub durability: Durability,
     /// The longest record that is accepted, in bytes: value, key and headers together.
     pub max_record_bytes: u64,
-    /// Why appends are refused, if they are.
+    /// Why appends are rejected, if they are.
     pub refusal: Option<ServiceError>,
     /// How full the disk was when it was last measured. `None` if it isn't watched.
     pub disk: Option<DiskUse>,

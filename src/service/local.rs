@@ -1,12 +1,12 @@
 //! The log of this machine, for async callers.
 //!
-//! Appends go through a bounded queue to the storage thread. It hands all waiting batches to the log as one group, so
-//! concurrent requests share one write and one sync, and no worker of the runtime waits in `fdatasync`.
+//! Appends go through a bounded queue to the storage thread. It passes all waiting batches to the log as one group
+//! commit, so concurrent requests share one write and one sync, and no worker of the runtime blocks in `fdatasync`.
 //!
-//! Reads run by `spawn_blocking`. Most records are in the page cache, and reading one takes less time than the
-//! hand-over to another thread. But a read that waits for the device blocks its thread, and on a runtime with few
-//! workers a few such reads would stop all other requests. `block_in_place` is no way out: it hands over the worker's
-//! whole queue at each call, and panics on a runtime with one thread.
+//! Reads run by `spawn_blocking`. Most records are in the page cache, and reading one takes less time than the handoff
+//! to another thread. But a read that waits for the disk blocks its thread, and on a runtime with few workers a few
+//! such reads would stall all other requests. `block_in_place` is no way out: it moves the worker's whole queue at each
+//! call, and panics on a single-threaded runtime.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -36,9 +36,10 @@ pub struct LocalLogConfig {
     pub max_waiting_bytes: u64,
     /// The number of batches that may wait. Default 4,096, at least 1.
     pub max_waiting_batches: usize,
-    /// The size from which on a group takes no further batch. Default 1 MiB.
+    /// The size at which a group takes no further batch. Default 1 MiB.
     pub max_group_bytes: u64,
-    /// How long an append waits for room before it fails with [`ServiceError::Busy`]. Default 5 s.
+    /// The enqueue timeout: how long an append waits for queue capacity before it fails with [`ServiceError::Busy`].
+    /// Default 5 s.
     pub room_wait: Duration,
 }
 
@@ -73,7 +74,7 @@ impl LocalLog {
     /// Takes an open log and starts its storage thread.
     ///
     /// # Errors
-    /// The system can't start a thread.
+    /// A thread can't be spawned.
     pub fn start(log: Log, config: &LocalLogConfig) -> io::Result<LocalLog> {
         LocalLog::start_with(log, config, Meter::default())
     }
@@ -82,7 +83,7 @@ impl LocalLog {
     /// such as syncs, open it with an [`observer`](super::observer).
     ///
     /// # Errors
-    /// The system can't start a thread.
+    /// A thread can't be spawned.
     pub fn start_metered(
         log: Log,
         config: &LocalLogConfig,
@@ -120,11 +121,11 @@ impl LocalLog {
         Ok(LocalLog { log, queue, publisher, meter, storage, background })
     }
 
-    /// Watches the disk from now on. Appends are refused while it is nearly full. After an append met a full disk,
-    /// appends are accepted again as soon as there is room.
+    /// Monitors the disk from now on. Appends are rejected while it is nearly full. After an append met a full disk,
+    /// appends resume as soon as there is free space.
     ///
     /// # Errors
-    /// The system can't start a thread.
+    /// A thread can't be spawned.
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
         let mut monitor = DiskMonitor::new(watch);
         // The first check is made here, so that it comes before the first request.
@@ -138,7 +139,7 @@ impl LocalLog {
     /// Removes old segments from now on, as `retention` demands.
     ///
     /// # Errors
-    /// The system can't start a thread.
+    /// A thread can't be spawned.
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
         let mut enforcer = RetentionEnforcer::new(retention, Arc::clone(&self.log));
         let work = move || enforcer.tick();
@@ -150,8 +151,7 @@ impl LocalLog {
         self.background.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
     }
 
-    /// Refuses further appends, finishes those that wait, then syncs and closes the log.
-    /// A second call returns at once.
+    /// Rejects further appends, finishes those that wait, then syncs and closes the log. A second call returns at once.
     ///
     /// # Errors
     /// The error of closing the log.
@@ -176,7 +176,7 @@ impl LocalLog {
         }
     }
 
-    /// Runs work that may wait for the device on one of the runtime's blocking threads.
+    /// Runs work that may wait for the disk on one of the runtime's blocking threads.
     async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,

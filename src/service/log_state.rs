@@ -1,7 +1,7 @@
 //! The next offset of a log, and whether it accepts appends, for callers that must not wait for its disk.
 //!
-//! Asking the log itself why it refuses appends waits for the write or sync that is under way. So every part that may
-//! have changed the answer publishes it here.
+//! Asking the log itself why it rejects appends waits for the write or sync in flight. So every part that may have
+//! changed the state publishes it here.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -16,15 +16,15 @@ pub(super) struct LogState {
     pub(super) next: Offset,
     /// How full the disk was when it was last measured.
     pub(super) disk: Option<DiskUse>,
-    /// Why the log itself refuses appends, if it does.
+    /// Why the log itself rejects appends, if it does.
     refusal: Option<ServiceError>,
-    /// Why appends are refused before they reach the log, if they are: the disk is nearly full.
+    /// Why appends are rejected before they reach the log, if they are: the disk is nearly full.
     hold: Option<ServiceError>,
     is_open: bool,
 }
 
 impl LogState {
-    /// Why appends are refused, if they are. A reason that only a person can remove goes first.
+    /// Why appends are rejected, if they are. A reason that needs an operator goes first.
     pub(super) fn refusal(&self) -> Option<ServiceError> {
         let closed = (!self.is_open).then_some(ServiceError::Closed);
         closed.or_else(|| self.refusal.clone()).or_else(|| self.hold.clone())
@@ -68,7 +68,7 @@ impl StatePublisher {
         self.state.borrow()
     }
 
-    /// Publishes the log's current state. Waits for the write or sync that is under way.
+    /// Publishes the log's current state. Waits for the write or sync in flight.
     pub(super) fn publish(&self) {
         let _publishing = self.publishing.lock().unwrap_or_else(PoisonError::into_inner);
         let next = self.log.next_offset();
@@ -88,7 +88,7 @@ impl StatePublisher {
         self.state.send_modify(|now| now.is_open = false);
     }
 
-    /// Why appends are refused before they reach the log, if they are.
+    /// Why appends are rejected before they reach the log, if they are.
     pub(super) fn hold(&self) -> Option<ServiceError> {
         self.now().hold.clone()
     }
@@ -103,13 +103,13 @@ impl StatePublisher {
         });
     }
 
-    /// Whether the log refuses appends because one met a full disk.
+    /// Whether the log rejects appends because one met a full disk.
     pub(super) fn is_disk_full(&self) -> bool {
         let now = self.now();
         now.is_open && matches!(now.refusal, Some(ServiceError::DiskFull(_)))
     }
 
-    /// Lets the log accept appends again after a full disk, if there is room now.
+    /// Lets the log accept appends again after a full disk, if there is free space now.
     pub(super) fn resume(&self) -> Result<(), LogError> {
         let resumed = self.log.resume();
         self.publish();

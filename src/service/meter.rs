@@ -117,8 +117,8 @@ impl Meter {
         }
     }
 
-    /// Shows the log's offsets and size in the metrics, until the log is dropped. `is_writable` must not wait for a
-    /// write that is under way.
+    /// Exports the log's offsets and size as metrics, until the log is dropped. `is_writable` must not wait for a write
+    /// in flight.
     pub(crate) fn watch(
         &self,
         log: &Arc<Log>,

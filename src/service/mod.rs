@@ -3,13 +3,13 @@
 //! [`CommitLog`] is the interface, which a replicated log can have, too. [`LocalLog`] is the log of this machine.
 //!
 //! Invariants
-//! - The answer to an append means that the batch has the durability that the answer names. An error before the
-//!   batch is handed to the storage thread means that nothing of it was appended.
-//! - The batches that wait to be appended are bounded, in bytes and in number. A caller that gets no room in time
-//!   gets [`ServiceError::Busy`].
+//! - An acknowledgement means that the batch has the durability that it names. An error before the batch reaches the
+//!   storage thread means that nothing of it was appended.
+//! - Backpressure: the queue of batches is bounded, in bytes and in number. A caller that gets no capacity in time gets
+//!   [`ServiceError::Busy`].
 //! - Callers that wait for a record are notified; nothing here polls.
-//! - After a failed write or sync, appends are refused until the log is opened again; while the disk is full or
-//!   nearly full, they are refused until there is room. Callers can wait for either change.
+//! - After a failed write or sync, appends are rejected until the log is reopened; while the disk is full or nearly
+//!   full, they are rejected until there is free space. Callers can wait for either change.
 //! - No async worker waits for a disk: writes have a thread of their own, and reads run on the runtime's blocking
 //!   threads.
 

@@ -1,4 +1,4 @@
-//! An append that is under way: the caller's end, and the end of the log that answers it.
+//! An append in flight: the caller's end, and the end through which the log sends the result.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -9,12 +9,11 @@ use tokio::sync::oneshot;
 use super::ServiceError;
 use crate::log::Appended;
 
-/// A future that resolves to the outcome of a submitted batch. Dropping it doesn't undo the append.
+/// A future that resolves to the outcome of a submitted batch. Dropping it doesn't cancel the append.
 #[derive(Debug)]
 pub struct PendingAppend(oneshot::Receiver<Result<Appended, ServiceError>>);
 
-/// The end that answers a [`PendingAppend`]. If it is dropped without an answer, the caller gets
-/// [`ServiceError::AnswerLost`].
+/// Sends the result of a [`PendingAppend`]. If it is dropped without one, the caller gets [`ServiceError::AnswerLost`].
 #[derive(Debug)]
 pub struct AppendAnswer(oneshot::Sender<Result<Appended, ServiceError>>);
 

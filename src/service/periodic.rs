@@ -17,7 +17,7 @@ impl PeriodicThread {
     /// Does the work at once, and again after each `pause`.
     ///
     /// # Errors
-    /// The system can't start a thread.
+    /// A thread can't be spawned.
     pub(crate) fn start(
         name: &str,
         pause: Duration,

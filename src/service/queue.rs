@@ -1,6 +1,6 @@
 //! The queue of batches that wait to be appended: bounded in bytes by a semaphore, and in number by its channel.
 //!
-//! A batch takes its room before it enters the queue, and keeps it until it is answered. So a caller that gets
+//! A batch reserves its capacity before it enters the queue, and keeps it until it has a result. So a caller that gets
 //! [`ServiceError::Busy`] knows that nothing of its batch was appended.
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,18 +13,18 @@ use super::append_span::AppendSpan;
 use super::record::BatchSize;
 use super::{AppendAnswer, Batch, PendingAppend, ServiceError};
 
-/// A batch in the queue, and the answer that its caller waits for.
+/// A batch in the queue, and the channel for its result.
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(crate) batch: Batch,
     pub(crate) size: BatchSize,
     pub(crate) answer: AppendAnswer,
-    /// When the caller handed over the batch, if appends are measured.
+    /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
-    /// When the caller has waited for long enough, if the queue has a limit for that.
+    /// When the append times out, if the queue has an append timeout.
     pub(crate) deadline: Option<Instant>,
     pub(crate) span: AppendSpan,
-    /// The room that the batch takes in the queue. Dropping the job frees it.
+    /// The batch's share of the queue's capacity. Dropping the job releases it.
     _permit: OwnedSemaphorePermit,
 }
 
@@ -33,13 +33,13 @@ pub(crate) struct Job {
 pub(crate) struct QueueLimits {
     pub(crate) max_waiting_bytes: u32,
     pub(crate) max_waiting_batches: usize,
-    /// How long a caller waits for room before it gets [`ServiceError::Busy`].
+    /// How long a caller waits for capacity before it gets [`ServiceError::Busy`].
     pub(crate) enqueue_timeout: Duration,
-    /// How long a caller waits before its batch is worth giving up. The queue itself gives none up.
+    /// Sets [`Job::deadline`]. The consumer enforces that, not the queue.
     pub(crate) append_timeout: Option<Duration>,
 }
 
-/// The room for one batch: a slot of the channel, and bytes of the semaphore.
+/// The capacity for one batch: a slot of the channel, and bytes of the semaphore.
 type Permits = (mpsc::OwnedPermit<Job>, OwnedSemaphorePermit);
 
 /// The callers' end of the queue.
@@ -59,7 +59,7 @@ impl Queue {
         (Queue { jobs: Mutex::new(Some(jobs)), capacity, limits }, waiting)
     }
 
-    /// Enqueues a batch as soon as there is room.
+    /// Enqueues a batch as soon as there is capacity.
     pub(crate) async fn push(
         &self,
         batch: Batch,
@@ -67,7 +67,7 @@ impl Queue {
     ) -> Result<PendingAppend, ServiceError> {
         let span = AppendSpan::begin();
         let deadline = self.limits.append_timeout.map(|wait| Instant::now() + wait);
-        // The storage thread goes on until the last sender is dropped, so a job sent through this one is written.
+        // The storage thread runs until the last sender is dropped, so a job sent through this one is written.
         let jobs = self.jobs.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let jobs = jobs.ok_or(ServiceError::Closed)?;
         let size = batch.size();
@@ -84,20 +84,20 @@ impl Queue {
         Ok(pending)
     }
 
-    /// Refuses further batches, including those that wait for room. Batches in the queue stay.
+    /// Rejects further batches, including those that wait for capacity. Batches in the queue stay.
     pub(crate) fn close(&self) {
         self.capacity.close();
         self.jobs.lock().unwrap_or_else(PoisonError::into_inner).take();
     }
 
-    /// The bytes of room that a batch takes. One larger than the whole queue takes all of it, since it would wait
+    /// The bytes of capacity that a batch takes. One larger than the whole queue takes all of it, since it would wait
     /// forever for more.
     fn permits_for(&self, size: &BatchSize) -> u32 {
         let bytes = u32::try_from(size.memory_bytes).unwrap_or(u32::MAX);
         bytes.min(self.limits.max_waiting_bytes)
     }
 
-    /// Takes room without waiting. Mostly there is some, and then no timer has to be set.
+    /// Reserves capacity without waiting. Usually there is some, and then no timer has to be set.
     fn try_reserve(&self, jobs: &mpsc::Sender<Job>, bytes: u32) -> Option<Permits> {
         let permit = Arc::clone(&self.capacity).try_acquire_many_owned(bytes).ok()?;
         let slot = jobs.clone().try_reserve_owned().ok()?;
@@ -141,10 +141,10 @@ mod tests {
     async fn a_queue_at_its_byte_limit_is_busy_until_a_job_is_done() {
         let (queue, mut waiting) = Queue::new(limits());
         queue.push(batch(900), None).await.expect("fits");
-        let error = queue.push(batch(900), None).await.expect_err("no room");
+        let error = queue.push(batch(900), None).await.expect_err("no capacity");
         assert!(matches!(error, ServiceError::Busy { waiting_bytes: 964 }), "{error:?}");
         drop(waiting.recv().await.expect("a job"));
-        queue.push(batch(900), None).await.expect("room again");
+        queue.push(batch(900), None).await.expect("capacity again");
     }
 
     #[tokio::test]

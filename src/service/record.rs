@@ -69,7 +69,7 @@ pub struct Record {
     pub headers: Vec<Header>,
     /// The time of the record in Unix microseconds. Records that the Go original wrote have none.
     pub timestamp_us: Option<u64>,
-    /// The Raft term in which the record was appended; 0 in a stand-alone log.
+    /// The Raft term in which the record was appended; 0 in a standalone log.
     pub term: u64,
     /// The type of the record; 0 is data.
     pub record_type: u32,

@@ -4,7 +4,7 @@
 //! - By size: the newest segments stay that together fit into the limit.
 //! - Only whole segments are removed, the oldest first, and never the active one, however old or large it is.
 //!
-//! Nowhere else does the time of day decide whether records are kept. So [`clock`] checks whether it is plausible.
+//! Nowhere else does the wall clock decide whether records are kept. So [`clock`] checks whether it is plausible.
 
 mod clock;
 pub(super) mod enforcer;
@@ -16,7 +16,7 @@ use crate::log::Offset;
 /// How much of a log is kept. Without a limit, records are kept forever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Retention {
-    /// The age from which on records may be removed.
+    /// The age at which records may be removed.
     pub max_age: Option<Duration>,
     /// The most bytes that the segments may take together.
     pub max_bytes: Option<u64>,
@@ -52,7 +52,7 @@ impl Retention {
     }
 
     /// Returns the offset before which to truncate the log; `None` if nothing is to be removed. `segments` are in
-    /// order, and the last one is active. Without a time of day, no segment is too old.
+    /// order, and the last one is active. Without a wall-clock time, no segment is too old.
     fn cut(&self, segments: &[SegmentFacts], now_us: Option<u64>) -> Option<Offset> {
         let (active, sealed) = segments.split_last()?;
         let too_old = self.max_age.zip(now_us).and_then(|(age, now_us)| {

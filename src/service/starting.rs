@@ -29,7 +29,7 @@ pub struct ProgressNote(Arc<RwLock<Progress>>);
 #[derive(Clone, Debug, Default)]
 struct Progress {
     recovery: RecoveryProgress,
-    /// Why the server still waits for its cluster, if it does.
+    /// Why the node still waits for its cluster, if it does.
     wait: Option<String>,
 }
 
@@ -45,12 +45,12 @@ impl ProgressNote {
         self.0.read().unwrap_or_else(PoisonError::into_inner).recovery
     }
 
-    /// Notes why the server still waits for its cluster, as a clause.
+    /// Notes why the node still waits for its cluster, as a clause.
     pub(crate) fn wait(&self, reason: String) {
         self.0.write().unwrap_or_else(PoisonError::into_inner).wait = Some(reason);
     }
 
-    /// Returns why the server still waits for its cluster, if it does.
+    /// Returns why the node still waits for its cluster, if it does.
     #[must_use]
     pub fn reason_to_wait(&self) -> Option<String> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).wait.clone()
@@ -72,7 +72,7 @@ impl<L: CommitLog> StartingLog<L> {
         }
     }
 
-    /// Says whether others hold the log, too.
+    /// Sets whether the log is replicated.
     #[must_use]
     pub fn replicated(self, is_replicated: bool) -> StartingLog<L> {
         StartingLog { is_replicated, ..self }
@@ -240,14 +240,14 @@ mod tests {
             log.starting(),
             Some(log.refused().await),
         ];
-        for refusal in refusals.map(|refusal| refusal.expect("a refusal")) {
+        for refusal in refusals.map(|refusal| refusal.expect("an error")) {
             assert_eq!(refusal.code(), "starting");
             assert!(refusal.to_string().contains("segment 2 of 3, 10 of 40 bytes"), "{refusal}");
         }
-        note.wait("b doesn't answer".to_owned());
-        let refusal = log.unready().expect("a refusal");
+        note.wait("b doesn't respond".to_owned());
+        let refusal = log.unready().expect("an error");
         assert_eq!(refusal.code(), "starting");
-        assert_eq!(refusal.to_string(), "this node waits for its cluster: b doesn't answer");
+        assert_eq!(refusal.to_string(), "this node waits for its cluster: b doesn't respond");
     }
 
     #[tokio::test]

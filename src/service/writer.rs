@@ -1,7 +1,7 @@
-//! The storage thread: appends all batches that wait as one group, so that one sync serves many requests.
+//! The storage thread, which does the server's group commit: it appends all waiting batches as one group, so that one
+//! sync serves many requests.
 //!
-//! This is how a server shares syncs. Programs that embed the log and append from many threads have the log's own
-//! group commit for that.
+//! Programs that embed the log and append from many threads use the log's own group commit instead.
 //!
 //! A group doesn't wait for more batches, neither for some time nor until all ready tasks have run: measurements showed
 //! that this gains nothing. `SCHED_BATCH` for this thread gains a few percent, but a busy neighbour on the machine then
@@ -9,7 +9,7 @@
 //!
 //! Invariants
 //! - Batches are appended in the order in which the queue accepted them.
-//! - Each caller gets an answer, unless the process ends. A panic of this thread ends it: the log's state in memory
+//! - Each caller gets a result, unless the process ends. A panic of this thread aborts it: the log's state in memory
 //!   can't be trusted then, and callers must not hang.
 
 use std::io;
@@ -53,8 +53,8 @@ impl Drop for AbortOnPanic {
 
 /// Appends the waiting batches, group by group, until every sender of the queue is dropped.
 ///
-/// `write` appends the batches of one group and returns one answer for each, in order. `publish` is called after
-/// each group.
+/// `write` appends the batches of one group and returns one result for each, in order. `publish` is called after each
+/// group.
 pub(super) fn run(
     mut waiting: mpsc::Receiver<Job>,
     max_group_bytes: u64,
@@ -67,7 +67,7 @@ pub(super) fn run(
         let commit = AppendSpan::commit(group.iter_mut().map(|job| &mut job.span));
         let results = commit.in_scope(|| write_group(&group, &mut write));
         drop(commit);
-        assert_eq!(results.len(), group.len(), "a group gets one answer for each batch");
+        assert_eq!(results.len(), group.len(), "a group gets one result for each batch");
         tracing::debug!(batches = group.len(), "appended a group");
         let results =
             group.into_iter().zip(results.into_iter().map(|a| a.map_err(ServiceError::from)));
@@ -79,8 +79,8 @@ pub(super) fn run(
 /// The jobs of a group, each with its outcome.
 type Results = Vec<(Job, Result<Appended, ServiceError>)>;
 
-/// Answers the callers of a group. Where there is a runtime, one of its tasks does that: waking a caller from the
-/// storage thread takes a system call, and many of them would hold up the next group.
+/// Delivers the results of a group to its callers. Where there is a runtime, one of its tasks does that: waking a
+/// caller from the storage thread takes a system call, and many of them would delay the next group.
 #[derive(Debug, Default)]
 pub(super) struct Acknowledger {
     task: Option<mpsc::UnboundedSender<Results>>,
@@ -88,10 +88,10 @@ pub(super) struct Acknowledger {
 }
 
 impl Acknowledger {
-    /// Starts a task on the current runtime. Outside of any, the storage thread will answer by itself.
+    /// Starts a task on the current runtime. Without one, the storage thread delivers the results itself.
     pub(super) fn start(meter: Meter) -> Acknowledger {
         let Ok(runtime) = Handle::try_current() else { return Acknowledger { task: None, meter } };
-        // The channel is bounded by the queue: the jobs in it still hold their room there.
+        // The channel is bounded by the queue: the jobs in it still hold their capacity there.
         let (sender, mut results) = mpsc::unbounded_channel();
         let task_meter = meter.clone();
         runtime.spawn(async move {

@@ -68,7 +68,7 @@ impl<U: MessageLimits + Message + Default> Decoder for BoundedDecoder<U> {
 
 /// The limits of a type of message, which are checked before it is decoded.
 pub(crate) trait MessageLimits {
-    /// Refuses a message that would take much more memory than its bytes. By default there is no limit.
+    /// Rejects a message that would take much more memory than its bytes. By default there is no limit.
     fn check(_message: &[u8]) -> Result<(), Status> {
         Ok(())
     }

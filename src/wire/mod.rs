@@ -1,5 +1,5 @@
-//! The parts of gRPC that server, client and cluster share: messages, statuses, writes that are sent together,
-//! short frames that are merged, and deadlines for who connects.
+//! The parts of gRPC that server, client and cluster share: messages, statuses, batched writes, coalesced frames, and
+//! read deadlines.
 //!
 //! Invariant: nothing here makes a connection.
 

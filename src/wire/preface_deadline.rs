@@ -1,4 +1,4 @@
-//! Cuts off a client of HTTP/2 that connects and doesn't begin: hyper waits for ever for the fixed bytes at the start.
+//! Times out an HTTP/2 client that doesn't send its connection preface: hyper would wait for it forever.
 
 use std::pin::Pin;
 use std::time::Duration;

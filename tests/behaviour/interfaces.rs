@@ -1,4 +1,4 @@
-//! The doors: each offers the calls that the rules need, through one interface.
+//! The interfaces: each offers the calls that the rules need.
 
 use std::any::Any;
 use std::net::SocketAddr;
@@ -181,7 +181,7 @@ impl Http {
         let (mut sender, connection) =
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.expect("HTTP");
         tokio::spawn(connection);
-        let (head, body) = sender.send_request(request).await.expect("an answer").into_parts();
+        let (head, body) = sender.send_request(request).await.expect("a response").into_parts();
         let body = body.collect().await.expect("a body").to_bytes();
         if head.status.is_success() {
             return Ok(body);
@@ -245,7 +245,7 @@ impl Interface for Http {
     }
 
     async fn bounds(&self) -> (u64, u64) {
-        let log = json_of(&self.get("/v1/log", "application/json").await.expect("answered"));
+        let log = json_of(&self.get("/v1/log", "application/json").await.expect("a response"));
         let offset = |name: &str| log[name].as_u64().expect("an offset");
         (offset("lowest_offset"), offset("next_offset"))
     }
@@ -312,7 +312,7 @@ impl Interface for Grpc {
     }
 
     async fn bounds(&self) -> (u64, u64) {
-        let log = self.client.info(&[]).await.expect("answered");
+        let log = self.client.info(&[]).await.expect("a response");
         (log.lowest.0, log.next.0)
     }
 

@@ -2,8 +2,8 @@
 //! follower of a cluster. An interface that behaves differently fails by name.
 //!
 //! - `rules`: what holds for each of them
-//! - `doors`: the three interfaces, as the rules use them
-//! - `nodes`: the servers of a cluster, as tests/cluster starts them
+//! - `interfaces`: the three interfaces, as the rules use them
+//! - `nodes`: the nodes of a cluster, as tests/cluster starts them
 
 mod interfaces;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
@@ -13,7 +13,7 @@ mod rules;
 
 use interfaces::{Grpc, Http, Interface, Library, Role};
 
-/// Makes a test of each rule for each door.
+/// Makes a test of each rule for each interface.
 macro_rules! through_each_interface {
     ($($rule:ident),* $(,)?) => {
         mod library {

@@ -1,4 +1,4 @@
-//! The rules. Refusals are compared by their stable codes, which are the same for all doors.
+//! The rules. Rejections are compared by their stable codes, which are the same for all interfaces.
 
 use crate::Interface;
 use crate::interfaces::MAX_RECORD_BYTES;

@@ -1,4 +1,4 @@
-//! The tables of errors in docs/http.md and docs/grpc.md list what a server answers, no more and no less.
+//! The tables of errors in docs/http.md and docs/grpc.md list what a server returns, no more and no less.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -19,7 +19,7 @@ use crate::failures;
 use crate::page::Page;
 use crate::rejecting_log::RejectingLog;
 
-/// A server whose log refuses every call with one error.
+/// A server whose log rejects every call with one error.
 struct Server {
     http: SocketAddr,
     grpc: SocketAddr,
@@ -39,25 +39,25 @@ impl Server {
         Server { http: http_address, grpc: grpc_address, _trigger: trigger }
     }
 
-    /// Appends over HTTP, and returns the code and the status of the refusal.
+    /// Appends over HTTP, and returns the code and the status of the rejection.
     async fn http_error(&self) -> (String, u16) {
         let mut stream = TcpStream::connect(self.http).await.expect("connected");
         let request = "POST /v1/records HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
                        Content-Length: 1\r\n\r\nx";
         stream.write_all(request.as_bytes()).await.expect("sent");
         let mut response = String::new();
-        stream.read_to_string(&mut response).await.expect("an answer");
+        stream.read_to_string(&mut response).await.expect("a response");
         let (_, body) = response.split_once("\r\n\r\n").expect("a header and a body");
         let problem: serde_json::Value = serde_json::from_str(body).expect("a problem document");
         let status = problem["status"].as_u64().and_then(|status| u16::try_from(status).ok());
         (problem["code"].as_str().expect("a code").to_owned(), status.expect("a status"))
     }
 
-    /// Appends over gRPC, and returns the reason, the code and the names of the numbers of the refusal.
+    /// Appends over gRPC, and returns the reason, the code and the names of the numbers of the rejection.
     async fn grpc_error(&self) -> (String, GrpcRow) {
         let client = LogClient::connect(format!("http://{}", self.grpc)).await;
         let request = ProduceRequest { record: Some(Record::default()), ..Default::default() };
-        let status = client.expect("a client").produce(request).await.expect_err("refused");
+        let status = client.expect("a client").produce(request).await.expect_err("rejected");
         let info = status.get_details_error_info().expect("details");
         let numbers = info.metadata.into_keys().filter(|name| name != "hint").collect();
         (info.reason, GrpcRow { code: screaming(&format!("{:?}", status.code())), numbers })

@@ -1,6 +1,6 @@
-//! The limits of a server in docs/reliability.md are exact: each figure is taken from the page and passes, and one more
-//! doesn't. The memory for responses can't be seen from outside, so src/server/limits/response_budget.rs
-//! tests that limit.
+//! The limits of a server in docs/reliability.md are exact: each value is taken from the page and passes, and one more
+//! doesn't. The memory for responses can't be seen from outside, so src/server/limits/response_budget.rs tests that
+//! limit.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -29,7 +29,7 @@ use crate::nodes::{Nodes, PATIENCE};
 use crate::page::Page;
 use crate::recording_log::{Asked, RecordingLog};
 
-/// The figures in the row of a limit that starts with these words, with KiB and MiB as bytes.
+/// The numbers in the row of a limit that starts with these words, with KiB and MiB as bytes.
 fn limits_of(what: &str) -> Vec<usize> {
     let page = Page::read("docs/reliability.md");
     let (_, row) = page.text.split_once(&format!("\n| {what}")).expect(what);
@@ -119,7 +119,7 @@ const RAW: &str = "Content-Type: text/plain";
 const LINES: &str = "Content-Type: application/x-ndjson";
 const DOCUMENT: &str = "Content-Type: application/json";
 
-/// How much to add to a figure, and the outcome of an append over HTTP and gRPC.
+/// How much to add to a limit, and the outcome of an append over HTTP and gRPC.
 const AT_AND_OVER: [(usize, &str, Code); 2] =
     [(0, "201", Code::Ok), (1, "413", Code::InvalidArgument)];
 
@@ -185,7 +185,7 @@ async fn of_the_headers_of_all_records() {
 #[tokio::test]
 async fn of_a_body() {
     let (_dir, server) = Server::start().await;
-    let [most, around] = limits_of("body of a request")[..] else { panic!("two figures") };
+    let [most, around] = limits_of("body of a request")[..] else { panic!("two limits") };
     for (more, status, _) in AT_AND_OVER {
         assert_eq!(server.post("?split=lines", RAW, &lines(most + more)).await, status);
     }
@@ -196,7 +196,7 @@ async fn of_a_body() {
 #[tokio::test]
 async fn of_the_header_of_a_request() {
     let (_dir, server) = Server::start().await;
-    let [n_bytes, n_fields] = limits_of("header of a request")[..] else { panic!("two figures") };
+    let [n_bytes, n_fields] = limits_of("header of a request")[..] else { panic!("two limits") };
     let head = |fields: &str| format!("GET /livez HTTP/1.1\r\nHost: localhost\r\n{fields}\r\n");
     for (more, status) in [(0, "200"), (1, "431")] {
         let padding = "x".repeat(n_bytes + more - head("a: \r\n").len());
@@ -269,7 +269,7 @@ async fn of_a_message() {
 async fn of_a_batch_in_a_cluster() {
     let nodes = Nodes::found(&["a", "b"]).await;
     let follower = nodes.log(1 - nodes.leader().await);
-    let [most, per_record] = limits_of("a batch in a cluster")[..] else { panic!("two figures") };
+    let [most, per_record] = limits_of("a batch in a cluster")[..] else { panic!("two limits") };
     for (more, expected) in [(1, Err("batch_too_large")), (0, Ok(Offset(15)))] {
         let mut records = vec![NewRecord::new(vec![7; most / 16 - per_record]); 16];
         records[0] = NewRecord::new(vec![7; most / 16 - per_record + more]);

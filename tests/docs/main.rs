@@ -1,7 +1,7 @@
 //! The documentation is true: what it names exists, and what exists is listed.
 //!
 //! - `errors`: the tables of errors of both interfaces
-//! - `limits`: the figures of docs/reliability.md, tried on a server
+//! - `limits`: the limits of docs/reliability.md, tried on a server
 //! - here: subcommands, pages, flags, links, source files, the README's example, the length of lines
 //!
 //! `page` reads the documentation. `failures` and `rejecting_log` provoke every error. `recording_log` and

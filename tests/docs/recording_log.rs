@@ -9,7 +9,7 @@ use tokio::sync::mpsc::UnboundedSender;
 
 /// What a server asks of its log.
 pub(crate) enum Asked {
-    /// The test has to answer it.
+    /// The test has to respond to it.
     Append(Batch, AppendAnswer),
     /// It has failed.
     Scan(ScanLimits),

@@ -1,4 +1,4 @@
-//! A log that refuses every call with one error.
+//! A log that rejects every call with one error.
 
 use proglog::log::DEFAULT_MAX_RECORD_BYTES;
 use proglog::service::{
@@ -6,7 +6,7 @@ use proglog::service::{
     ScanLimits, ServiceError,
 };
 
-/// The error that answers every call.
+/// The error of every call.
 pub(crate) struct RejectingLog(pub(crate) ServiceError);
 
 impl CommitLog for RejectingLog {

@@ -52,7 +52,7 @@ fn flood(serving: &Serving, mut next: impl FnMut(u32) -> Vec<u8>) {
     stream.set_write_timeout(Some(Duration::from_secs(30))).expect("a time-out");
     stream.write_all(&[PREFACE, &frame(SETTINGS, 0, 0, &[])].concat()).expect("sent");
     let mut reading = stream.try_clone().expect("a handle");
-    // Reads the answers. Otherwise the server would close the connection because they aren't taken.
+    // Reads the responses. Otherwise the server would close the connection because they aren't read.
     let drained = std::thread::spawn(move || {
         let mut response = [0; 16 << 10];
         while matches!(reading.read(&mut response), Ok(1..)) {}

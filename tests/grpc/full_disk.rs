@@ -51,11 +51,11 @@ async fn a_nearly_full_disk_is_told_and_passes() {
         assert_eq!(numbers.get("low_percent").map(String::as_str), Some("90"));
         let retry = error.get_details_retry_info().expect("a time").retry_delay;
         assert_eq!(retry, Some(Duration::from_secs(5)));
-        let read = client.consume(v1::ConsumeRequest { offset: 0 }).await.expect("reads go on");
+        let read = client.consume(v1::ConsumeRequest { offset: 0 }).await.expect("reads continue");
         assert_eq!(read.into_inner().record.expect("a record").value, "kept");
         used.store(89, Ordering::SeqCst);
         assert_eq!(status().await, ServingStatus::Serving);
-        client.produce(produce("goes on")).await.expect("appended");
+        client.produce(produce("resumed")).await.expect("appended");
     }
     server.stop().await;
 }
@@ -75,7 +75,7 @@ async fn a_stream_whose_records_are_removed_is_told_the_range_and_gets_none_cut(
     }
     let stream = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await;
     let mut stream = stream.expect("a stream").into_inner();
-    let mut take = async || within_patience(stream.next()).await.expect("it goes on");
+    let mut take = async || within_patience(stream.next()).await.expect("it continues");
     let first = take().await.expect("a record").record.expect("a record");
     assert_eq!((first.offset, first.value.len()), (0, value.len()));
     let lowest = server.log.truncate_before(Offset(N_RECORDS - 5)).await.expect("truncated");

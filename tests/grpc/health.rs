@@ -60,7 +60,7 @@ async fn reflection_names_the_services() {
     };
     let responses = reflection.server_reflection_info(stream::iter([request])).await;
     let response =
-        responses.expect("answered").into_inner().next().await.expect("one").expect("one");
+        responses.expect("a response").into_inner().next().await.expect("one").expect("one");
     let Some(MessageResponse::ListServicesResponse(list)) = response.message_response else {
         panic!("a list: {response:?}")
     };
@@ -79,7 +79,7 @@ async fn reflection_describes_the_details_of_errors_and_what_they_import() {
         let request =
             ServerReflectionRequest { host: String::new(), message_request: Some(symbol) };
         let responses = reflection.server_reflection_info(stream::iter([request])).await;
-        let response = responses.expect("answered").into_inner().next().await.expect("one");
+        let response = responses.expect("a response").into_inner().next().await.expect("one");
         let response = response.expect(name).message_response;
         assert!(matches!(response, Some(MessageResponse::FileDescriptorResponse(_))), "{name}");
     }

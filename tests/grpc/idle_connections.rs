@@ -1,4 +1,4 @@
-//! Connections without a call are closed to make room for others. Those with an open call stay.
+//! Connections without a call are closed to free their slots for others. Those with an open call stay.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ async fn an_open_call_keeps_its_connection() {
     // Each new connection waits until the one before it has been idle for too long.
     for offset in 0..3 {
         assert_eq!(append(&mut server.client().await).await, offset);
-        let record = within_patience(followed.next()).await.expect("it goes on");
+        let record = within_patience(followed.next()).await.expect("it continues");
         assert_eq!(record.expect("a record").record.expect("one").offset, offset);
     }
     server.stop().await;

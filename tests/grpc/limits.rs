@@ -36,7 +36,7 @@ async fn tailing_readers_leave_capacity_for_other_calls_of_their_channel() {
     let reading = within_patience(reader.consume_batch(v1::ConsumeBatchRequest::default()));
     assert_eq!(reading.await.expect("a stream").into_inner().count().await, 1);
     for reader in &mut readers {
-        within_patience(reader.next()).await.expect("it goes on").expect("a record");
+        within_patience(reader.next()).await.expect("it continues").expect("a record");
     }
     drop(readers);
     // The server notices the end of the streams a little later.
@@ -55,7 +55,7 @@ async fn status_after(server: &Server, method: &str, timeout: &str) -> String {
         .header("grpc-timeout", timeout)
         .body(Full::new(Bytes::from_static(b"\0\0\0\0\0")));
     let response = within_patience(requests.send_request(request.expect("a request"))).await;
-    let (head, body) = response.expect("an answer").into_parts();
+    let (head, body) = response.expect("a response").into_parts();
     let body = within_patience(body.collect()).await.expect("it ends in order");
     let status = head.headers.get("grpc-status").or_else(|| body.trailers()?.get("grpc-status"));
     status.expect("a status").to_str().expect("text").to_owned()

@@ -1,6 +1,6 @@
 //! The gRPC interface, called by clients that are generated from its messages.
 //!
-//! - `produce`: single appends and reads, and what is refused
+//! - `produce`: single appends and reads, and what is rejected
 //! - `streams`: streams of single records, both ways
 //! - `batches`: many records a message: bounds, ends, and damage
 //! - `tailing_readers`: a thousand of them, each of which sees every record once and in order

@@ -1,4 +1,4 @@
-//! Clients that break the rules are refused or disconnected, and cost nothing afterwards.
+//! Clients that break the rules are rejected or disconnected, and cost nothing afterwards.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -25,7 +25,7 @@ async fn raw_client(serving: &Serving) -> tonic::client::Grpc<Channel> {
     tonic::client::Grpc::new(endpoint.connect().await.expect("connected"))
 }
 
-/// Returns the status that refuses a call with `bytes` as its message.
+/// Returns the status that rejects a call with `bytes` as its message.
 async fn rejection(
     client: &mut tonic::client::Grpc<Channel>,
     path: &'static str,
@@ -147,14 +147,14 @@ async fn rough_handling(serving: &Serving) {
     for bytes in [&b""[..], &PREFACE[..10], PREFACE] {
         drop(raw_connection(serving, bytes, at_once));
     }
-    // Clients that don't speak HTTP/2, or stop speaking it: the server answers and closes.
+    // Clients that don't speak HTTP/2, or stop speaking it: the server responds and closes.
     for bytes in
         [&b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"[..], &[PREFACE, &[0xFF; 64]].concat()]
     {
         let mut stream = raw_connection(serving, bytes, |_| ());
         let _ = stream.read_to_end(&mut Vec::new());
     }
-    // A call that is dropped before it is answered, and a message that is too long.
+    // A call that is dropped before its response, and a message that is too long.
     let mut client = connect(serving).await;
     let stream = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await;
     drop(stream);
@@ -177,7 +177,7 @@ async fn status_of(serving: &Serving, content_type: Option<&str>) -> u16 {
     // The message is a record with a value of one byte.
     let body = Full::new(Bytes::from_static(b"\0\0\0\0\x05\x0a\x03\x0a\x01A"));
     let response = requests.send_request(request.body(body).expect("a request")).await;
-    response.expect("an answer").status().as_u16()
+    response.expect("a response").status().as_u16()
 }
 
 #[tokio::test]
@@ -194,7 +194,7 @@ async fn what_is_no_call_of_grpc_appends_nothing() {
         assert_eq!(status_of(&serving, Some(own)).await, 200, "{own}");
     }
     let mut client = connect(&serving).await;
-    let log = client.get_log(v1::GetLogRequest::default()).await.expect("answered").into_inner();
+    let log = client.get_log(v1::GetLogRequest::default()).await.expect("a response").into_inner();
     assert_eq!(log.next_offset, 3);
     tokio::task::spawn_blocking(move || serving.stop(Signal::TERM)).await.expect("it stops");
 }

@@ -1,4 +1,4 @@
-//! Single appends and reads, and what is refused.
+//! Single appends and reads, and what is rejected.
 
 use std::process::Command;
 
@@ -80,10 +80,10 @@ async fn rejections_have_a_code_a_reason_and_numbers() {
     let batch = v1::ProduceBatchRequest { records, expected_offset: None };
     let batch = client.produce_batch(batch).await.expect_err("one of them is");
     rejected(&batch, Code::InvalidArgument, "TIMESTAMP_AHEAD");
-    // Records of a stream before the refused one are appended.
+    // Records of a stream before the rejected one are appended.
     let requests = futures_util::stream::iter([produce("two"), request, produce("never")]);
     let mut responses = client.produce_stream(requests).await.expect("a stream").into_inner();
-    assert_eq!(responses.message().await.expect("appended").expect("an answer").offset, 1);
+    assert_eq!(responses.message().await.expect("appended").expect("a response").offset, 1);
     let third = responses.message().await.expect_err("the second one is");
     rejected(&third, Code::InvalidArgument, "TIMESTAMP_AHEAD");
 
@@ -118,7 +118,8 @@ async fn a_record_at_the_limit_is_taken_and_one_above_is_not() {
 async fn the_log_and_its_server_tell_of_themselves() {
     let server = Server::start().await;
     let mut client = server.client().await;
-    let empty = client.get_log(v1::GetLogRequest::default()).await.expect("answered").into_inner();
+    let empty =
+        client.get_log(v1::GetLogRequest::default()).await.expect("a response").into_inner();
     assert_eq!((empty.next_offset, empty.checksums()), (0, v1::Checksums::Unspecified));
     for timestamp_us in [1000, 2000, 3000] {
         let record = v1::Record { timestamp_us, ..record("x") };
@@ -126,7 +127,7 @@ async fn the_log_and_its_server_tell_of_themselves() {
         client.produce(request).await.expect("appended");
     }
     let request = v1::GetLogRequest { timestamps_us: vec![0, 1001, 3000, 3001] };
-    let log = client.get_log(request).await.expect("answered").into_inner();
+    let log = client.get_log(request).await.expect("a response").into_inner();
     assert_eq!(log.offsets_at, [0, 1, 2, 3]);
     assert_eq!((log.lowest_offset, log.next_offset, log.committed_offset), (0, 3, 3));
     assert_eq!((log.first_timestamp_us, log.last_timestamp_us), (Some(1000), Some(3000)));

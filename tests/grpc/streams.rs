@@ -54,7 +54,7 @@ async fn an_append_is_acknowledged_before_the_next_one_is_sent() {
     for offset in 0..3 {
         sender.send(produce("x")).await.expect("the stream is open");
         let response =
-            within_patience(responses.next()).await.expect("an answer").expect("appended");
+            within_patience(responses.next()).await.expect("a response").expect("appended");
         assert_eq!(response.offset, offset);
     }
     drop(sender);
@@ -108,7 +108,8 @@ async fn a_stream_waits_for_records_and_for_its_first_offset() {
         client.consume_stream(v1::ConsumeRequest { offset: 4 }).await.expect("a stream");
     let mut all = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await.expect("a stream");
     let next = async |stream: &mut tonic::Streaming<v1::ConsumeResponse>| {
-        let response = within_patience(stream.next()).await.expect("it goes on").expect("a record");
+        let response =
+            within_patience(stream.next()).await.expect("it continues").expect("a record");
         response.record.expect("a record").offset
     };
     assert_eq!((next(all.get_mut()).await, next(all.get_mut()).await), (0, 1));

@@ -76,7 +76,7 @@ impl Server {
     /// Returns the offset that the next append gets.
     pub(crate) async fn log_next(&self) -> u64 {
         let log = self.client().await.get_log(v1::GetLogRequest::default()).await;
-        log.expect("answered").into_inner().next_offset
+        log.expect("a response").into_inner().next_offset
     }
 
     pub(crate) fn ask_to_stop(&self) {
@@ -116,7 +116,7 @@ pub(crate) async fn fill(client: &mut Client, n_records: usize) {
     client.produce_batch(request).await.expect("appended");
 }
 
-/// Checks code and reason of a refusal, and returns its numbers.
+/// Checks code and reason of a rejection, and returns its numbers.
 pub(crate) fn rejected(
     status: &Status,
     code: Code,

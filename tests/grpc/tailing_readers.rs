@@ -1,5 +1,5 @@
-//! Many followers of one log: each sees every record once and in order, and costs a limited amount of memory. Followers
-//! that stop reading slow nobody down.
+//! Many tailing readers of one log: each sees every record once and in order, and costs a limited amount of memory.
+//! Readers that stop reading slow nobody down.
 //!
 //! `PROGLOG_FOLLOWERS` is their number, `PROGLOG_BIN` names another binary.
 
@@ -19,10 +19,10 @@ use tonic::transport::{Channel, Endpoint};
 use crate::serving::Serving;
 use crate::support::{Client, produce, within_patience};
 
-/// Followers on one connection.
+/// Readers on one connection.
 const N_PER_CONNECTION: usize = 100;
 
-/// Bytes that a follower may cost the server: a chunk that is being sent, what waits in its stream, and its share of a
+/// Bytes that a reader may cost the server: a chunk that is being sent, what waits in its stream, and its share of a
 /// connection.
 const MAX_BYTES_PER_READER: u64 = 160 << 10;
 
@@ -60,7 +60,7 @@ async fn follow_many(serving: &Serving, n: usize) -> Vec<Streaming<v1::ConsumeRe
 /// Reads the first `n_records` of a stream, and checks that none is missing.
 async fn take(mut stream: Streaming<v1::ConsumeResponse>, n_records: u64) {
     for offset in 0..n_records {
-        let message = stream.next().await.expect("it goes on").expect("a record");
+        let message = stream.next().await.expect("it continues").expect("a record");
         let record = message.record.expect("a record");
         assert_eq!((record.offset, &record.value[..4]), (offset, &offset.to_be_bytes()[4..]));
     }
@@ -102,9 +102,9 @@ async fn each_of_many_readers_sees_every_record_once_and_in_order() {
     tokio::time::timeout(Duration::from_secs(120), followed).await.expect("all are served in time");
     let grown = serving.resident_bytes().saturating_sub(before);
     let bound = MAX_BYTES_PER_READER * n_readers as u64 + (32 << 20);
-    assert!(grown < bound, "{grown} bytes for {n_readers} followers, at most {bound}");
+    assert!(grown < bound, "{grown} bytes for {n_readers} readers, at most {bound}");
     println!(
-        "{n_readers} followers, {N_RECORDS} records each, {} KiB a follower: 0 lost, 0 wrong",
+        "{n_readers} readers, {N_RECORDS} records each, {} KiB a reader: 0 lost, 0 wrong",
         grown / 1024 / n_readers as u64
     );
     assert_eq!(serving.stop(Signal::TERM).0, Some(0));
@@ -129,8 +129,8 @@ async fn stalled_readers_cost_a_buffer_and_slow_nobody() {
     within_patience(reading).await.expect("the reader sees all");
     let grown = serving.resident_bytes().saturating_sub(before);
     let bound = MAX_BYTES_PER_READER * N_STUCK as u64 + (32 << 20);
-    assert!(grown < bound, "{grown} bytes for {N_STUCK} stuck followers, at most {bound}");
-    // If the writer waited for the stuck followers, it would take far longer.
+    assert!(grown < bound, "{grown} bytes for {N_STUCK} stalled readers, at most {bound}");
+    // If the writer waited for the stalled readers, it would take far longer.
     let limit = 4 * alone + Duration::from_secs(2);
     assert!(with_stuck < limit, "{with_stuck:?} with them, {alone:?} alone");
     drop(stuck);

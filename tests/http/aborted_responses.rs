@@ -1,4 +1,4 @@
-//! Answers that can't be completed, over HTTP/1.0 and on connections that close. Only the end of the connection ends
+//! Responses that can't be completed, over HTTP/1.0 and on connections that close. Only the end of the connection ends
 //! them, so they end in a reset, and no client takes a part for the whole.
 
 use std::io::{self, ErrorKind, Read, Write};
@@ -29,16 +29,16 @@ fn ask(address: SocketAddr, path: &str, accept: &str, version: &str) -> TcpStrea
     stream
 }
 
-/// Asks for all records, and reads no more than the start of the answer.
+/// Asks for all records, and reads no more than the start of the response.
 fn ask_and_stop(address: SocketAddr, version: &str) -> TcpStream {
     let mut stream = ask(address, "/v1/records", NDJSON, version);
     let mut head = [0; 12];
-    stream.read_exact(&mut head).expect("an answer");
+    stream.read_exact(&mut head).expect("a response");
     assert_eq!(&head[9..], b"200");
     stream
 }
 
-/// Reads the rest of an answer, and returns it with the way it ended.
+/// Reads the rest of a response, and returns it with the way it ended.
 fn rest(mut stream: TcpStream) -> (Vec<u8>, io::Result<usize>) {
     let mut rest = Vec::new();
     let ended = stream.read_to_end(&mut rest);
@@ -69,7 +69,7 @@ fn damage_aborts_a_response_after_the_records_before_it() {
     for version in VERSIONS {
         for accept in [NDJSON, EVENTS] {
             let (seen, ended) = rest(ask(server.address, "/v1/records", accept, version));
-            let error = ended.expect_err("it breaks off");
+            let error = ended.expect_err("it is aborted");
             assert_eq!(error.kind(), ErrorKind::ConnectionReset, "{accept} {version}");
             let seen = String::from_utf8(seen).expect("text");
             assert!(seen.contains("\"one\"") && !seen.contains("three"), "{accept}: {seen}");
@@ -85,7 +85,7 @@ fn all_records_before_the_damage_come_however_many_there_are() {
     let server = Server::of_dir(dir.path());
     for version in VERSIONS {
         let (seen, ended) = rest(ask(server.address, "/v1/records", NDJSON, version));
-        assert_eq!(ended.expect_err("it breaks off").kind(), ErrorKind::ConnectionReset);
+        assert_eq!(ended.expect_err("it is aborted").kind(), ErrorKind::ConnectionReset);
         let n_lines = seen.split(|byte| *byte == b'\n').filter(|line| line.len() > VALUE_BYTES);
         assert_eq!(n_lines.count(), N_VALUES, "{version}");
     }
@@ -112,7 +112,7 @@ fn a_server_that_stops_breaks_off_events_that_were_to_end_by_themselves() {
         server.append_lines("{\"text\":\"one\"}");
         let mut events = ask(server.address, &format!("/v1/records?{query}"), EVENTS, VERSIONS[0]);
         let mut begun = [0; 12];
-        events.read_exact(&mut begun).expect("an answer");
+        events.read_exact(&mut begun).expect("a response");
         assert_eq!(&begun[9..], b"200");
         server.stop();
         assert_eq!(rest(events).1.is_err(), is_part, "{query}");
@@ -171,7 +171,7 @@ fn a_complete_response_ends_without_a_reset() {
     let path = "/v1/records?offset=end";
     let followers = VERSIONS.map(|version| {
         let mut follower = ask(server.address, path, EVENTS, version);
-        follower.read_exact(&mut [0; 12]).expect("an answer");
+        follower.read_exact(&mut [0; 12]).expect("a response");
         follower
     });
     server.stop();

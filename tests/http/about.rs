@@ -25,7 +25,7 @@ fn a_log_tells_what_it_holds_and_takes() {
     for (name, expected) in [
         ("lowest_offset", "0"),
         ("next_offset", "2"),
-        // Nothing was synced, so a power cut may still undo both.
+        // Nothing was synced, so a power loss may still lose both.
         ("committed_offset", "0"),
         ("first_time", "\"1970-01-01T00:00:00.000000Z\""),
         ("last_time", "\"1970-01-01T00:00:00.000001Z\""),

@@ -1,4 +1,4 @@
-//! A client that sends exactly the bytes that a test gives it, and returns every byte of an answer.
+//! A client that sends exactly the bytes that a test gives it, and returns every byte of a response.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -46,7 +46,7 @@ impl Client {
         self.try_response(method)
     }
 
-    /// Sends a request with headers, and reads the answer.
+    /// Sends a request with headers, and reads the response.
     pub(crate) fn send_with(
         &mut self,
         method: &str,
@@ -58,12 +58,12 @@ impl Client {
         self.response(method)
     }
 
-    /// Reads the answer to a request with this method.
+    /// Reads the response to a request with this method.
     pub(crate) fn response(&mut self, method: &str) -> Response {
-        self.try_response(method).expect("an answer")
+        self.try_response(method).expect("a response")
     }
 
-    /// Reads an answer like [`Client::response`], and returns the error if the server closes the connection before its
+    /// Reads a response like [`Client::response`], and returns the error if the server closes the connection before its
     /// end.
     pub(crate) fn try_response(&mut self, method: &str) -> io::Result<Response> {
         let mut response = self.try_head()?;
@@ -82,7 +82,7 @@ impl Client {
         Ok(response)
     }
 
-    /// Reads an answer up to its body.
+    /// Reads a response up to its body.
     pub(crate) fn try_head(&mut self) -> io::Result<Response> {
         let status_line = self.line()?;
         let status = status_line.split(' ').nth(1).and_then(|status| status.parse().ok());

@@ -1,4 +1,4 @@
-//! Compressed bodies: their content is appended within the same limits, or they are refused.
+//! Compressed bodies: their content is appended within the same limits, or they are rejected.
 
 use std::io::Write;
 use std::thread;

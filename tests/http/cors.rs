@@ -1,4 +1,4 @@
-//! Web pages of other servers that the configuration names: they may send requests and read the answers.
+//! Web pages of other servers that the configuration names: they may send requests and read the responses.
 
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;

@@ -47,7 +47,7 @@ fn get(server: &Server, query: &str, accept: &str) -> Response {
     server.send_with("GET", &format!("/v1/records{query}"), &[("Accept", accept)], "")
 }
 
-/// Sends a request, and reads until the server breaks the answer off.
+/// Sends a request, and reads until the server aborts the response.
 fn until_cut_off(server: &Server, query: &str, accept: &str) -> String {
     let mut client: Client = server.connect();
     let headers = [("Accept", accept)];

@@ -8,7 +8,7 @@ use proglog::service::{
     PendingAppend, Record, ScanLimits, ServiceError,
 };
 
-/// A log that stores nothing. Its functions answer appends and reads.
+/// A log that stores nothing. Its functions handle appends and reads.
 pub(crate) struct Fake {
     pub(crate) append: Box<dyn Fn(AppendAnswer) + Send + Sync>,
     pub(crate) read: fn(Offset) -> Result<Record, ServiceError>,
@@ -16,7 +16,7 @@ pub(crate) struct Fake {
 }
 
 impl Fake {
-    /// Creates a log that gives each append this answer, and has nothing to read.
+    /// Creates a log that gives each append this response, and has nothing to read.
     pub(crate) fn responding(response: Result<Appended, ServiceError>) -> Fake {
         Fake {
             append: Box::new(move |waiting| waiting.give(response.clone())),
@@ -25,7 +25,7 @@ impl Fake {
         }
     }
 
-    /// Creates a log that answers appends once its gate is open.
+    /// Creates a log that acknowledges appends once its gate is open.
     pub(crate) fn gated() -> (Fake, Gate) {
         let gate = Gate::default();
         let append = {

@@ -25,7 +25,7 @@ fn follow(server: &Server, query: &str, headers: &[(&str, &str)]) -> Client {
     let mut client = server.connect();
     let headers = [&[("Accept", EVENTS)], headers].concat();
     client.write(request_with("GET", &format!("/v1/records{query}"), &headers, b""));
-    let head = client.try_head().expect("an answer");
+    let head = client.try_head().expect("a response");
     assert_eq!((head.status, head.header("content-type")), (200, Some(EVENTS)));
     client
 }
@@ -34,7 +34,7 @@ fn follow(server: &Server, query: &str, headers: &[(&str, &str)]) -> Client {
 fn events(client: &mut Client, n_events: usize) -> String {
     let mut seen = String::new();
     while seen.matches("\ndata: ").count() < n_events {
-        let chunk = client.try_chunk().expect("a chunk").expect("the stream goes on");
+        let chunk = client.try_chunk().expect("a chunk").expect("the stream continues");
         let chunk = String::from_utf8(chunk).expect("text");
         assert!(chunk.ends_with("\n\n"), "{chunk}");
         seen.push_str(if chunk.contains("data: ") { &chunk } else { "" });
@@ -214,7 +214,7 @@ fn a_client_without_an_event_yet_misses_none_either() {
     let (_dir, server) = started();
     for (value, id) in [("a", "id: -1\n\n"), ("b", "id: 0\n\n"), ("c", "id: 1\n\n")] {
         let mut client = follow(&server, "?offset=end", &[]);
-        assert_eq!(client.try_chunk().expect("a chunk").expect("it goes on"), id.as_bytes());
+        assert_eq!(client.try_chunk().expect("a chunk").expect("it continues"), id.as_bytes());
         drop(client);
         append(&server, value);
         let last = id.trim_start_matches("id: ").trim_end();
@@ -329,7 +329,7 @@ fn nothing_comes_before_a_start_that_no_record_has_reached() {
 fn a_stream_that_starts_in_the_future_gives_no_id_to_resume_from() {
     let (_dir, server) = started();
     let mut client = follow(&server, "?offset=@2100-01-01", &[]);
-    assert_eq!(client.try_chunk().expect("a chunk").expect("it goes on"), b":\n\n");
+    assert_eq!(client.try_chunk().expect("a chunk").expect("it continues"), b":\n\n");
     server.stop();
 }
 

@@ -1,4 +1,4 @@
-//! Web pages of other servers: a browser on this machine sends their requests, and all are refused.
+//! Web pages of other servers: a browser on this machine sends their requests, and all are rejected.
 
 use proglog::server::ServerConfig;
 

@@ -7,7 +7,7 @@ use proglog::service::{Offset, Record, ServiceError};
 
 use crate::support::{Fake, Server, defaults, produce_body};
 
-/// Creates a log that serves reads, and refuses appends for this reason.
+/// Creates a log that serves reads, and rejects appends for this reason.
 fn read_only(reason: ServiceError) -> Fake {
     let read = |offset| {
         Ok(Record {
@@ -69,7 +69,7 @@ fn a_log_that_rejects_appends_is_alive_but_not_ready() {
         assert_eq!(server.send("GET", "/livez", "").status, 200);
         server.send("GET", "/readyz", "").problem(503, code);
         server.send("POST", "/", produce_body("QQ==")).problem(status, code);
-        assert_eq!(server.consume(0).status, 200, "reads go on");
+        assert_eq!(server.consume(0).status, 200, "reads continue");
         server.stop();
     }
 }

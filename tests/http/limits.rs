@@ -22,7 +22,7 @@ fn server_with(config: ServerConfig) -> (tempfile::TempDir, Server) {
 fn a_header_that_never_ends_is_cut_off() {
     let (_dir, server) = server_with(ServerConfig { header_read_timeout: SOON, ..defaults() });
     let mut slow = server.connect();
-    // The limit also holds after an answer, when a connection without a request may wait for longer.
+    // The limit also holds after a response, when a connection without a request may wait for longer.
     assert_eq!(slow.send("GET", "/livez", "").status, 200);
     slow.write("GET / HTTP/1.1\r\nHost: loc");
     let sent = String::from_utf8(slow.until_closed()).expect("text");
@@ -50,7 +50,7 @@ fn a_connection_without_a_request_is_closed() {
     server.stop();
 }
 
-/// Sends a request that the server answers only when a record is appended.
+/// Sends a request that the server completes only when a record is appended.
 fn waiting_for_records(server: &Server) -> crate::support::Client {
     let mut client = server.connect();
     client.write(request("GET", "/v1/records?wait=5m", b""));
@@ -81,7 +81,7 @@ fn one_address_can_not_take_all_connections() {
     other.set_read_timeout(Some(PATIENCE)).expect("a time-out");
     other.write_all(b"GET /livez HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("sent");
     let mut response = String::new();
-    other.read_to_string(&mut response).expect("an answer");
+    other.read_to_string(&mut response).expect("a response");
     assert!(response.contains(" 200 "), "{response}");
     drop(kept.pop());
     assert_eq!(waiting[0].response("GET").status, 200);
@@ -100,7 +100,7 @@ fn a_queued_client_that_disconnects_appends_nothing() {
         assert!(follower.is_silent());
         let mut waiting: Vec<_> = (0..2).map(|_| server.connect()).collect();
         for client in &mut waiting {
-            client.write(request("POST", "/v1/records", b"given up"));
+            client.write(request("POST", "/v1/records", b"disconnected"));
             assert!(client.is_silent());
         }
         drop(waiting);
@@ -120,7 +120,7 @@ fn a_client_that_reads_slowly_keeps_nobody_else_from_making_way() {
     let mut waiting = server.connect();
     waiting.write(request("GET", "/livez", b""));
     assert!(waiting.is_silent());
-    // The answer announces that the connection will end, but this client delays that.
+    // The response announces that the connection will end, but this client delays that.
     slow.write(request("GET", "/v1/records/0", b""));
     assert_eq!(waiting.response("GET").status, 200);
     assert!(idle.until_closed().is_empty());
@@ -252,14 +252,14 @@ fn bodies_hold_no_more_memory_together_than_allowed() {
                 responded.send(response).expect("the test listens");
             });
         }
-        // The first body stays in memory while the log doesn't answer, so there is no room for the second.
-        let rejected = responses.recv().expect("an answer");
+        // The first body stays in memory while the log doesn't respond, so there is no memory for the second.
+        let rejected = responses.recv().expect("a response");
         rejected.problem(503, "busy");
         assert_eq!(rejected.header("retry-after"), Some("1"));
         gate.open();
-        assert_eq!(responses.recv().expect("an answer").status, 200);
+        assert_eq!(responses.recv().expect("a response").status, 200);
     });
-    assert_eq!(server.produce(&"AAAA".repeat(200)), 0, "the room is given back");
+    assert_eq!(server.produce(&"AAAA".repeat(200)), 0, "the memory is released");
     server.stop();
 }
 
@@ -278,7 +278,7 @@ fn records_of_version_1_share_the_memory_for_bodies() {
                 responded.send(server.send("POST", "/v1/records", body)).expect("the test listens");
             });
         }
-        let rejected = responses.recv().expect("an answer");
+        let rejected = responses.recv().expect("a response");
         rejected.problem(503, "busy");
         assert_eq!(rejected.header("retry-after"), Some("1"));
         // Small records and headers need more memory than the body that they came in.
@@ -289,7 +289,7 @@ fn records_of_version_1_share_the_memory_for_bodies() {
             server.send_with("POST", "/v1/records", &lines, &body).problem(503, "busy");
         }
         gate.open();
-        assert_eq!(responses.recv().expect("an answer").status, 201);
+        assert_eq!(responses.recv().expect("a response").status, 201);
     });
     let many = server.send_with("POST", "/v1/records", &lines, "{\"text\":\"\"}\n".repeat(50));
     assert_eq!(many.status, 201, "the memory is given back, and one request may take all of it");
@@ -300,7 +300,7 @@ fn records_of_version_1_share_the_memory_for_bodies() {
 fn a_header_over_the_limit_is_rejected() {
     let (_dir, server) = server_with(defaults());
     let mut client = server.connect();
-    // The server may answer and close before it has read everything.
+    // The server may respond and close before it has read everything.
     let _ = client.try_write("GET / HTTP/1.1\r\nHost: localhost\r\nX-Long: ");
     let _ = client.try_write("x".repeat(70_000));
     let responded = String::from_utf8(client.until_closed()).expect("text");

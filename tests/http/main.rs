@@ -7,19 +7,19 @@
 //! - `follow`: long polls and event streams, and how they end
 //! - `copies`: what one server returns, another accepts
 //! - `about`: `/v1/log`, what the log says of itself, truncating it, and the addresses of its server
-//! - `original` and `replay`: `/`, as the Go original answers it
+//! - `original` and `replay`: `/`, as the Go original serves it
 //!
-//! Requests and answers
+//! Requests and responses
 //! - `content_types` and `content_codings`: what a body is taken for, and how it was packed
 //! - `odd_paths`: doubled and trailing slashes
 //! - `log_shippers`: what Fluent Bit, Vector and the like send
-//! - `aborted_responses`: an answer that can't be finished is never taken for whole
+//! - `aborted_responses`: a response that can't be finished is never taken for whole
 //! - `browser`, `cors` and `foreign_pages`: people, pages that are allowed, and pages that aren't
 //! - `openapi` and `health`: `/openapi.json`, `/livez` and `/readyz`
 //!
 //! The server
 //! - `process`: the program, started and stopped as an operator does
-//! - `probes`: the port of `--health-addr`, which needs neither TLS nor a login
+//! - `probes`: the port of `--health-addr`, which needs neither TLS nor credentials
 //! - `startup`, `shutdown` and `notify`: recovery while it listens, a stop in order, and what systemd learns of both
 //! - `limits`: what a client may cost
 //! - `rejections`: what its log says of appends that it rejects, over gRPC, too

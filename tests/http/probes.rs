@@ -1,4 +1,5 @@
-//! The port of `--health-addr`: health and metrics alone, without TLS and login, from the start to the end of the server.
+//! The port of `--health-addr`: health and metrics alone, without TLS and authentication, from the start to the end of
+//! the server.
 
 use std::net::TcpStream;
 use std::process::Command;
@@ -135,7 +136,7 @@ fn probes_are_served_during_recovery_also_under_load() {
     let response = iter::repeat_with(|| Client::connect(port))
         .take_while(|_| started.elapsed() < PATIENCE)
         .find_map(|mut client| client.try_send("GET", "/livez", "").ok());
-    assert_eq!(response.expect("others are answered after it").status, 200);
+    assert_eq!(response.expect("others are served after it").status, 200);
     end.request();
     runtime.block_on(serving).expect("it ends well");
 }

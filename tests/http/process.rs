@@ -177,7 +177,7 @@ fn running_out_of_files_is_survived() {
     drop(last);
     let (code, said) = serving.stop(Signal::TERM);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("can't take connections"), "{said}");
+    assert!(said.contains("can't accept connections"), "{said}");
 }
 
 /// Runs `serve` with these options and a limit of the file size: 8 or 16 MiB, depending on the shell's unit.
@@ -194,7 +194,7 @@ fn serve_with_short_files(dir: &Path, options: &[&str]) -> Serving {
     Serving::start(command.args(options))
 }
 
-/// Appends until that fails. Returns the number of acknowledged records, and the last answer.
+/// Appends until that fails. Returns the number of acknowledged records, and the last response.
 fn append_until_rejected(serving: &Serving) -> (u64, Response) {
     let value = "AAAA".repeat(1 << 18);
     let mut n_appended = 0;
@@ -222,7 +222,7 @@ fn wait_until_readyz(serving: &Serving, says: fn(&Response) -> bool) {
     }
 }
 
-/// Fills the disk of a server, and makes room again.
+/// Fills the disk of a server, and frees space again.
 fn fill_and_free_disk(dir: &Path, options: &[&str]) {
     let serving = serve_with_short_files(dir, options);
     let n_appended = fill(&serving);
@@ -292,6 +292,10 @@ fn a_file_that_may_not_grow_is_a_full_disk() {
     serving.stop(Signal::TERM);
     let serving = Serving::start(&mut serve_command(dir.path()));
     let response = serving.produce("aGVsbG8=");
-    assert_eq!(response.text(), format!("{{\"offset\":{n_appended}}}\n"), "it goes on with room");
+    assert_eq!(
+        response.text(),
+        format!("{{\"offset\":{n_appended}}}\n"),
+        "it resumes with free space"
+    );
     serving.stop(Signal::TERM);
 }

@@ -9,7 +9,7 @@ use crate::support::Server;
 
 const RECORDED: &str = include_str!("../data/http/original.jsonl");
 
-/// Requests that the original accepted and proglog refuses: each would append something that nobody meant, or ignore a
+/// Requests that the original accepted and proglog rejects: each would append something that nobody meant, or ignore a
 /// part of the body.
 const REJECTED: [&str; 6] = [
     "POST null",
@@ -37,7 +37,7 @@ impl Exchange {
         self.body.chars().map(byte).collect()
     }
 
-    /// Returns the recorded answer, with an offset that is lower by the number of refused appends.
+    /// Returns the recorded response, with an offset that is lower by the number of rejected appends.
     fn response(&self, n_rejected: u64) -> Option<String> {
         let response = self.response.clone()?;
         let offset =

@@ -65,5 +65,5 @@ fn what_outlasts_the_grace_period_is_dropped() {
     let mut client = start_append(&server, &body);
     client.write(&body);
     server.stop();
-    assert!(client.until_closed().is_empty(), "no answer is made up");
+    assert!(client.until_closed().is_empty(), "no response is made up");
 }

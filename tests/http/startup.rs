@@ -79,7 +79,7 @@ fn an_event_stream_waits_for_the_log_and_then_continues() {
         let mut client = server.connect();
         let path = format!("/v1/records{query}");
         client.write(request_with("GET", &path, &[("Accept", EVENTS)], b""));
-        assert_eq!(client.try_head().expect("an answer").status, 200, "{query}");
+        assert_eq!(client.try_head().expect("a response").status, 200, "{query}");
         assert_eq!(client.try_chunk().expect("a chunk").as_deref(), Some(&b":\n\n"[..]), "{query}");
         client
     };
@@ -87,10 +87,10 @@ fn an_event_stream_waits_for_the_log_and_then_continues() {
     let opened = Log::open(dir.path(), config).expect("a log");
     let opened = LocalLog::start(opened, &LocalLogConfig::default()).expect("a storage thread");
     assert!(log.open(opened).is_ok(), "it is the first");
-    let place = all.try_chunk().expect("a chunk").expect("it goes on");
+    let place = all.try_chunk().expect("a chunk").expect("it continues");
     assert_eq!(place, b"id: -1\n\n", "where it stands");
     server.append_lines("{\"text\":\"first\"}");
-    let event = all.try_chunk().expect("a chunk").expect("it goes on");
+    let event = all.try_chunk().expect("a chunk").expect("it continues");
     assert!(String::from_utf8_lossy(&event).contains("first"));
     beyond.try_chunk().expect_err("there is no such offset, as the next attempt will show");
     server.stop();
@@ -106,9 +106,9 @@ fn an_event_stream_begins_without_a_leader_so_that_browsers_come_back() {
         let server = Server::over(log, defaults());
         let mut client = server.connect();
         client.write(request_with("GET", "/v1/records", &[("Accept", EVENTS)], b""));
-        assert_eq!(client.try_head().expect("an answer").status, 200, "{code}");
+        assert_eq!(client.try_head().expect("a response").status, 200, "{code}");
         client.try_chunk().expect("a chunk").expect("a comment");
-        client.try_chunk().expect_err("it breaks off");
+        client.try_chunk().expect_err("it is aborted");
         let listed = server.connect().send("GET", "/v1/records", "");
         listed.problem(503, code);
         server.stop();
@@ -121,7 +121,7 @@ fn an_event_stream_that_waits_for_the_log_ends_with_the_server() {
     let server = Server::over(log, defaults());
     let mut client = server.connect();
     client.write(request_with("GET", "/v1/records", &[("Accept", EVENTS)], b""));
-    assert_eq!(client.try_head().expect("an answer").status, 200);
+    assert_eq!(client.try_head().expect("a response").status, 200);
     client.try_chunk().expect("a chunk").expect("a comment");
     server.trigger.request();
     assert_eq!(client.try_chunk().expect("the mark of the end"), None);

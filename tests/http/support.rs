@@ -124,7 +124,7 @@ impl Server {
     pub(crate) fn stop(self) {
         self.trigger.request();
         let stopped = self.stopped.lock().expect("no panic").recv_timeout(PATIENCE);
-        assert_eq!(stopped, Err(RecvTimeoutError::Disconnected), "the server goes on");
+        assert_eq!(stopped, Err(RecvTimeoutError::Disconnected), "the server keeps running");
         self.thread.join().expect("the server ends well");
     }
 }

@@ -1,8 +1,8 @@
-//! The loop that accepts connections, limits their number, and ends them when the server stops.
+//! Accepts connections, limits their number, and drains them at shutdown.
 //!
-//! There are two limits: one for all connections, and one for those from a single address. A connection beyond a limit
-//! waits for another one to end, and idle ones end to make way. Connections from one address have a queue of their own,
-//! so they delay nobody else; by default, they leave a quarter of all connections to others.
+//! There are two limits: one in total, and one per client address. A connection over a limit is queued until another
+//! one closes, and idle connections are evicted for it. Each address has its own queue, so it delays nobody else; by
+//! default, it leaves a quarter of all connections to other addresses.
 
 use std::io;
 use std::net::SocketAddr;
@@ -26,7 +26,7 @@ use crate::telemetry::{Metrics, Protocol};
 /// How often the server checks whether the client of a waiting connection is still there.
 const HANG_UP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The pause after the system has refused to accept a connection, for want of files or memory.
+/// The backoff after `accept` fails for lack of file descriptors or memory.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Accepts the connections of one interface.
@@ -88,7 +88,7 @@ impl AcceptLoop {
         drain(connections, config.grace).await;
     }
 
-    /// Waits for `next`, and removes connections that end meanwhile. `None` once a shutdown is requested.
+    /// Waits for `next`, and reaps connections that end meanwhile. `None` once a shutdown is requested.
     async fn until_shutdown<T>(
         &mut self,
         connections: &mut JoinSet<()>,
@@ -104,7 +104,7 @@ impl AcceptLoop {
         }
     }
 
-    /// Counts and logs a connection that has to wait or is refused.
+    /// Counts and logs a connection that has to wait or is rejected.
     fn report(&self, claim: &SlotClaim, address: SocketAddr, warnings: &mut LimitWarnings) {
         let address = address.ip().to_canonical();
         match claim {
@@ -120,10 +120,10 @@ impl AcceptLoop {
         }
     }
 
-    /// Waits for one of the slots of the client's address. `None` if the client hangs up or the server stops first.
+    /// Waits for a slot of the client's address. `None` if the client disconnects or the server stops first.
     ///
-    /// A client that has given up may already have sent its request, and will send it again on another connection. To
-    /// serve both would append twice.
+    /// A client that has timed out may already have sent its request, and will retry it on another connection. Serving
+    /// both would append twice.
     async fn slot_of_address(
         &self,
         claim: SlotClaim,
@@ -146,8 +146,8 @@ impl AcceptLoop {
 /// New connections, in the order in which they came.
 struct Arrivals {
     listener: TcpListener,
-    /// Whether the next connection may have waited in the system's queue while the one before it waited for a slot. Its
-    /// client may have given up since, as in [`AcceptLoop::slot_of_address`].
+    /// Whether the next connection may have waited in the listen backlog while the one before it waited for a slot. Its
+    /// client may have timed out since, as in [`AcceptLoop::slot_of_address`].
     may_have_waited: bool,
 }
 
@@ -157,7 +157,7 @@ impl Arrivals {
         if let Some(next) = next.as_mut().now_or_never() {
             return next;
         }
-        // The system's queue is empty.
+        // The listen backlog is empty.
         self.may_have_waited = false;
         next.await
     }
@@ -176,7 +176,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
         match listener.accept().await {
             Ok((stream, address)) => {
                 if let Err(error) = stream.set_nodelay(true) {
-                    tracing::debug!(%error, "can't set TCP_NODELAY: small answers may be delayed");
+                    tracing::debug!(%error, "can't set TCP_NODELAY: small responses may be delayed");
                 }
                 return (stream, address);
             }
@@ -186,7 +186,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
             Err(error) => {
                 tracing::warn!(
                     %error,
-                    "can't take connections; trying again shortly (too many open files? see `ulimit -n`)"
+                    "can't accept connections; retrying shortly (too many open files? see `ulimit -n`)"
                 );
                 sleep(ACCEPT_BACKOFF).await;
             }
@@ -194,8 +194,8 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
     }
 }
 
-/// Whether an error of `accept` concerns one connection only. Any other error, such as too many open files, would come
-/// again at once, so it needs a pause.
+/// Whether an error of `accept` concerns one connection only. Any other error, such as too many open files, would recur
+/// at once, so it needs a backoff.
 fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),

@@ -16,7 +16,7 @@ pub(crate) struct AddressSlots {
 }
 
 impl AddressSlots {
-    /// Gives each address `n_slots` connections at a time, and `max_queued` more that wait.
+    /// Gives each address `n_slots` concurrent connections, and a queue of `max_queued`.
     pub(crate) fn new(n_slots: usize, max_queued: usize) -> AddressSlots {
         AddressSlots { slots: HashMap::new(), n_slots, max_queued }
     }
@@ -33,7 +33,7 @@ impl AddressSlots {
     }
 }
 
-/// The network of 64 bits for an address of IPv6, since a client usually has all of its addresses.
+/// Maps an IPv6 address to its /64 prefix, since a client usually owns all of it.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
@@ -60,7 +60,7 @@ mod tests {
     fn each_address_has_its_own_slots() {
         let mut slots = AddressSlots::new(2, 0);
         let first = take(&mut slots, "192.0.2.1").expect("a slot");
-        // The same address, as a listener of IPv6 sees it.
+        // The same address, IPv4-mapped.
         let _second = take(&mut slots, "::ffff:192.0.2.1").expect("a slot");
         assert!(take(&mut slots, "192.0.2.1").is_none());
         assert!(take(&mut slots, "192.0.2.2").is_some());

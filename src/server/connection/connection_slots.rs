@@ -1,6 +1,6 @@
 //! A bounded number of slots for connections, with a queue for those that find none free.
 //!
-//! Connections that have a slot can see that others wait for one, so that an idle connection ends to make way.
+//! Connections that have a slot can see that others wait for one, so that an idle connection can be evicted.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,7 +28,7 @@ struct SlotState {
     demand_since: Option<Instant>,
 }
 
-/// The slot of one connection. Dropping it hands it to the connection that has waited longest.
+/// The slot of one connection. Dropping it passes it to the connection that has waited longest.
 #[derive(Debug)]
 pub(crate) struct ConnectionSlot {
     slots: Arc<ConnectionSlots>,
@@ -52,7 +52,7 @@ pub(crate) enum SlotClaim {
 }
 
 impl SlotClaim {
-    /// Waits for the slot. A claim that was refused never gets one.
+    /// Waits for the slot. A claim that was rejected never gets one.
     pub(crate) async fn slot(self) -> ConnectionSlot {
         match self {
             SlotClaim::Slot(slot) => slot,
@@ -109,7 +109,7 @@ impl ConnectionSlots {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Publishes whether there is demand. The caller holds the lock, so an old answer never replaces a newer one.
+    /// Publishes whether there is demand. The caller holds the lock, so a stale value never replaces a newer one.
     fn update_demand(&self, state: &mut SlotState) {
         let now = state.queue.len() > state.n_ending;
         state.demand_since = now.then(|| state.demand_since.unwrap_or_else(Instant::now));
@@ -134,7 +134,7 @@ impl ConnectionSlot {
         self.is_ending
     }
 
-    /// Takes back what [`ConnectionSlot::must_end`] has agreed to, so that another connection is asked to end.
+    /// Reverts [`ConnectionSlot::must_end`], so that another connection is asked to end.
     pub(crate) fn keep(&mut self) {
         if std::mem::take(&mut self.is_ending) {
             let mut state = self.slots.state();

@@ -1,7 +1,7 @@
-//! Cuts off a client that doesn't finish the header of a request that it has begun.
+//! Times out a client that doesn't finish a request header (slowloris).
 //!
-//! hyper's own deadline runs from the end of the last answer, so it limits how long a connection may be idle. A client
-//! that sends a header byte by byte has to be cut off sooner than one that sends nothing.
+//! hyper's own timeout runs from the end of the last response, so it is an idle timeout. A client that sends a header
+//! byte by byte has to time out sooner than one that sends nothing.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tokio::time::{Sleep, sleep};
 
 use crate::wire::read_deadline::DeadlineRule;
 
-/// Knows whether a connection is answering a request. The connection's stream and the code that answers share it.
+/// Tracks whether a connection has a request in flight. The connection's stream and its service share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RequestTracker(Arc<State>);
 
@@ -24,8 +24,7 @@ struct State {
     has_body: AtomicBool,
 }
 
-/// A request that is being answered, until this is dropped. All that is read meanwhile belongs to its body, or to later
-/// requests.
+/// A request in flight, until this is dropped. All that is read meanwhile belongs to its body, or to later requests.
 #[derive(Debug)]
 pub(crate) struct TrackedRequest(RequestTracker);
 
@@ -190,7 +189,7 @@ mod tests {
             server.read_exact(&mut vec![0; sent.len()]).await.expect("it is there");
             let tracked = tracker.begin(false);
             let silence = tokio::time::timeout(3 * LIMIT, server.read(&mut [0; 1])).await;
-            assert!(silence.is_err(), "an answer may take its time");
+            assert!(silence.is_err(), "a response may take its time");
             drop(tracked);
             let error = server.read(&mut [0; 1]).await.expect_err("too slow");
             assert_eq!(error.kind(), io::ErrorKind::TimedOut);

@@ -1,9 +1,9 @@
-//! Ends the connection with a reset if an answer can't be completed.
+//! Ends the connection with a reset if a response can't be completed.
 //!
-//! Over HTTP/1.0, which is what nginx speaks to its backends by default, an answer of unknown length ends where its
-//! connection ends. So one that breaks off would look complete to the client and to every proxy on the way. Therefore
-//! the socket is set to end with a reset before such an answer begins, and to close normally again once all of it is
-//! sent. The system keeps to that however the connection ends, even if this process is killed.
+//! Over HTTP/1.0, which nginx speaks to its backends by default, a response of unknown length ends where its connection
+//! ends. So a truncated one would look complete to the client and to every proxy on the way. Therefore `SO_LINGER` is
+//! set to 0 before such a response begins, which makes a close send a TCP reset, and is cleared once all of it is sent.
+//! The kernel honours that however the connection ends, even if this process is killed.
 
 use std::io;
 use std::pin::Pin;
@@ -18,18 +18,18 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::send_queue::{TcpTransport, poll_sent};
 
-/// The connection may close normally: no answer of unknown length is being sent.
+/// The connection may close normally: no response of unknown length is being sent.
 const COMPLETE: u8 = 0;
-/// An answer of unknown length is being sent.
+/// A response of unknown length is being sent.
 const SENDING: u8 = 1;
-/// hyper has taken the end of that answer, and has yet to write it.
+/// hyper has taken the end of that response, and has yet to write it.
 const ENDED: u8 = 2;
-/// The rest of the answer can't be had. What came before the failure has yet to be sent.
+/// The response has failed. What came before the failure has yet to be sent.
 const FAILED: u8 = 3;
 /// All that came before the failure is sent, so the connection may be reset.
 const MAY_RESET: u8 = 4;
 
-/// The state of the answer that a connection is sending. The connection's stream and the answer's body share it.
+/// The state of the response that a connection is sending. The connection's stream and the response's body share it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ResponseProgress(Arc<AtomicU8>);
 
@@ -42,7 +42,7 @@ impl ResponseProgress {
         self.0.store(state, Ordering::Release);
     }
 
-    /// Wraps the body of the next answer, to follow its state.
+    /// Wraps the body of the next response, to follow its state.
     pub(crate) fn track<B: Body>(&self, body: B) -> TrackedBody<B> {
         // A client that knows the length notices by itself that something is missing.
         if body.size_hint().exact().is_none() {
@@ -52,7 +52,7 @@ impl ResponseProgress {
     }
 }
 
-/// The body of an answer. It holds a failure back until all that came before is sent: hyper ends the connection at a
+/// The body of a response. It holds a failure back until all that came before is sent: hyper ends the connection at a
 /// failure, and drops what it has yet to send.
 #[derive(Debug)]
 pub(crate) struct TrackedBody<B: Body> {
@@ -102,7 +102,7 @@ impl<B: Body<Error: Unpin> + Unpin> Body for TrackedBody<B> {
     }
 }
 
-/// The stream of a connection, which ends with a reset while an answer is incomplete.
+/// The stream of a connection, which ends with a reset while a response is incomplete.
 #[derive(Debug)]
 pub(crate) struct ResettingStream<S> {
     stream: S,
@@ -116,7 +116,7 @@ impl<S: TcpTransport> ResettingStream<S> {
         ResettingStream { stream, progress, resets: false }
     }
 
-    /// Sets whether the socket ends with a reset: it does if it may linger for no time.
+    /// Sets whether a close sends a reset, by `SO_LINGER` with a timeout of 0.
     fn set_reset(&mut self, resets: bool) -> io::Result<()> {
         if self.resets != resets {
             let linger = resets.then_some(Duration::ZERO);

@@ -1,4 +1,4 @@
-//! Counts the open requests of a connection, and the time since the last one. gRPC calls a request a call.
+//! Counts the requests (in gRPC: calls) in flight on a connection, and the time since the last one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-/// The open calls of one connection. The connection and the code that answers share it.
+/// The calls in flight on one connection. The connection and its service share it.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenCalls(Arc<State>);
 
@@ -21,7 +21,7 @@ struct State {
     none_open: Notify,
 }
 
-/// An open call, until this is dropped.
+/// A call in flight, until this is dropped.
 #[derive(Debug)]
 pub(crate) struct OpenCall(OpenCalls);
 

@@ -1,7 +1,7 @@
-//! Lets a request that waits notice that its client has left.
+//! Lets a waiting request detect that its client has disconnected.
 //!
-//! hyper is set to answer clients that have closed their sending half, so it doesn't report a client that is gone. A
-//! long wait would outlive its client.
+//! hyper is set to serve clients that have half-closed, so it doesn't report a client that is gone. A long poll would
+//! outlive its client.
 
 use std::future::pending;
 use std::io;
@@ -36,8 +36,8 @@ impl PeerStream {
 }
 
 impl Peer {
-    /// Waits until the client has closed its sending half. Waits for ever if the client has already sent its next
-    /// request, since the end can't be seen past that.
+    /// Waits until the client has half-closed. Never returns if the client has already sent its next request, since the
+    /// end can't be seen past that.
     pub(crate) async fn gone(&self) {
         if let Ok(1..) = self.0.peek(&mut [0]).await {
             pending::<()>().await;
@@ -45,14 +45,14 @@ impl Peer {
     }
 }
 
-/// Whether a client has closed its sending half, even if there is a request before the end that nobody has read.
+/// Whether a client has half-closed, even if an unread request precedes the end.
 pub(crate) fn has_hung_up(socket: &TcpStream) -> bool {
     let no_wait = Timespec { tv_sec: 0, tv_nsec: 0 };
     poll(&mut [PollFd::new(socket, PollFlags::RDHUP)], Some(&no_wait))
         .is_ok_and(|n_ready| n_ready > 0)
 }
 
-/// Waits until the client has left; for ever if `peer` is `None`, which can't tell.
+/// Waits until the client has disconnected. Never returns if `peer` is `None`.
 pub(crate) async fn gone(peer: Option<&Peer>) {
     match peer {
         Some(peer) => peer.gone().await,

@@ -1,4 +1,4 @@
-//! Waits until the system has sent all that was written to a socket. A reset discards what it hasn't sent.
+//! Waits until the kernel has sent all that was written to a socket. A reset discards what it hasn't sent.
 
 use std::io;
 use std::task::{Context, Poll, ready};
@@ -35,7 +35,7 @@ pub(crate) fn poll_sent(socket: &TcpStream, context: &mut Context<'_>) -> Poll<i
     SockRef::from(socket).set_tcp_notsent_lowat(1)?;
     loop {
         ready!(socket.poll_write_ready(context))?;
-        // The runtime may remember that the socket was writable before the option was set. So ask the system.
+        // The runtime may have cached that the socket was writable before the option was set. So ask the kernel.
         match socket.try_io(Interest::WRITABLE, || is_writable(socket)) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
             sent => return Poll::Ready(sent),

@@ -1,10 +1,10 @@
-//! A connection that is served, and how it ends when another one waits for its slot.
+//! Evicts a connection when another one waits for its slot.
 //!
-//! A connection of HTTP can end for another one in two ways: its next answer says `Connection: close`, or it is closed
-//! while it is idle. The second way has a risk: a client that sends a request at that very moment doesn't know whether
-//! the server has taken it. So a connection has to be idle for a while, and the other one has to wait for a while,
-//! since a client that opens more connections is likely to use its idle ones just then. A connection of gRPC can end
-//! between any two calls: HTTP/2 tells its client which calls were taken.
+//! An HTTP connection is evicted in two ways: its next response says `Connection: close`, or it is closed while it is
+//! idle. The second has a race: a client that sends a request at that very moment doesn't know whether the server has
+//! processed it. So a connection has to be idle for a while, and the other one has to wait for a while, since a client
+//! that opens more connections is likely to use its idle ones just then. A gRPC connection can end between any two
+//! calls: GOAWAY tells its client which calls were processed.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,20 +18,20 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::connection_slots::{ConnectionSlot, ConnectionSlots};
 use super::open_calls::OpenCalls;
 
-/// How long a connection of HTTP has to be idle before it ends for another one. Node's `fetch` reuses a connection for
-/// 4 s, and a busy client may need some time before its first request.
+/// How long an HTTP connection has to be idle before it is evicted. Node's `fetch` reuses a connection for 4 s, and a
+/// busy client may need some time before its first request.
 const MIN_HTTP_IDLE: Duration = Duration::from_secs(5);
 
-/// How long a connection has to wait before an idle one of HTTP from its address ends for it.
+/// How long a connection has to be queued before an idle HTTP connection from its address is evicted.
 const MIN_WAIT: Duration = Duration::from_secs(2);
 
-/// The age from which on a connection of gRPC ends for another one.
+/// The minimum age at which a gRPC connection is evicted.
 const MIN_GRPC_AGE: Duration = Duration::from_secs(2);
 
-/// The age from which on a connection of gRPC ends for another one although it has had no call yet.
+/// The same for a gRPC connection that has had no call yet.
 const MIN_UNUSED_GRPC_AGE: Duration = Duration::from_secs(5);
 
-/// The longest answer that the system's buffers take at once, however slowly its client reads.
+/// The longest response that fits into the socket buffers, however slowly its client reads.
 const MAX_SHORT_RESPONSE_BYTES: u64 = 16 << 10;
 
 /// The slots of one connection, and its open requests.
@@ -57,14 +57,14 @@ impl SlotHolder {
         })
     }
 
-    /// Adds `Connection: close` to an answer of HTTP if another connection waits for a slot.
+    /// Adds `Connection: close` to an HTTP response if another connection waits for a slot.
     pub(crate) async fn close_if_needed<B: Body>(
         self: Arc<Self>,
         version: Version,
         responding: impl Future<Output = Result<Response<B>, Infallible>>,
     ) -> Result<Response<B>, Infallible> {
         let mut response = responding.await?;
-        // An answer of unknown length may go on for ever, and a long one for as long as its client reads slowly. Then
+        // A response of unknown length may never end, and a long one lasts as long as its client reads slowly. Then
         // another connection has to end, too.
         let n_bytes = response.body().size_hint().exact();
         let ends_soon = n_bytes.is_some_and(|n_bytes| n_bytes <= MAX_SHORT_RESPONSE_BYTES);
@@ -79,7 +79,7 @@ impl SlotHolder {
         Ok(response)
     }
 
-    /// Waits until this connection of HTTP has to be closed while it is idle.
+    /// Waits until this HTTP connection has to be closed while it is idle.
     pub(crate) async fn http_end(&self) {
         loop {
             self.demand().await;
@@ -93,7 +93,7 @@ impl SlotHolder {
         }
     }
 
-    /// Waits until this connection of gRPC has to end, at a moment when no call is open.
+    /// Waits until this gRPC connection has to end, at a moment when no call is open.
     pub(crate) async fn grpc_end(&self) {
         loop {
             self.demand().await;
@@ -105,7 +105,7 @@ impl SlotHolder {
         }
     }
 
-    /// Takes back that this connection ends: its client goes on using it, so another one has to end.
+    /// Cancels the eviction: the client keeps using this connection, so another one has to end.
     pub(crate) fn keep_slots(&self) {
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         held.iter_mut().for_each(ConnectionSlot::keep);

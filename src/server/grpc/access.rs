@@ -33,7 +33,7 @@ pub(super) fn access(path: &str) -> Option<Access> {
     row.map(|(_, access)| *access)
 }
 
-/// The status for a caller whose call is refused.
+/// The status of a rejected call.
 pub(super) fn status(refusal: &Refusal) -> Status {
     let message = refusal.to_string();
     match refusal {

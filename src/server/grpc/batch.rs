@@ -32,7 +32,7 @@ pub(super) fn new_record(record: Option<v1::Record>) -> Result<NewRecord, Status
     convert(record, is_copy)
 }
 
-/// Whether a record was read from a log. The first one of a stand-alone log can't be told from a new one.
+/// Whether a record was read from a log. The first one of a standalone log can't be told from a new one.
 const fn is_from_a_log(record: &v1::Record) -> bool {
     record.offset != 0 || record.term != 0
 }

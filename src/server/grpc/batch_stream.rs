@@ -32,7 +32,7 @@ pub(super) struct BatchStream {
     /// The next batch so far, and its size in memory.
     batch: Batch,
     batch_bytes: u64,
-    /// Counts what was gathered ahead against the server's memory.
+    /// Charges the buffered requests to the server's memory budget.
     reservation: Reservation,
     /// A request that didn't fit into that batch.
     held_back: Option<StreamRecord>,
@@ -127,8 +127,8 @@ impl BatchStream {
         self.batch.records.push(request.record);
     }
 
-    /// Checks what the log would check, so that a bad record doesn't have the whole batch refused, with good records
-    /// before it.
+    /// Validates a record as the log would, so that a bad one doesn't get the good records before it in its batch
+    /// rejected.
     fn check(
         &self,
         request: Result<Option<v1::ProduceRequest>, Status>,

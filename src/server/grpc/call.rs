@@ -1,5 +1,4 @@
-//! Answers calls: checks who may make them, passes them to their method, counts them, logs a line for each, and turns a
-//! panic into a status.
+//! Handles calls: authorizes, dispatches, counts and logs them, and turns a panic into a status.
 //!
 //! For speed, all that is one boxed future, and the methods of the log are found without a router. A stack of tower
 //! layers would copy the service and box a future in every layer, for each call.
@@ -53,7 +52,7 @@ pub(in crate::server) struct Calls<L> {
 }
 
 impl<L: CommitLog> Calls<L> {
-    /// Answers a call, even if it panics. The line in the log is written when the answer begins, since a stream may
+    /// Responds to a call, even if it panics. The log line is written when the response begins, since a stream may
     /// never end.
     pub(in crate::server) async fn respond<B>(
         &self,
@@ -160,16 +159,16 @@ impl<L: CommitLog> Calls<L> {
     }
 }
 
-/// Whether a request is a gRPC call. The required content type protects from foreign web pages: browsers ask the server
-/// before they send such a request for another site, and get no permission.
+/// Whether a request is a gRPC call. Requiring the content type prevents cross-site requests: browsers send a CORS
+/// preflight for it, which fails.
 fn is_grpc(headers: &HeaderMap) -> bool {
     let of_type = headers.get(CONTENT_TYPE).map_or(&b""[..], HeaderValue::as_bytes);
     let rest = of_type.strip_prefix(b"application/grpc");
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))
 }
 
-/// Has an answer compressed only if the request was, and the client accepts the same encoding. Most clients declare by
-/// default that they accept compression, but few want to spend time on it.
+/// Compresses a response only if the request was compressed, and the client accepts the same encoding. Most clients
+/// declare by default that they accept compression, but few want to spend time on it.
 fn match_compression(headers: &mut HeaderMap) {
     let accepted = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|names| names.to_str().ok());
     let mut accepted = accepted.flat_map(|names| names.split(',')).map(str::trim);

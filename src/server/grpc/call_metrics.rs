@@ -60,7 +60,7 @@ impl MeteredCall {
         self.started.elapsed()
     }
 
-    /// Notes that the answer begins. Its body then carries the call to the end.
+    /// Notes that the response begins. Its body then carries the call to the end.
     pub(super) fn track_response(mut self, response: Response) -> Response<MeteredBody> {
         self.metrics.took(self.age());
         self.note(response.headers());
@@ -119,7 +119,7 @@ impl HttpBody for MeteredBody {
     }
 }
 
-/// The label of all unknown methods, so that clients can't create labels.
+/// The label of all unknown methods, which bounds the cardinality.
 const UNKNOWN: &str = "unknown";
 
 /// The index of a method in [`CallMetrics`].

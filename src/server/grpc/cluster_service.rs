@@ -52,7 +52,7 @@ impl<L: CommitLog> Cluster for ClusterService<L> {
         }
         let changed = self.log.change_cluster(change).await;
         changed.map_err(|reason| {
-            let hint = "`GetCluster` shows the servers and what is wrong with them";
+            let hint = "`GetCluster` shows the nodes and their problems";
             with_code(Code::FailedPrecondition, "change_refused", &reason, hint)
         })?;
         Ok(Response::new(v1::ChangeClusterResponse {}))

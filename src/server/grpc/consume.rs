@@ -1,8 +1,8 @@
-//! Answers streams of records, with one or many in each message.
+//! Streams records, one or many in each message.
 //!
-//! Records are read in chunks of a limited size, each one only when the client has taken the one before it. So a client
-//! that stops reading costs the memory of one chunk, and slows nobody down. At the end of the log, a stream waits until
-//! records are appended.
+//! Records are read in chunks of a limited size, each one only when the client has received the one before it. With
+//! this backpressure, a stalled client costs the memory of one chunk, and slows nobody down. At the end of the log, a
+//! stream waits until records are appended.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ const DEFAULT_BATCH_RECORDS: u32 = 1000;
 const MAX_BATCH_BYTES: u32 = 3 << 20;
 const MAX_BATCH_RECORDS: u32 = 100_000;
 
-/// The longest message that clients of gRPC accept by default.
+/// The longest message that gRPC clients accept by default.
 const USUAL_MESSAGE_BYTES: usize = 4 << 20;
 
 /// The most bytes that a range of missing records adds to a message, without its reason.
@@ -52,7 +52,7 @@ struct ChunkReader<L> {
     follows: bool,
 }
 
-/// Streams all records from `from` on, for ever. If that offset is past the end of the log, waits for it, as the Go
+/// Streams all records from `from` on, forever. If that offset is past the end of the log, waits for it, as the Go
 /// original does.
 pub(super) fn one_by_one<L: CommitLog>(
     source: LogSource<L>,
@@ -112,7 +112,7 @@ fn bytes_of(chunk: &Chunk) -> usize {
     chunk.records.iter().map(crate::service::Record::memory_bytes).sum()
 }
 
-/// Puts off a long record to the next message, if a list of missing records before it would make this message too long
+/// Defers a large record to the next message, if a list of missing records before it would make this message too long
 /// for most clients.
 fn defer_large_record(mut chunk: Chunk) -> Chunk {
     let missing_bytes =

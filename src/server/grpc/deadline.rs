@@ -1,5 +1,5 @@
-//! Ends calls after the time in their header `grpc-timeout`. Clients cancel such calls by themselves, but one that is
-//! gone or slow may not tell the server.
+//! Enforces the deadline in the header `grpc-timeout`. Clients cancel such calls themselves, but one that is gone or
+//! slow may not tell the server.
 
 use std::future::pending;
 use std::pin::Pin;
@@ -42,7 +42,7 @@ impl Deadline {
         Ok(Deadline(Some(Box::pin(sleep(time)))))
     }
 
-    /// Waits for the answer, and ends it when the deadline passes.
+    /// Waits for the response, and ends it when the deadline passes.
     pub(super) async fn bound(mut self, responding: impl Future<Output = Response>) -> Response {
         let response = tokio::select! {
             biased;
@@ -110,10 +110,10 @@ impl HttpBody for DeadlineBody {
         if self.deadline.as_mut().poll(context).is_pending() {
             return Pin::new(&mut self.body).poll_frame(context);
         }
-        // Drops the source of the answer and its memory now, not when the client has read the end.
+        // Drops the source of the response and its memory now, not when the client has read the end.
         (self.is_over, self.body) = (true, Body::empty());
         let mut trailers = HeaderMap::new();
-        // If there are none, the client still sees that the call broke off.
+        // Without trailers, the client still sees that the call was aborted.
         let _ = exceeded().add_header(&mut trailers);
         Poll::Ready(Some(Ok(Frame::trailers(trailers))))
     }

@@ -1,4 +1,4 @@
-//! Answers calls before their messages are read, to refuse them.
+//! Rejects calls before their messages are decoded.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use http_body_util::BodyExt;
 use hyper::Request;
 use tokio::time::timeout;
 
-/// How much of a request is read before the answer, and for how long. That is enough for one message.
+/// How much of a request is read before the response, and for how long. That is enough for one message.
 const MAX_DISCARDED_BYTES: usize = 64 << 10;
 const MAX_WAIT: Duration = Duration::from_millis(100);
 
-/// Reads and discards the message of a call, then gives `answer`. If a call is answered before its request is complete,
-/// HTTP/2 resets its stream, and some clients, such as curl 7.88, then show no answer at all.
+/// Drains the request's message, then returns `response`. If the response comes before the request is complete, HTTP/2
+/// resets the stream, and some clients, such as curl 7.88, then show no response at all.
 pub(super) async fn respond_early<B>(request: Request<B>, response: Response) -> Response
 where
     B: HttpBody<Data = Bytes> + Unpin,
@@ -27,7 +27,7 @@ where
             n_discarded += frame.data_ref().map_or(0, Bytes::len);
         }
     };
-    // A client that sends for longer gets the answer while it sends.
+    // A client that sends for longer gets the response while it sends.
     let _ = timeout(MAX_WAIT, discard).await;
     response
 }

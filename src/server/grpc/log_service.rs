@@ -65,7 +65,7 @@ impl<L: CommitLog> LogService<L> {
     }
 }
 
-/// The slot for the reservation of a call's answer.
+/// The slot for the reservation of a call's response.
 fn slot_of<T>(request: &Request<T>) -> ReservationSlot {
     request.extensions().get::<ReservationSlot>().cloned().unwrap_or_default()
 }
@@ -161,7 +161,7 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
                 let servers = cluster.servers.into_iter().filter_map(server).collect();
                 v1::GetServersResponse { servers, cluster_id: cluster.id }
             }
-            // A client that gets no server asks again. One that is told of a single server might stay with it.
+            // A client that gets an empty list retries. One that is told of a single node might stay with it.
             None if self.log.is_replicated() => v1::GetServersResponse::default(),
             None => v1::GetServersResponse {
                 servers: vec![v1::Server {
@@ -200,7 +200,7 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
     }
 }
 
-/// A server as `GetServers` lists it. One that clients of this entrance can't reach is left out.
+/// A node as `GetServers` lists it. One that clients of this endpoint can't reach is left out.
 fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<v1::Server> {
     let address = match endpoint {
         GrpcEndpoint::Internal(_) => server.grpc_address,
@@ -210,7 +210,7 @@ fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<v1::
     Some(v1::Server { id: server.name, rpc_addr: address?, is_leader })
 }
 
-/// What the server's log says about an answer of one message.
+/// What the request log says about a unary response.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ResponseSummary {
     /// The offset that the request is about.

@@ -1,9 +1,8 @@
-//! Limits the calls of one connection that may last for ever: followers of the log, streams of appends, watches of the
-//! health.
+//! Limits the long-lived streams of one connection: tailing readers, append streams and health watches.
 //!
-//! HTTP/2 limits the calls that a client may have at a time. A further call waits in the client, where the server can't
-//! see it. If calls that never end could use up that limit, every other call of the connection would wait for ever. So
-//! HTTP/2 allows more calls than may last, and a long call too many is refused.
+//! HTTP/2 limits a client's concurrent streams. A further call waits in the client, where the server can't see it. If
+//! long-lived streams could use up that limit, every other call of the connection would starve. So the HTTP/2 limit is
+//! higher than this one, and a long-lived stream over this one is rejected.
 
 use std::sync::Arc;
 
@@ -23,7 +22,7 @@ pub(in crate::server) struct LongCalls {
     max: u32,
 }
 
-/// A call that may last for ever. It counts until this is dropped.
+/// A long-lived call. It counts until this is dropped.
 #[derive(Debug)]
 pub(super) struct LongCall {
     _permit: Option<OwnedSemaphorePermit>,
@@ -54,7 +53,7 @@ impl LongCall {
         Ok(LongCall { _permit: Some(permit) })
     }
 
-    /// Wraps the answer to the call, which counts until the answer is dropped.
+    /// Wraps the call's response stream, so that the call counts until the stream is dropped.
     pub(super) fn track<S: Stream>(self, stream: S) -> impl Stream<Item = S::Item> {
         stream.map(move |item| {
             let _ = &self;

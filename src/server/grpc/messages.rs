@@ -1,8 +1,8 @@
 //! Limits the memory for all messages that clients send, and the time that a message may take to arrive.
 //!
 //! tonic limits the length of a single message. This limits the sum: a message reserves memory for its whole length as
-//! soon as that is known. It keeps the memory until its call is answered, or in a stream until the next bytes are read.
-//! If there is no memory, the call fails with an error that tells the client to try again.
+//! soon as that is known. It keeps the memory until its call has a response, or in a stream until the next bytes are
+//! read. If the budget is exhausted, the call fails with a retryable error.
 
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -29,7 +29,7 @@ const PREFIX_BYTES: usize = 5;
 /// The longest message of a method that needs no permission. Such messages reserve no memory.
 const MAX_UNRESERVED_BYTES: usize = 4 << 10;
 
-/// The methods with a stream of requests. Their clients may send nothing for a long time.
+/// The client-streaming methods. Their clients may send nothing for a long time.
 const CLIENT_STREAMS: [&str; 3] = [
     "/log.v1.Log/ProduceStream",
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
@@ -39,7 +39,7 @@ const CLIENT_STREAMS: [&str; 3] = [
 /// The limits, and the memory that all messages share.
 #[derive(Debug)]
 pub(super) struct MessageLimits {
-    /// The longest message. tonic refuses a longer one as soon as it has read the prefix.
+    /// The longest message. tonic rejects a longer one as soon as it has read the prefix.
     max_bytes: usize,
     time: Duration,
     budget: ByteBudget,
@@ -81,8 +81,8 @@ impl MessageLimits {
         &self.budget
     }
 
-    /// Waits until the log takes a batch. If it doesn't at once, `n_bytes` of memory are reserved meanwhile; from then
-    /// on the batch counts in the log's own budget.
+    /// Waits until the log accepts a batch. If it doesn't at once, `n_bytes` of memory are reserved meanwhile; from
+    /// then on the batch counts in the log's own budget.
     ///
     /// # Errors
     /// The error of `submitting`; [`ServiceError::Busy`] if there is no memory.

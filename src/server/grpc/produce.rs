@@ -20,7 +20,7 @@ use crate::wire::v1;
 /// The most appended batches whose acknowledgements the client hasn't read. Beyond that, backpressure stops the stream.
 const MAX_UNREAD: usize = 64;
 
-/// The answers to a stream of requests.
+/// The responses of a `ProduceStream`.
 pub(super) type Acknowledgements =
     Pin<Box<dyn Stream<Item = Result<v1::ProduceResponse, Status>> + Send>>;
 

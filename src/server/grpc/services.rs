@@ -25,7 +25,7 @@ use crate::wire::v1::log_server::LogServer;
 /// The length of a message without the value, key and headers of its record.
 const MESSAGE_SLACK_BYTES: u64 = 64 * 1024;
 
-/// The least limit on the length of a message, for batches of small records.
+/// The minimum limit on the length of a message, for batches of small records.
 const MIN_MESSAGE_BYTES: u64 = 4 << 20;
 
 /// Creates all services of a log, for clients that come in by `entrance`.

@@ -1,4 +1,4 @@
-//! Chooses the media type of an answer by the `Accept` header of its request.
+//! Content negotiation: chooses the media type of a response by the `Accept` header.
 
 use hyper::HeaderMap;
 use hyper::header::ACCEPT;
@@ -29,7 +29,7 @@ pub(super) fn choose(
     best.1.ok_or(RequestError::NotAcceptable { offered })
 }
 
-/// Whether the client is a browser that shows the answer to a person: its header names web pages. So does that of
+/// Whether the client is a browser that shows the response to a person: its header names web pages. So does that of
 /// Java's own client by default, but it also names GIF images, which no browser does.
 pub(super) fn is_browser(headers: &HeaderMap) -> bool {
     let names = |media_type| {

@@ -29,7 +29,7 @@ pub(super) struct App<L> {
     pub(super) metrics: Arc<Metrics>,
     /// Where clients reach the server.
     pub(super) addresses: Addresses,
-    /// Whether health checks say only the code of what is wrong, because callers without credentials see them.
+    /// Whether health checks report only the error code, because unauthenticated callers see them.
     pub(super) has_brief_health: bool,
     /// The document that describes all routes.
     pub(super) openapi: Bytes,

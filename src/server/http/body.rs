@@ -51,7 +51,7 @@ impl BodyLimits {
             if body.size_hint().lower() <= self.max_bytes {
                 return self.collect(body).await;
             }
-            // A client that sends `Expect: 100-continue` gets the answer at once, and sends no body.
+            // A client that sends `Expect: 100-continue` gets the response at once, and sends no body.
             if !expects_continue {
                 discard(body, self.max_bytes).await;
             }
@@ -65,7 +65,7 @@ impl BodyLimits {
         self.max_bytes
     }
 
-    /// Reads and discards the body of a request that is refused, then gives `error` back.
+    /// Drains the body of a rejected request, then returns `error`.
     pub(super) async fn reject<E>(&self, request: Request, error: E) -> E {
         if !request.headers().contains_key(EXPECT) {
             let discarded = discard(request.into_body(), self.max_bytes);
@@ -152,8 +152,8 @@ async fn next_data(body: &mut Body) -> Option<Result<Bytes, RequestError>> {
     }
 }
 
-/// Reads and discards the rest of a body, up to a limit. If the server closed the connection at once, it would be
-/// reset, and the client would see that instead of the answer.
+/// Drains the rest of a body, up to a limit. Closing the connection at once would reset it, and the client would see
+/// the reset instead of the response.
 async fn discard(mut body: Body, max_bytes: u64) {
     let mut discarded = 0;
     while discarded <= max_bytes {

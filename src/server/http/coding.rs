@@ -28,8 +28,8 @@ pub(super) async fn read_body(
     if coding == Coding::Identity || body.bytes.is_empty() {
         return Ok(body);
     }
-    // A small body can take long to decompress, and a thread that does it serves nobody else. The permit goes along,
-    // since the work goes on when the client is gone.
+    // A small body can take long to decompress, and blocks its thread meanwhile. The task owns the permit, since it
+    // keeps running after the client has disconnected.
     let permit = Arc::clone(&limits.decompressors).acquire_owned().await;
     let limits = limits.clone();
     let decompressed = spawn_blocking(move || {
@@ -93,7 +93,7 @@ impl Coding {
         }
     }
 
-    /// Replaces the bytes of a body. Its reservation grows: a second one might wait for the first for ever.
+    /// Replaces the bytes of a body. Its reservation grows: a second one could deadlock with the first.
     fn decompress(
         self,
         mut body: RequestBody,

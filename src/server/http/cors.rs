@@ -1,6 +1,5 @@
-//! Allows web pages of other servers to use this one (CORS). A browser shows an answer to such a page only if the
-//! answer's headers allow it. Before requests that no HTML form could send, it asks for permission with a preflight
-//! request.
+//! CORS. A browser shows a response to a page of another origin only if the response's headers allow it. Before
+//! requests that no HTML form could send, it asks for permission with a preflight request.
 //!
 //! [`Origins`] decides which pages are allowed; this file writes the headers.
 
@@ -31,7 +30,7 @@ const HEADERS: HeaderValue = HeaderValue::from_static(
     "Authorization, Content-Encoding, Content-Type, If-None-Match, If-Range, Last-Event-ID, Range, X-Proglog-Key",
 );
 
-/// For how many seconds a browser may remember a preflight answer.
+/// For how many seconds a browser may cache a preflight response.
 const MAX_AGE: HeaderValue = HeaderValue::from_static("3600");
 
 const REQUEST_PRIVATE_NETWORK: HeaderName =
@@ -39,7 +38,7 @@ const REQUEST_PRIVATE_NETWORK: HeaderName =
 const ALLOW_PRIVATE_NETWORK: HeaderName =
     HeaderName::from_static("access-control-allow-private-network");
 
-/// Allows the pages that may send requests to read the answers, errors included.
+/// Allows the pages that may send requests to read the responses, errors included.
 pub(super) async fn allow_pages(
     State(origins): State<Arc<Origins>>,
     request: Request,
@@ -48,7 +47,7 @@ pub(super) async fn allow_pages(
     let page = origins.page(&request).cloned();
     let mut response = next.run(request).await;
     let headers = response.headers_mut();
-    // Needed even if no page asks: a cache might otherwise give this answer to a page later.
+    // Needed even if no page asks: a cache might otherwise give this response to a page later.
     headers.append(VARY, HeaderValue::from_static("Origin"));
     if let Some(page) = page {
         headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, page);
@@ -58,8 +57,8 @@ pub(super) async fn allow_pages(
     response
 }
 
-/// Answers a preflight request from an allowed page. Browsers send no credentials with it, so this has to come before
-/// they are checked.
+/// Responds to a preflight request from an allowed origin. Browsers send no credentials with it, so this has to come
+/// before authentication.
 pub(super) fn preflight(origins: &Origins, request: &Request) -> Option<Response> {
     let asked = request.headers();
     if request.method() != Method::OPTIONS || !asked.contains_key(ACCESS_CONTROL_REQUEST_METHOD) {
@@ -74,7 +73,7 @@ pub(super) fn preflight(origins: &Origins, request: &Request) -> Option<Response
     let requested = asked.get(ACCESS_CONTROL_REQUEST_HEADERS).cloned().unwrap_or(HEADERS);
     headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, requested);
     headers.insert(ACCESS_CONTROL_MAX_AGE, MAX_AGE);
-    // Asked for if a page from the internet calls a server in a private network.
+    // Private Network Access: requested if a public page calls a server in a private network.
     if asked.contains_key(REQUEST_PRIVATE_NETWORK) {
         headers.insert(ALLOW_PRIVATE_NETWORK, HeaderValue::from_static("true"));
     }

@@ -1,5 +1,5 @@
-//! Checks each request before its handler runs: where it comes from, who makes it, and whether the log is open.
-//! Logs appends that are rejected, here or by their handler.
+//! Checks each request before its handler runs: its origin, its caller's permission, and whether the log is open. Logs
+//! appends that are rejected, here or by their handler.
 
 use std::pin::Pin;
 
@@ -34,7 +34,7 @@ pub(super) trait Gate {
     /// The error for a request that has to wait until the log is open.
     fn starting(&self, request: &Request) -> Option<ServiceError>;
 
-    /// Reads and discards the body of a request that is refused, then gives `error` back.
+    /// Drains the body of a rejected request, then returns `error`.
     fn reject<E: Send>(&self, request: Request, error: E) -> impl Future<Output = E> + Send;
 }
 

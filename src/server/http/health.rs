@@ -1,4 +1,4 @@
-//! Health checks: the process runs (`/livez`), the log is open (`/startupz`), requests are taken (`/readyz`).
+//! Health checks: liveness (`/livez`), startup (`/startupz`) and readiness (`/readyz`).
 
 use std::sync::Arc;
 
@@ -21,14 +21,14 @@ pub(super) async fn livez() -> &'static str {
     OK
 }
 
-/// Check whether requests are taken
+/// Check whether the server is ready for requests
 #[utoipa::path(
     method(get, head),
     path = "/readyz",
     tag = "server",
     responses(
-        (status = 200, description = "Requests are taken", body = String, content_type = "text/plain"),
-        (status = 503, description = "Clients should ask another server; the problem says why"),
+        (status = 200, description = "The server is ready", body = String, content_type = "text/plain"),
+        (status = 503, description = "Clients should fail over to another node; the problem says why"),
     ),
 )]
 pub(super) async fn readyz<L: CommitLog>(

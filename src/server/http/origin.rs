@@ -1,4 +1,4 @@
-//! Checks which web page a request comes from, to protect users of browsers from foreign pages.
+//! Checks `Origin` and `Host`, to prevent cross-site request forgery (CSRF) and DNS rebinding.
 //!
 //! A browser sends some requests to any address that a page names, even on the user's own machine. It names the page's
 //! origin in the header `Origin`. With DNS rebinding, a foreign page can have its own host name resolve to this server,
@@ -17,12 +17,12 @@ use crate::server::ServerConfig;
 #[derive(Clone, Debug)]
 pub(super) struct Origins {
     names: Vec<String>,
-    /// Origins of other pages that may send requests and read the answers, as browsers write them.
+    /// Origins of other pages that may send requests and read the responses, as browsers write them.
     pages: Vec<String>,
     /// The host name that the server listens on. It is valid in `Host`, but doesn't allow pages from that host: other
     /// ports are other servers.
     host: String,
-    /// Whether the server uses TLS. Pages that were loaded without TLS are then refused unless they are in `pages`,
+    /// Whether the server uses TLS. Pages that were loaded without TLS are then rejected unless they are in `pages`,
     /// since anybody on the network could have changed them.
     is_secure: bool,
     /// Whether requests have to name the server in `Host`: it listens on a loopback address, and demands no
@@ -47,7 +47,7 @@ impl Origins {
         }
     }
 
-    /// Refuses requests that foreign pages have a browser send.
+    /// Rejects cross-site requests.
     pub(super) fn check(&self, request: &Request) -> Result<(), RequestError> {
         let host = request.headers().get(HOST);
         let target = request.uri().authority().cloned().or_else(|| authority(host?));

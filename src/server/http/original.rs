@@ -10,7 +10,7 @@
 //! Differences, on purpose
 //! - A body that isn't one JSON object with the expected fields gets status 400, where the original appends without a
 //!   word; see `go_json`. An empty `{}` in a GET still means offset 0.
-//! - Answers have the content type `application/json`, and errors are problem documents.
+//! - Responses have the content type `application/json`, and errors are problem documents.
 //! - An empty record reads as `""`, where the original returns `null` for some.
 //! - The length of a body is limited, as follows from the limit on records.
 //! - A browser, which sends no body, gets a page that describes the server.
@@ -107,7 +107,7 @@ fn record_json(record: &Record) -> String {
     json
 }
 
-/// Makes an answer. The offset is for the line in the server's log.
+/// Makes a response. The offset is for the request log.
 fn json(offset: Offset, document: impl Into<Body>) -> Response {
     let mut response = Response::new(document.into());
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

@@ -1,5 +1,5 @@
-//! Handles paths that no route has. Some are only written in an unusual way, such as `//v1/records`, which clients make
-//! from a base URL that ends in a slash.
+//! Handles paths that match no route. Some are only not normalized, such as `//v1/records`, which clients make from a
+//! base URL that ends in a slash.
 //!
 //! A GET of such a path is redirected to the normal one, as by the router of the Go original. Clients would repeat a
 //! POST as a GET without its body, so any other request is served at once, as if it had the normal path.
@@ -48,7 +48,7 @@ pub(super) fn with_unusual_paths(routes: Router) -> Router {
     }))
 }
 
-/// Answers a request that no route accepts: redirects it to the normal path, or says that there is nothing.
+/// Handles a request that matches no route: redirects it to the normalized path, or responds with 404.
 pub(super) async fn redirect_or_reject(request: Request) -> Response {
     let uri = normalized(request.uri());
     let location = uri.as_ref().and_then(Uri::path_and_query);

@@ -1,4 +1,4 @@
-//! Turns errors into answers: problem documents (RFC 9457) with a stable code, a message, and a hint what to do next.
+//! Turns errors into responses: problem documents (RFC 9457) with a stable code, a message, and a hint what to do next.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub(super) struct Problem {
     r#type: &'static str,
     /// The name of the status.
     title: &'static str,
-    /// The status of the answer.
+    /// The status of the response.
     status: u16,
     /// What went wrong, for people.
     detail: String,
@@ -82,7 +82,7 @@ impl Problem {
         self
     }
 
-    /// Changes the status of temporary errors to 503, for clients that retry after few others.
+    /// Changes the status of transient errors to 503, for clients that retry few other statuses.
     pub(super) fn retryable(self) -> Problem {
         let passes = matches!(self.status, 408 | 507);
         if passes { self.with_status(StatusCode::SERVICE_UNAVAILABLE) } else { self }

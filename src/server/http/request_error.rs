@@ -1,5 +1,4 @@
-//! Errors of HTTP requests that occur before the log is used, each with its stable code, its status and a hint what to
-//! do next.
+//! Errors of HTTP requests that occur before the log is used, each with its stable code, its status and a hint.
 
 use hyper::StatusCode;
 
@@ -131,9 +130,9 @@ impl RequestError {
             RequestError::BodyTooLarge { .. } => {
                 "send fewer records at a time; a single longer record needs a greater --max-record-bytes".into()
             }
-            RequestError::BodyTooSlow => "send it again, without pauses".into(),
+            RequestError::BodyTooSlow => "retry, and send it without pauses".into(),
             RequestError::BodyBroken => "send it again, with the length that its header announces".into(),
-            RequestError::Busy => "try again shortly".into(),
+            RequestError::Busy => "retry shortly".into(),
             RequestError::MethodNotAllowed { allow, .. } => format!("use {allow}"),
             RequestError::NoSuchPath { .. } => {
                 "/v1/records appends and reads records, /v1/log describes the log, /openapi.json describes all paths".into()

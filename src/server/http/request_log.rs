@@ -1,5 +1,5 @@
-//! Wraps every request: writes a line to the server's log, counts the request, and turns a panic into status 500
-//! instead of a lost connection.
+//! Wraps every request: writes a log line, counts the request, and turns a panic into status 500 instead of a lost
+//! connection.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,7 +19,7 @@ use crate::server::panics::catch_panic;
 use crate::service::Offset;
 use crate::telemetry::{Metrics, Protocol, continue_from, note_answer, request_span};
 
-/// Answers a request with the handlers inside, even if they panic, then logs and counts it.
+/// Runs the inner handlers and catches their panics, then logs and counts the request.
 pub(super) async fn respond_and_log(
     State(metrics): State<Arc<Metrics>>,
     request: Request,
@@ -34,7 +34,8 @@ pub(super) async fn respond_and_log(
     let outcome = catch_panic(next.run(request)).instrument(span.clone()).await;
     let mut response =
         outcome.unwrap_or_else(|| Problem::from(RequestError::Panicked).into_response());
-    // Without this header, some caches keep an answer for minutes, even one that says that there is no such record yet.
+    // Without this header, some caches keep a response for minutes, even one that says that there is no such record
+    // yet.
     let no_store = HeaderValue::from_static("no-store");
     response.headers_mut().entry(CACHE_CONTROL).or_insert(no_store);
     let took = started.elapsed();
@@ -55,8 +56,7 @@ pub(super) async fn respond_and_log(
     response
 }
 
-/// The label of a request in metrics: its method and route. Unknown ones share a label, so that clients can't create
-/// any.
+/// The label of a request in metrics: its method and route. Unknown ones share a label, which bounds the cardinality.
 fn label(request: &Request) -> String {
     let Some(route) = request.extensions().get::<MatchedPath>() else {
         return "unknown".to_owned();

@@ -46,8 +46,8 @@ impl<S: Gate + Clone + Send + Sync + 'static> Resource<S> {
         self
     }
 
-    /// Builds the route, with a refusal of all other methods that says which are supported. By default, axum would
-    /// answer a HEAD with the handler of GET, and refuse others with an empty body.
+    /// Builds the route, with a 405 for all other methods that lists the supported ones. By default, axum would serve a
+    /// HEAD with the handler of GET, and reject others with an empty body.
     pub(super) fn routes(mut self) -> UtoipaMethodRouter<S> {
         self.allowed.sort_unstable();
         let allow = self.allowed.join(", ");

@@ -61,7 +61,7 @@ pub(in crate::server) fn router<L: CommitLog>(parts: Parts<'_, L>, addresses: Ad
 pub(in crate::server) fn probe_router<L: CommitLog>(parts: Parts<'_, L>) -> Router {
     let (routes, _) = add_probes(OpenApiRouter::new()).split_for_parts();
     let app = App { has_brief_health: true, ..app(parts) };
-    // Nobody sees what is counted here.
+    // This registry is never scraped.
     let uncounted: Arc<Metrics> = Arc::default();
     let logging = middleware::from_fn_with_state(uncounted, request_log::respond_and_log);
     let reject = |request: Request| {

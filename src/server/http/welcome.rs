@@ -18,7 +18,7 @@ pub(super) fn is_visit(request: &Request) -> bool {
         && accept::is_browser(request.headers())
 }
 
-/// The answer with the page. The page needs no scripts or other files, so browsers are told to load none.
+/// The response with the page. The page needs no scripts or other files, so browsers are told to load none.
 pub(super) fn page() -> Response {
     let mut response = Response::new(Body::from(PAGE));
     let headers = response.headers_mut();

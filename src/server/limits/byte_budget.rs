@@ -1,7 +1,7 @@
 //! Bounds the memory, in bytes, that clients can make the server hold.
 //!
-//! A thousand clients that send slowly, or ask for much and take nothing, must not use up all memory. So requests and
-//! answers reserve their bytes from a budget that all clients share, and return them when they are done.
+//! A thousand clients that send slowly, or request much and read nothing, must not exhaust memory. So requests and
+//! responses reserve their bytes from a budget that all clients share, and release them when they are done.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub(crate) struct ByteBudget {
     max_bytes: usize,
 }
 
-/// Bytes reserved from a budget, which get them back when this is dropped. The default reserves none.
+/// Bytes reserved from a budget, and released when this is dropped. The default reserves none.
 #[derive(Debug, Default)]
 pub(crate) struct Reservation(Option<OwnedSemaphorePermit>);
 
@@ -29,7 +29,7 @@ impl ByteBudget {
         ByteBudget { free: Arc::new(Semaphore::new(max_bytes)), max_bytes }
     }
 
-    /// Cuts a size down to the whole budget. What is larger can then still be served, alone.
+    /// Caps a size at the whole budget, so that anything larger can still be served, alone.
     pub(crate) fn clamp(&self, n_bytes: u64) -> usize {
         usize::try_from(n_bytes).unwrap_or(usize::MAX).min(self.max_bytes)
     }
@@ -75,7 +75,7 @@ impl ByteBudget {
         self.resize(reservation, reservation.n_bytes().saturating_add(n_bytes).min(self.max_bytes))
     }
 
-    /// The error for a client whose bytes don't fit in.
+    /// The error for a client whose bytes don't fit.
     pub(crate) fn busy(&self) -> ServiceError {
         ServiceError::Busy { waiting_bytes: self.reserved_bytes() as u64 }
     }

@@ -1,8 +1,8 @@
-//! Bounds what all answers hold together.
+//! Bounds the memory of all responses together.
 //!
-//! An answer holds the bytes that its client hasn't taken yet. Those are few for most answers, but a record may be many
-//! megabytes long. So a large answer reserves memory, and returns it once it is sent. If there is none, the record that
-//! was read is dropped, and read again when there is. Small answers reserve nothing and never wait.
+//! A response holds the bytes that its client hasn't read yet. Those are usually few, but a record may be many
+//! megabytes long. So a large response reserves memory, and releases it once it is sent. If the budget is exhausted,
+//! the record is dropped, and read again when memory is free. Small responses reserve nothing and never wait.
 
 use std::mem;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,24 +17,24 @@ use tokio::time::{Instant, timeout_at};
 use super::byte_budget::{ByteBudget, Reservation};
 use crate::service::ServiceError;
 
-/// The part of each answer that needs no reservation.
+/// The part of each response that needs no reservation.
 const FREE_BYTES: usize = 64 << 10;
 
-/// The least budget for all answers.
+/// The minimum budget for all responses.
 const MIN_BUDGET_BYTES: u64 = 24 << 20;
 
-/// The memory for answers of one interface.
+/// The memory for responses of one interface.
 #[derive(Debug)]
 pub(crate) struct ResponseBudget {
     budget: ByteBudget,
-    /// One permit for each read at a time: the size of an answer is known only after it was read into memory.
+    /// Limits concurrent reads: the size of a response is known only after it was read into memory.
     readers: Semaphore,
-    /// The longest time for which an answer waits for memory.
+    /// How long a response may wait for memory.
     max_wait: Duration,
 }
 
-/// Carries the reservation for an answer of gRPC from the method, which makes a message, to the body with its bytes:
-/// tonic encodes one into the other. An extension of the request.
+/// Carries the reservation for a gRPC response from the method, which makes the message, to the body that tonic encodes
+/// it into. An extension of the request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReservationSlot(Arc<Mutex<Reservation>>);
 
@@ -44,7 +44,7 @@ impl ReservationSlot {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).merge(reservation);
     }
 
-    /// Attaches reservations to the bytes of an answer's body, so that each lasts until its bytes are sent.
+    /// Attaches reservations to the bytes of a response's body, so that each lasts until its bytes are sent.
     pub(crate) fn attach_to(self, body: Body) -> Body {
         Body::new(body.map_frame(move |frame| {
             frame.map_data(|bytes| {
@@ -56,7 +56,7 @@ impl ReservationSlot {
 }
 
 impl ResponseBudget {
-    /// Memory for two answers with the longest record; `max_wait` is how long an answer waits for it.
+    /// Memory for two responses with the largest record; `max_wait` is how long a response waits for it.
     pub(crate) fn new(max_record_bytes: u64, max_wait: Duration) -> ResponseBudget {
         // In base64, and with the JSON around it.
         let max_bytes = max_record_bytes.saturating_mul(3).max(MIN_BUDGET_BYTES);
@@ -65,7 +65,7 @@ impl ResponseBudget {
         ResponseBudget { budget, readers, max_wait }
     }
 
-    /// Reads what an answer is made of, and reserves memory for the answer. `n_bytes` tells how much that takes.
+    /// Reads the content of a response, and reserves the `n_bytes` of memory that the response takes.
     ///
     /// # Errors
     /// The error of `read`; [`ServiceError::Busy`] if there is no memory for too long.
@@ -89,7 +89,7 @@ impl ResponseBudget {
         }
     }
 
-    /// The bytes that an answer of `n_bytes` has to reserve.
+    /// The bytes that a response of `n_bytes` has to reserve.
     fn reserved_for(&self, n_bytes: usize) -> usize {
         self.budget.clamp(n_bytes.saturating_sub(FREE_BYTES) as u64)
     }
@@ -106,7 +106,7 @@ mod tests {
     const WAIT: Duration = Duration::from_secs(10);
     const MAX_RECORD_BYTES: u64 = 4 << 20;
 
-    /// Reads an answer of `n_bytes`.
+    /// Reads a response of `n_bytes`.
     async fn read(budget: &ResponseBudget, n_bytes: usize) -> Result<Reservation, ServiceError> {
         let read = budget.read(|| std::future::ready(Ok(n_bytes)), |n_bytes| *n_bytes).await;
         read.map(|(_, reservation)| reservation)

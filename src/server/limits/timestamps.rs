@@ -21,7 +21,7 @@ impl TimestampLimit {
         TimestampLimit { max_ahead: config.max_timestamp_ahead }
     }
 
-    /// Refuses a record whose timestamp is too far ahead.
+    /// Rejects a record whose timestamp is too far ahead.
     pub(crate) fn check(self, record: &NewRecord) -> Result<(), ServiceError> {
         let Some(timestamp_us) = record.timestamp_us else { return Ok(()) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -34,7 +34,7 @@ impl TimestampLimit {
     }
 }
 
-/// Refuses a timestamp in another unit than microseconds. Read as microseconds, a number of seconds is a time in 1970,
+/// Rejects a timestamp in another unit than microseconds. Read as microseconds, a number of seconds is a time in 1970,
 /// and retention would remove the record first.
 ///
 /// # Errors

@@ -1,4 +1,4 @@
-//! Warnings in the server's log that there are too many connections, and which flag limits them.
+//! Rate-limited warnings that a connection limit is reached, with the flag that sets it.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::server::ServerConfig;
 use crate::telemetry::Protocol;
 
-/// The least time between two equal warnings, so that many clients don't fill the log.
+/// The minimum time between two equal warnings, so that many clients don't flood the log.
 const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Writes each kind of warning at most once in each interval.
@@ -88,7 +88,7 @@ impl LimitWarnings {
             let (max, max_waiting) = (config.max_connections_per_address, config.max_waiting());
             let protocol = protocol.as_str();
             tracing::warn!(
-                "{protocol} connections from {address} are refused: {max} are open and {max_waiting} wait; if the \
+                "{protocol} connections from {address} are rejected: {max} are open and {max_waiting} wait; if the \
                  client needs that many, raise --max-connections and --max-connections-per-address"
             );
         }
@@ -97,7 +97,7 @@ impl LimitWarnings {
     fn probes_wait(&mut self) {
         if self.all_wait.is_due() {
             tracing::warn!(
-                "probes wait or are refused: too many connections to the port of --health-addr are open"
+                "probes are queued or rejected: too many connections to the port of --health-addr are open"
             );
         }
     }

@@ -1,5 +1,4 @@
-//! The monitor of a log's disk: refuses appends while the disk is nearly full, and lets the log accept appends again
-//! after one met a full disk.
+//! Monitors a log's disk: rejects appends while it is nearly full, and resumes the log after a full disk.
 
 use super::{DiskUse, DiskWatch};
 use crate::log::LogError;
@@ -8,11 +7,11 @@ use crate::service::log_state::StatePublisher;
 #[derive(Debug)]
 pub(in crate::service) struct DiskMonitor {
     watch: DiskWatch,
-    /// Whether appends are refused since the disk is nearly full.
+    /// Whether appends are rejected since the disk is nearly full.
     is_over: bool,
     /// Whether there was a warning that the disk can't be measured. It is given once, not at each check.
     has_warned_of_gauge: bool,
-    /// Whether it was reported that appends stay refused until a restart.
+    /// Whether it was reported that appends stay rejected until a restart.
     has_reported_failure: bool,
 }
 
@@ -37,7 +36,7 @@ impl DiskMonitor {
                 self.has_warned_of_gauge = false;
                 self.compare(disk, log);
             }
-            // Without a measurement nothing changes: neither refusing nor accepting appends is known to be right.
+            // Without a measurement nothing changes: neither rejecting nor accepting appends is known to be right.
             Err(error) if !self.has_warned_of_gauge => {
                 self.has_warned_of_gauge = true;
                 tracing::warn!(%error, "can't tell how full the disk is");
@@ -49,7 +48,7 @@ impl DiskMonitor {
         }
     }
 
-    /// Compares the disk with the watermarks, and publishes whether appends are refused for it.
+    /// Compares the disk with the watermarks, and publishes whether appends are rejected for it.
     fn compare(&mut self, disk: DiskUse, log: &StatePublisher) {
         let Some(watermarks) = self.watch.watermarks else { return log.set_disk(disk, None) };
         let was_over = self.is_over;
@@ -74,14 +73,14 @@ impl DiskMonitor {
         match log.resume() {
             Ok(()) => {
                 self.has_reported_failure = false;
-                tracing::info!("there is room on the disk: appends are accepted again");
+                tracing::info!("there is free space on the disk: appends are accepted again");
             }
             Err(LogError::DiskFull { .. }) => {}
             Err(error) if !self.has_reported_failure => {
                 self.has_reported_failure = true;
                 tracing::error!(
                     %error,
-                    "there is room on the disk, but the log can't accept appends again by itself: restart the server"
+                    "there is free space on the disk, but the log can't accept appends again by itself: restart the server"
                 );
             }
             Err(_) => {}

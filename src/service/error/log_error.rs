@@ -20,12 +20,12 @@ impl From<LogError> for ServiceError {
             LogError::ReservedType { record_type } => ServiceError::ReservedType { record_type },
             LogError::EmptyBatch => ServiceError::EmptyBatch,
             LogError::Busy { waiting_bytes } => ServiceError::Busy { waiting_bytes },
-            // After the disk was full, the log refuses appends with `Failed`. Callers have to see the cause, because
-            // this failure passes once there is space, without opening the log again.
+            // After the disk was full, the log rejects appends with `Failed`. Callers have to see the cause, because
+            // this failure clears once there is free space, without reopening the log.
             LogError::Failed { cause } if cause.is_full_disk() => {
                 ServiceError::DiskFull(*cause)
             }
-            // All of these end appends until a person has acted.
+            // All of these stop appends until an operator has acted.
             LogError::Failed { .. }
             | LogError::NoOffsetsLeft { .. }
             | LogError::MemberDamaged { .. }
@@ -35,7 +35,7 @@ impl From<LogError> for ServiceError {
             | LogError::NewerFormat { .. }
             | LogError::Removed
             | LogError::TakesNoPart { .. }
-            // These end by themselves.
+            // These are transient.
             | LogError::WaitsForCluster { .. }
             | LogError::NoLeader
             | LogError::DiskHangs { .. }
@@ -45,7 +45,7 @@ impl From<LogError> for ServiceError {
             LogError::DiskFull { .. } => ServiceError::DiskFull(error),
             LogError::Io { .. } => ServiceError::Io(error),
             // No call of the service returns these. They come from opening a log, reading it while another process
-            // writes, undoing records, repairing, and from entries of a cluster.
+            // writes, truncating the tail, repairing, and from Raft entries.
             LogError::Committed { .. }
             | LogError::NoSuchLog { .. }
             | LogError::DanglingLink { .. }

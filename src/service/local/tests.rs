@@ -125,20 +125,20 @@ async fn a_nearly_full_disk_holds_appends_off_until_it_is_not() {
     let refusal = log.refused().await;
     assert_eq!(refusal.code(), "disk_nearly_full");
     assert_eq!(refusal.numbers(), [("used_percent", 95), ("low_percent", 90)]);
-    let error = log.append(batch("refused")).await.expect_err("too full");
+    let error = log.append(batch("rejected")).await.expect_err("too full");
     assert_eq!(error.code(), "disk_nearly_full");
     assert_eq!(log.info().refusal.map(|refusal| refusal.code()), Some("disk_nearly_full"));
-    assert_eq!(log.read(Offset(1)).await.expect("reads go on").value, "kept, too");
+    assert_eq!(log.read(Offset(1)).await.expect("reads continue").value, "kept, too");
     assert_eq!(log.truncate_before(Offset(1)).await.expect("so does this"), Offset(0));
-    // At the low mark appends are still refused. They are only accepted below it.
+    // At the low watermark appends are still rejected. They are only accepted below it.
     disk.fill_to(900);
     while log.info().disk.is_none_or(|disk| disk.used_bytes != 900) {
         task::yield_now().await;
     }
-    assert!(log.append(batch("refused")).await.is_err());
+    assert!(log.append(batch("rejected")).await.is_err());
     disk.fill_to(899);
     log.ready().await;
-    let appended = log.append(batch("goes on")).await.expect("appends");
+    let appended = log.append(batch("continues")).await.expect("appends");
     assert_eq!(appended.first_offset, Offset(2));
     log.close().await.expect("closes");
 }
@@ -178,7 +178,7 @@ async fn a_disk_that_can_not_be_measured_changes_nothing() {
     is_blind.store(true, Ordering::SeqCst);
     disk.fill_to(0);
     (0..5).for_each(|_| looks.recv().expect("it looks"));
-    assert!(log.append(batch("refused")).await.is_err(), "it was too full when last seen");
+    assert!(log.append(batch("rejected")).await.is_err(), "it was too full when last seen");
     is_blind.store(false, Ordering::SeqCst);
     log.ready().await;
 }

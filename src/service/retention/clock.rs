@@ -1,9 +1,9 @@
-//! The time of day for retention by age, as far as it is plausible.
+//! The wall clock for retention by age, as far as it is plausible.
 //!
 //! With a clock that is years ahead, every record would be too old. A program can't know for sure whether the clock is
 //! right. So retention trusts the clock as it was when the server started, with two exceptions:
-//! - The clock jumps ahead. Then retention goes on at the speed at which time passes, so the jump removes nothing too
-//!   early as long as the server runs. A machine that wakes up from sleep looks alike; its records are kept longer.
+//! - The clock jumps ahead. Then retention follows the monotonic clock, so the jump removes nothing too early as long
+//!   as the server runs. A machine that resumes from suspend looks alike; its records are kept longer.
 //! - The clock is behind the time of the newest record. Then either this clock was wrong when that was written, or it
 //!   is wrong now, and nothing is removed by age. This happens after a jump ahead was corrected, and on machines whose
 //!   clock starts in 1970 until it is set.
@@ -18,13 +18,13 @@ const TOLERANCE: Duration = Duration::from_secs(3600);
 /// The machine's clocks at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClockReading {
-    /// The time of day in Unix microseconds. People and programs can set it.
+    /// The wall clock in Unix microseconds, which can be set.
     pub(super) wall_us: u64,
-    /// The time since the server started. Nobody can set it.
+    /// The monotonic time since the server started.
     pub(super) running: Duration,
 }
 
-/// Why the time of day isn't trusted.
+/// Why the wall clock isn't trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ClockAnomaly {
     /// The clock jumped ahead.

@@ -1,4 +1,4 @@
-//! The keeper of a log: removes segments as soon as retention allows it.
+//! Enforces retention: removes segments as soon as they have expired.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub(crate) const TICK: Duration = Duration::from_secs(1);
 
 /// A log whose old segments may be removed.
 pub(crate) trait RetainedLog {
-    /// The segments that are still kept. None if another server decides about them.
+    /// The segments that are still kept. Empty on a node that isn't the leader, which decides about them.
     fn segments(&self) -> Vec<SegmentInfo>;
 
     fn ends(&self) -> Result<Ends, LogError>;
@@ -84,7 +84,7 @@ impl<L: RetainedLog> RetentionEnforcer<L> {
             // The log is being closed, or its failure has been reported already.
             Ok(()) | Err(LogError::Closed | LogError::Damaged { .. } | LogError::Failed { .. }) => {
             }
-            Err(error) => tracing::warn!(%error, "retention failed, and will be tried again"),
+            Err(error) => tracing::warn!(%error, "retention failed, and will be retried"),
         }
     }
 

@@ -58,17 +58,17 @@ async fn what_waits_while_a_group_is_written_becomes_one_group() {
             &Acknowledger::default(),
             |batches| {
                 started.send(()).expect("the test listens");
-                may_proceed.recv().expect("the test answers");
+                may_proceed.recv().expect("the test responds");
                 memory.write(batches)
             },
             || (),
         );
         memory.groups
     });
-    let mut results = vec![queue.push(batch(b"0"), None).await.expect("room")];
+    let mut results = vec![queue.push(batch(b"0"), None).await.expect("capacity")];
     first_started.recv().expect("the first group starts alone");
     for n in 1..64 {
-        results.push(queue.push(batch(n.to_string().as_bytes()), None).await.expect("room"));
+        results.push(queue.push(batch(n.to_string().as_bytes()), None).await.expect("capacity"));
     }
     proceed.send(()).expect("first group");
     proceed.send(()).expect("second group");
@@ -87,7 +87,7 @@ async fn what_waits_while_a_group_is_written_becomes_one_group() {
 async fn a_group_is_bounded_in_bytes() {
     let (queue, waiting) = queue();
     for _ in 0..4 {
-        queue.push(batch(&[b'x'; 100]), None).await.expect("room");
+        queue.push(batch(&[b'x'; 100]), None).await.expect("capacity");
     }
     queue.close();
     let mut memory = MemoryLog::default();
@@ -101,8 +101,8 @@ async fn a_group_is_bounded_in_bytes() {
 #[tokio::test]
 async fn each_batch_of_a_group_gets_its_own_result() {
     let (queue, waiting) = queue();
-    let rejected = queue.push(batch(b"refused"), None).await.expect("room");
-    let taken = queue.push(batch(b"taken"), None).await.expect("room");
+    let rejected = queue.push(batch(b"rejected"), None).await.expect("capacity");
+    let taken = queue.push(batch(b"taken"), None).await.expect("capacity");
     queue.close();
     thread::spawn(move || {
         let mut memory = MemoryLog::default();

@@ -126,7 +126,7 @@ pub(super) struct Frames {
     /// The bytes that remain of a frame that is passed on, and the field to add after them.
     n_passing: usize,
     tag: Option<Tag>,
-    /// Whether a header block goes on in the next frame. No other frame may come between.
+    /// Whether a header block continues in the next frame. No other frame may come between.
     is_in_header_block: bool,
     /// The streams on which more DATA may arrive.
     streams: BTreeMap<u32, Stream>,

@@ -33,7 +33,7 @@ pub(in crate::server::http) struct About {
     segments: u64,
     /// The size of all files of the segments, in bytes.
     bytes: u64,
-    /// What acknowledged records survive: `fsync` is a loss of power, `os` only a crash of the server.
+    /// What acknowledged records survive: `fsync` a power loss, `os` only a crash of the server.
     durability: &'static str,
     /// Which records have a checksum: `none`, `some` or `all`; `null` for an empty log.
     checksums: Option<&'static str>,
@@ -43,15 +43,15 @@ pub(in crate::server::http) struct About {
     role: &'static str,
     /// The longest record that is accepted, in bytes: value, key and headers together.
     max_record_bytes: u64,
-    /// Why appends are refused; `null` if they are accepted.
+    /// Why appends are rejected; `null` if they are accepted.
     refusal: Option<Refusal>,
-    /// Present and true if the offsets are those of this node of a cluster, which may be stale.
+    /// Present and true if the offsets are this node's own, without a read index, and may be stale.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     unconfirmed: bool,
 }
 
-/// Why appends are refused.
+/// Why appends are rejected.
 #[derive(Serialize, ToSchema)]
 pub(in crate::server::http) struct Refusal {
     /// The stable code of the error, as in a problem document.
@@ -70,7 +70,7 @@ impl From<ServiceError> for Refusal {
 
 /// Describe the log
 ///
-/// The offsets are linearizable: a node of a cluster waits until the leader confirms them.
+/// The offsets are linearizable: a node of a cluster waits for a read index.
 #[utoipa::path(
     method(get, head),
     path = "/v1/log",

@@ -30,7 +30,7 @@ const KNOWN: &[&str] = &["expect_offset", "split"];
 const BODY: &str =
     "the record's bytes, as `curl -d hello` does; an empty record needs a Content-Type";
 
-/// The answer to an append.
+/// The response to an append.
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "describes what `created` writes")]
 pub(in crate::server::http) struct Appended {
@@ -38,7 +38,7 @@ pub(in crate::server::http) struct Appended {
     first_offset: u64,
     /// The offset of the last record.
     last_offset: u64,
-    /// What the records survive: `fsync` is a loss of power, `os` only a crash of the server.
+    /// What the records survive: `fsync` a power loss, `os` only a crash of the server.
     durability: String,
 }
 

@@ -1,4 +1,4 @@
-//! Parses a body in JSON into the records of one batch. If a part of the body is malformed, all of it is refused.
+//! Parses a body in JSON into the records of one batch. If a part of the body is malformed, all of it is rejected.
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};

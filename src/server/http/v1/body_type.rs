@@ -47,8 +47,8 @@ impl BodyType {
         Ok(body_type)
     }
 
-    /// Refuses all but a JSON document. This protects from foreign web pages: browsers send JSON to another site only
-    /// if that allows it.
+    /// Rejects all but a JSON document. This prevents CSRF: browsers send JSON to another origin only if CORS allows
+    /// it.
     pub(super) fn expect_document(headers: &HeaderMap) -> Result<(), RequestError> {
         match BodyType::of(headers)? {
             BodyType::Document => Ok(()),

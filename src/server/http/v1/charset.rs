@@ -1,4 +1,4 @@
-//! Checks that JSON and lines are in UTF-8. Text in another encoding is refused by its name, never misread.
+//! Checks that JSON and lines are in UTF-8. Text in another encoding is rejected, never misread.
 
 use bytes::Bytes;
 
@@ -19,7 +19,7 @@ pub(super) fn check(parameters: &str) -> Result<(), RequestError> {
     Ok(())
 }
 
-/// Removes the byte order mark, which some programs write at the start of a file in UTF-8. Refuses UTF-16.
+/// Removes the byte order mark, which some programs write at the start of a file in UTF-8. Rejects UTF-16.
 pub(super) fn without_byte_order_mark(body: &Bytes) -> Result<Bytes, RequestError> {
     if body.starts_with(b"\xEF\xBB\xBF") {
         return Ok(body.slice(3..));

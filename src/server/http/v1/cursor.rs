@@ -1,4 +1,4 @@
-//! Reads the records for an answer chunk by chunk, so that an answer of any length needs little memory.
+//! Reads the records for a response chunk by chunk, so that a response of any length needs little memory.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Answers with one record in the way that HTTP caches and downloads need: with an entity tag, and in byte ranges.
+//! Responds with one record, with what HTTP caches and downloads need: an entity tag, and byte ranges.
 
 use axum::body::Body;
 use axum::response::Response;
@@ -14,8 +14,8 @@ use hyper::{HeaderMap, Method, StatusCode};
 use super::super::accept::BYTES;
 use super::super::request_error::RequestError;
 
-/// The `Cache-Control` of a record. Caches may keep a record, but have to ask by its tag whether it is still valid: a
-/// record never changes, but the same address may serve another log one day.
+/// The `Cache-Control` of a record. Caches may keep a record, but have to revalidate it: a record never changes, but
+/// the same address may serve another log one day.
 const REVALIDATE: &str = "no-cache";
 
 /// A record as JSON or as its value.
@@ -27,7 +27,7 @@ pub(super) struct Entity {
 }
 
 impl Entity {
-    /// Answers a GET or HEAD that has these headers.
+    /// Responds to a GET or HEAD that has these headers.
     pub(super) fn respond(
         self,
         method: &Method,
@@ -55,7 +55,7 @@ impl Entity {
         Ok(response)
     }
 
-    /// Computes the entity tag from the bytes of the answer and the time of the record.
+    /// Computes the entity tag from the bytes of the response and the time of the record.
     fn tag(&self) -> String {
         let checksum = crc_fast::checksum(CrcAlgorithm::Crc64Nvme, &self.bytes);
         format!("\"{checksum:016x}-{:x}\"", self.timestamp_us)

@@ -26,19 +26,18 @@ use crate::server::connection::peer::{self, Peer};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Chunk, CommitLog, Offset, ServiceError};
 
-/// After this time without a record, a comment is sent. It shows proxies that the connection is alive, and shows the
-/// server when a client is gone.
+/// After this time without a record, a comment is sent as a keepalive. It keeps proxies from closing the connection,
+/// and lets the server detect a client that is gone.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
 /// Sent when there is no record.
 const COMMENT: Bytes = Bytes::from_static(b":\n\n");
 
-/// How long a stream waits before it tries again to read from a busy server.
+/// The backoff before a stream retries a read on a busy server.
 const BUSY_BACKOFF: Duration = Duration::from_secs(1);
 
-/// Streams records. The first chunk is read before the answer starts, so that an invalid offset is answered with an
-/// error. But if the log can't be read yet, the stream starts and waits for it: browsers never reconnect after an
-/// error.
+/// Streams records. The first chunk is read before the response starts, so that an invalid offset gets an error status.
+/// But if the log can't be read yet, the stream starts and waits for it: browsers never reconnect after an error.
 pub(super) async fn respond<L: CommitLog>(
     app: &Arc<App<L>>,
     query: ListQuery,
@@ -111,9 +110,9 @@ enum EventSource<L> {
 /// What becomes of a stream when the server stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OnShutdown {
-    /// It ends in order: it would have gone on for ever.
+    /// It ends cleanly: it has no end of its own.
     End,
-    /// It is broken off, so that its client doesn't take a part of a range for the whole.
+    /// It is aborted, so that its client doesn't take a part of a range for the whole.
     Abort,
 }
 
@@ -180,7 +179,7 @@ async fn next_of_log<L: CommitLog>(
     peer: Option<&Peer>,
     keep_alive: Duration,
 ) -> Result<Option<Bytes>, ServiceError> {
-    // Records before the start wake the loop, but mustn't put the comment off.
+    // Records before the start wake the loop, but mustn't postpone the keepalive.
     let comment_at =
         Instant::now() + cursor.time_left().map_or(keep_alive, |left| left.min(keep_alive));
     loop {
@@ -250,7 +249,7 @@ mod tests {
             Duration::from_millis(1)
         ));
         for _ in 0..2 {
-            let comment = events.next().await.expect("goes on").expect("a comment");
+            let comment = events.next().await.expect("continues").expect("a comment");
             assert_eq!(comment, ":\n\n");
         }
         trigger.request();

@@ -49,7 +49,7 @@ impl Labels {
         Ok(labels)
     }
 
-    /// Refuses a key and headers, for bodies whose records have their own.
+    /// Rejects a key and headers, for bodies whose records have their own.
     pub(super) fn expect_none(&self) -> Result<(), RequestError> {
         if *self == Labels::default() {
             return Ok(());

@@ -21,7 +21,7 @@ const TEXT: &str = "text/plain; charset=utf-8";
 /// Read records
 ///
 /// `Accept` chooses the format: a page of JSON with the offset of the next page, NDJSON up to the end of the log, or
-/// server-sent events, which go on for ever. Without that header, or with `*/*`, the answer is NDJSON, so a client that
+/// server-sent events, which tail the log. Without that header, or with `*/*`, the response is NDJSON, so a client that
 /// wants a page has to send `Accept: application/json`.
 #[utoipa::path(
     method(get, head),
@@ -75,8 +75,8 @@ pub(super) async fn list<L: CommitLog>(
     ndjson::respond(&app, limits, media_type).await
 }
 
-/// Waits until there is a record to answer with. Also returns when the time is up, the server stops or the client is
-/// gone; the answer is then empty.
+/// Long polling: waits until there is a record to return. Also returns on a timeout, a shutdown or a disconnect; the
+/// response is then empty.
 async fn wait_for_a_record<L: CommitLog>(
     app: &App<L>,
     limits: &mut ReadLimits,

@@ -30,7 +30,7 @@ pub(super) const ID_BEFORE_ALL: &str = "-1";
 /// The parameters and headers of a request for records.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ListQuery {
-    /// The media type of the answer.
+    /// The media type of the response.
     pub(super) media_type: &'static str,
     offset: OffsetSpec,
     /// The next offset for the client of an event stream that it resumes.
@@ -111,8 +111,8 @@ impl ListQuery {
     }
 }
 
-/// Whether a request is for an event stream. Those are answered even if the log isn't open yet, since browsers give up
-/// for good at the first refusal.
+/// Whether a request is for an event stream. Those start even if the log isn't open yet, since browsers stop
+/// reconnecting after the first error status.
 pub(in crate::server::http) fn is_for_events(request: &Request) -> bool {
     request.method() == Method::GET
         && request.uri().path() == "/v1/records"

@@ -1,4 +1,4 @@
-//! What all forms of an answer with a list of records share.
+//! What all formats of a list of records share.
 
 use axum::body::Body;
 use axum::response::Response;
@@ -6,7 +6,7 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, VARY};
 
 use crate::service::ServiceError;
 
-/// An answer that no cache may keep: the log may have more records a moment later.
+/// A response that no cache may keep: the log may have more records a moment later.
 pub(super) fn response(media_type: &'static str, body: Body) -> Response {
     let mut response = Response::new(body);
     let headers = response.headers_mut();
@@ -16,9 +16,8 @@ pub(super) fn response(media_type: &'static str, body: Body) -> Response {
     response
 }
 
-/// Logs an error that ends an answer after its start, and gives it back. The client sees only that the connection
-/// breaks off.
+/// Logs an error that aborts a response after its start, and returns it. The client sees only a connection reset.
 pub(super) fn log_abort(error: ServiceError) -> ServiceError {
-    tracing::warn!(%error, "an answer is cut off");
+    tracing::warn!(%error, "a response is aborted");
     error
 }

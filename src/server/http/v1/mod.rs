@@ -7,9 +7,10 @@
 //! - `ndjson`, `page`, `events`, `entity`, `chunk`, `list_response`: write responses
 //!
 //! Invariants
-//! - A streamed answer holds one chunk in memory, whatever the client asks for. The next one is read only when the
-//!   client has taken it.
-//! - An answer that can't be completed is cut off, and never ends normally, so no client mistakes a part for the whole.
+//! - A streamed response holds one chunk in memory, whatever the client asks for. The next one is read only when the
+//!   client has read it.
+//! - A response that can't be completed is aborted, and never ends normally, so no client mistakes a part for the
+//!   whole.
 //! - Requests that wait for records (long polls and event streams) end as soon as a shutdown is requested.
 
 mod about;

@@ -1,4 +1,4 @@
-//! Answers with records as NDJSON, streamed chunk by chunk. If the rest can't be read, the connection is cut off.
+//! Streams records as NDJSON, chunk by chunk. If the rest can't be read, the response is aborted.
 
 use std::sync::Arc;
 
@@ -13,8 +13,7 @@ use super::cursor::{Cursor, ReadLimits};
 use super::list_response::{log_abort, response};
 use crate::service::{Chunk, CommitLog, ServiceError};
 
-/// Streams records. An error in the first chunk is answered with a problem document; a later one cuts the connection
-/// off.
+/// Streams records. An error in the first chunk becomes a problem document; a later one aborts the response.
 pub(super) async fn respond<L: CommitLog>(
     app: &App<L>,
     limits: ReadLimits,
@@ -22,7 +21,7 @@ pub(super) async fn respond<L: CommitLog>(
 ) -> Result<Response, Problem> {
     let mut cursor = Cursor::new(&app.log, limits);
     let first = cursor.next_text(&app.response_budget, lines).await?.unwrap_or_default();
-    // The answer is complete already, so it is sent with its length.
+    // The response is complete already, so it is sent with its length.
     if cursor.is_done() || first.is_empty() {
         return Ok(response(media_type, Body::from(first)));
     }

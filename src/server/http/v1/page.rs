@@ -1,4 +1,4 @@
-//! Answers with a page of records: one JSON document, which is sent only if it is complete.
+//! Responds with a page of records: one JSON document, which is sent only if it is complete.
 
 use std::sync::Arc;
 
@@ -31,13 +31,12 @@ pub(super) fn size(limit: Option<u64>, max_bytes: Option<u64>) -> (u64, u64) {
     (max_records, max_bytes.unwrap_or(DEFAULT_BYTES).min(MAX_BYTES))
 }
 
-/// Answers with the records, and the offset of the next page.
+/// Responds with the records, and the offset of the next page.
 pub(super) async fn respond<L: CommitLog>(
     app: &App<L>,
     limits: ReadLimits,
 ) -> Result<Response, Problem> {
-    // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could block each
-    // other for ever.
+    // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could deadlock.
     let (page, reservation) = app.response_budget.read(|| read(&app.log, limits), Vec::len).await?;
     Ok(response(JSON, Body::from(reservation.attach_to(page))))
 }

@@ -1,4 +1,4 @@
-//! `GET /v1/servers`: the servers of the log, and where clients reach them.
+//! `GET /v1/servers`: the nodes of the log, and their advertised addresses.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub(in crate::server::http) struct LogServer {
     http_address: Option<String>,
     /// Where clients reach it over gRPC, as `HOST:PORT`; `null` if it has no gRPC.
     grpc_address: Option<String>,
-    /// Whether it takes appends for the log.
+    /// Whether it is the leader.
     is_leader: bool,
 }
 

@@ -20,7 +20,7 @@ const OFFERED: &[&str] = &[JSON, BYTES];
 
 /// Read one record
 ///
-/// Caches may keep a record, and check it by its entity tag. The raw value can be read in ranges.
+/// Caches may keep a record, and revalidate it by its entity tag. The raw value can be read in ranges.
 #[utoipa::path(
     method(get, head),
     path = "/v1/records/{offset}",

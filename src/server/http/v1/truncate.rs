@@ -36,7 +36,7 @@ pub(in crate::server::http) struct Truncated {
 
 /// Remove old records
 ///
-/// Needs the permission of an administrator. Removed records can't be restored.
+/// Needs the permission `admin`. Removed records can't be restored.
 #[utoipa::path(
     post,
     path = "/v1/log/truncate",

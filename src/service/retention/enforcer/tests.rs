@@ -1,4 +1,4 @@
-//! The keeper of a real log, whose records are as old as the tests need them.
+//! Retention on a real log, whose records are as old as the tests need them.
 
 use tempfile::TempDir;
 
@@ -80,7 +80,7 @@ fn the_newest_segments_that_fit_stay() {
     let log = open(&dir);
     fill(&log);
     let max_bytes = 3 * log.size_bytes() / 10 + 10;
-    // The time of day doesn't matter for a limit in bytes.
+    // The wall clock doesn't matter for a limit in bytes.
     check_at(&mut enforcer(&log, None, Some(max_bytes)), 0);
     assert_eq!(log.lowest_offset(), Offset(14));
     assert!(log.size_bytes() <= max_bytes);
