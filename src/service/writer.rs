@@ -3,9 +3,8 @@
 //!
 //! Programs that embed the log and append from many threads use the log's own group commit instead.
 //!
-//! A group doesn't wait for more batches, neither for some time nor until all ready tasks have run: measurements showed
-//! that this gains nothing. `SCHED_BATCH` for this thread gains a few percent, but a busy neighbour on the machine then
-//! delays each sync by a time slice.
+//! A group doesn't linger for more batches: those that arrive during its sync form the next one. The thread doesn't use
+//! `SCHED_BATCH`, since another busy process would then delay each sync by a time slice.
 //!
 //! Invariants
 //! - Batches are appended in the order in which the queue accepted them.

@@ -1,5 +1,5 @@
-//! A connection of HTTP/2 that sends short frames together. The requests or answers of a whole group then take one
-//! system call, instead of one or two each. For 22,000 appends of 64 clients, that is 5,100 writes instead of 41,200.
+//! Batches the writes of an HTTP/2 connection. The requests or responses of a whole group then take one system call,
+//! instead of one or two each.
 //!
 //! The HTTP/2 library `h2` flushes after each frame, and the task of a connection runs as soon as it has one. So a
 //! flush after new bytes is postponed until the other tasks that are ready have run: the connection's task is woken
