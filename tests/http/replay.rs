@@ -27,6 +27,7 @@ struct Exchange {
     path: String,
     body: String,
     status: u16,
+    #[serde(rename = "answer")]
     response: Option<String>,
 }
 
