@@ -143,7 +143,7 @@ impl Server {
             return Server::of(Arc::new(log), Box::new(dir)).await;
         }
         let nodes =
-            Nodes::found_with(&["a", "b"], |node| NodeConfig { log: config(), ..node }).await;
+            Nodes::bootstrap_with(&["a", "b"], |node| NodeConfig { log: config(), ..node }).await;
         let leader = nodes.leader().await;
         let number = if role == Role::Leader { leader } else { 1 - leader };
         Server::of(nodes.log(number), Box::new(nodes)).await

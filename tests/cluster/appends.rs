@@ -1,4 +1,4 @@
-//! Batches that reach a server at the same time.
+//! Batches that reach a node at the same time.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use proglog::service::{Batch, CommitLog};
 use crate::nodes::{Nodes, batch, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn batches_that_come_together_get_answers_of_their_own() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn batches_that_come_together_get_responses_of_their_own() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     nodes.append(leader, &["first"]).await;
     let log = nodes.log(leader);
@@ -23,16 +23,16 @@ async fn batches_that_come_together_get_answers_of_their_own() {
             13 => Batch { expected_offset: Some(Offset(0)), ..batch(&["nowhere"]) },
             _ => batch(&names.iter().map(String::as_str).collect::<Vec<_>>()),
         };
-        pending.push((number, names, log.submit(batch).await.expect("room")));
+        pending.push((number, names, log.submit(batch).await.expect("space")));
     }
     let mut expected = BTreeMap::from([(0, "first".to_owned())]);
-    for (number, names, answer) in pending {
-        match (number % 50, answer.await) {
-            (7, refused) => {
-                assert_eq!(refused.expect_err("a long record").code(), "record_too_large");
+    for (number, names, response) in pending {
+        match (number % 50, response.await) {
+            (7, rejected) => {
+                assert_eq!(rejected.expect_err("a long record").code(), "record_too_large");
             }
-            (13, refused) => {
-                assert_eq!(refused.expect_err("another offset").code(), "offset_mismatch");
+            (13, rejected) => {
+                assert_eq!(rejected.expect_err("another offset").code(), "offset_mismatch");
             }
             (_, appended) => {
                 let appended = appended.expect("it is appended");

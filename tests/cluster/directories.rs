@@ -28,7 +28,7 @@ fn stores(dir: &Path) -> Vec<PathBuf> {
 /// Without the check, the two followers would elect the one that lags, and hand out acknowledged offsets again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_has_lost_a_segment_does_not_start_and_is_replaced() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let (hurt, lagging) = ((leader + 1) % 3, (leader + 2) % 3);
     // Each fills a segment.
@@ -98,7 +98,7 @@ async fn an_old_folder_raft_is_noticed_by_the_term_of_newer_records() {
 async fn an_idle_cluster_leaves_its_disks_alone() {
     /// Nodes save what has changed each second.
     const TWO_SAVES: Duration = Duration::from_millis(2500);
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["a record"]).await;
     let times = || -> BTreeMap<PathBuf, Option<SystemTime>> {
         let all = (0..3).flat_map(|number| files(&nodes.dir(number)));

@@ -1,4 +1,4 @@
-//! Servers that crash or stop while others append.
+//! Nodes that crash or stop while others append.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,7 +21,7 @@ use crate::nodes::{Nodes, PATIENCE, all_records, batch, listen, small_segments, 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_was_acknowledged_survives_the_leader() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     for round in 0..3 {
         let leader = nodes.leader().await;
         let other = (leader + 1) % 3;
@@ -53,7 +53,7 @@ async fn what_was_acknowledged_survives_the_leader() {
         for reader in 0..3 {
             let values = nodes.values(reader).await;
             for (offset, value) in &acknowledged {
-                assert_eq!(values[offset.0 as usize], *value, "offset {offset} on server {reader}");
+                assert_eq!(values[offset.0 as usize], *value, "offset {offset} on node {reader}");
             }
             let mut unique: Vec<_> = values.iter().filter(|value| value.contains('.')).collect();
             let n_values = unique.len();
@@ -65,8 +65,8 @@ async fn what_was_acknowledged_survives_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_stops_hands_over_and_no_append_fails() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_leader_that_stops_transfers_leadership_and_no_append_fails() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let log = nodes.log((leader + 1) % 3);
     let writer = tokio::spawn(async move {
@@ -80,8 +80,8 @@ async fn a_leader_that_stops_hands_over_and_no_append_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_whose_retention_finds_no_majority_closes_all_the_same() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_leader_whose_retention_finds_no_quorum_closes_all_the_same() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let value = "x".repeat(1000);
     for _ in 0..10 {
@@ -97,12 +97,12 @@ async fn a_leader_whose_retention_finds_no_majority_closes_all_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_a_server_that_answers_is_asked_to_lead() {
+async fn only_a_node_that_responds_is_asked_to_lead() {
     // Without being asked, another one would lead only after this time.
     let election = Duration::from_secs(5);
     let timing = Timing { heartbeat: Duration::from_millis(100), election };
     let slow = |config| NodeConfig { timing, ..config };
-    let mut nodes = Nodes::found_with(&["a", "b", "c"], slow).await;
+    let mut nodes = Nodes::bootstrap_with(&["a", "b", "c"], slow).await;
     let leader = nodes.leader().await;
     nodes.append(leader, &["x"]).await;
     let (dead, living) = match leader {
@@ -112,18 +112,18 @@ async fn only_a_server_that_answers_is_asked_to_lead() {
     nodes.kill(dead);
     let (log, name) = (nodes.log(leader), nodes.peers[dead].name.clone());
     until("the leader notices that it is gone", async || {
-        let refused = log.change_cluster(ClusterChange::Lead(Some(name.clone()))).await;
-        let reason = refused.expect_err("it can't lead");
+        let rejected = log.change_cluster(ClusterChange::Lead(Some(name.clone()))).await;
+        let reason = rejected.expect_err("it can't lead");
         (reason == format!("{name} doesn't respond: start it first")).then_some(())
     })
     .await;
     log.change_cluster(ClusterChange::Lead(None)).await.expect("another one leads");
-    let taken_over = timeout(election, async {
+    let transferred = timeout(election, async {
         while !nodes.log(living).is_leader() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     });
-    taken_over.await.expect("it takes over at once");
+    transferred.await.expect("it leads at once");
 }
 
 /// A disk of 100 GB of which so many are used.
@@ -138,8 +138,8 @@ fn disk(used: u64) -> DiskWatch {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_majority_of_full_disks_stops_appends_and_still_removes_old_records() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_quorum_of_full_disks_stops_appends_and_still_removes_old_records() {
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let value = "x".repeat(1000);
     for _ in 0..10 {
@@ -148,7 +148,7 @@ async fn a_majority_of_full_disks_stops_appends_and_still_removes_old_records() 
     for full in [(leader + 1) % 3, (leader + 2) % 3] {
         nodes.log(full).watch_disk(disk(96)).expect("a thread");
     }
-    until("appends are refused", async || {
+    until("appends are rejected", async || {
         let error = nodes.log(leader).append(batch(&["y"])).await.err()?;
         assert_eq!(error.code(), "disk_nearly_full");
         Some(())
@@ -163,8 +163,8 @@ async fn a_majority_of_full_disks_stops_appends_and_still_removes_old_records() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_whose_disk_is_full_does_not_go_on_leading() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_node_whose_disk_is_full_does_not_keep_leading() {
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let full = (leader + 1) % 3;
     nodes.append(leader, &["x"]).await;
@@ -179,7 +179,7 @@ async fn a_server_whose_disk_is_full_does_not_go_on_leading() {
     .await;
     let lead = ClusterChange::Lead(Some(name));
     until("it leads", async || nodes.log(leader).change_cluster(lead.clone()).await.ok()).await;
-    until("a server with room leads", async || {
+    until("a node with space leads", async || {
         nodes.log(leader).append(batch(&["y"])).await.ok().map(drop)
     })
     .await;
@@ -187,7 +187,7 @@ async fn a_server_whose_disk_is_full_does_not_go_on_leading() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damage_on_the_leader_costs_neither_a_record_nor_the_leader() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let late = (leader + 1) % 3;
     nodes.kill(late);
@@ -218,8 +218,8 @@ async fn damage_on_the_leader_costs_neither_a_record_nor_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_without_a_majority_stops_within_seconds() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_node_without_a_quorum_stops_within_seconds() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     nodes.append(leader, &["x"]).await;
     nodes.kill((leader + 1) % 3);
@@ -233,12 +233,12 @@ async fn a_server_without_a_majority_stops_within_seconds() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_connection_that_says_nothing_is_closed() {
-    let nodes = Nodes::found(&["a"]).await;
+    let nodes = Nodes::bootstrap(&["a"]).await;
     let mut silent = TcpStream::connect(&nodes.peers[0].address).await.expect("a connection");
-    // The server may speak first, which is no end.
+    // The node may speak first, which is no end.
     let closed = timeout(Duration::from_secs(20), silent.read_to_end(&mut Vec::new())).await;
     // Whether by an end or by a reset doesn't matter.
-    let _ = closed.expect("it makes room for others");
+    let _ = closed.expect("it makes way for others");
 }
 
 /// Takes connections at an address, and says nothing.
@@ -254,8 +254,8 @@ async fn stay_silent(address: &str) -> JoinHandle<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_machine_that_hangs_makes_no_other_server_look_silent() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_machine_that_hangs_makes_no_other_node_look_silent() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;
     nodes.kill(2);
     let (listener, other_address) = listen().await;
@@ -272,15 +272,15 @@ async fn a_machine_that_hangs_makes_no_other_server_look_silent() {
     for _ in 0..70 {
         tokio::time::sleep(Duration::from_millis(100)).await;
         let servers = nodes.log(0).cluster().expect("a cluster").servers;
-        let silence = servers[1].silence.expect("it has answered");
+        let silence = servers[1].silence.expect("it has responded");
         longest = longest.max(silence);
     }
     assert!(longest < Duration::from_millis(2300), "b was silent for {longest:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_with_an_old_copy_of_its_disk_is_shut_out() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_node_with_an_old_copy_of_its_disk_is_fenced() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let restored = (leader + 1) % 3;
     nodes.append(leader, &["x"]).await;
@@ -307,8 +307,8 @@ async fn a_server_with_an_old_copy_of_its_disk_is_shut_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_was_removed_does_not_pass_off_its_records_as_all() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_node_that_was_removed_does_not_pass_off_its_records_as_all() {
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let removed = (leader + 1) % 3;
     nodes.append(removed, &["x"]).await;
@@ -317,15 +317,15 @@ async fn a_server_that_was_removed_does_not_pass_off_its_records_as_all() {
     let change = ClusterChange::Remove(nodes.peers[removed].name.clone());
     nodes.log(leader).change_cluster(change).await.expect("it is removed");
     nodes.append(leader, &["y"]).await;
-    let refused = timeout(PATIENCE, next).await.expect("who waits learns of it").expect("a task");
-    assert!(matches!(refused, Err(ServiceError::Failed(LogError::Removed))), "{refused:?}");
+    let rejected = timeout(PATIENCE, next).await.expect("who waits learns of it").expect("a task");
+    assert!(matches!(rejected, Err(ServiceError::Failed(LogError::Removed))), "{rejected:?}");
     let scanned = nodes.log(removed).scan(Offset(1), all_records()).await;
     assert!(matches!(scanned, Err(ServiceError::Failed(LogError::Removed))), "{scanned:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_whose_disk_has_failed_sends_its_clients_elsewhere() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_node_whose_disk_has_failed_sends_its_clients_elsewhere() {
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let broken = (leader + 1) % 3;
     nodes.append(broken, &["x"]).await;
@@ -341,8 +341,8 @@ async fn a_server_whose_disk_has_failed_sends_its_clients_elsewhere() {
     let log = nodes.log(broken);
     let appended = log.append(batch(&["z"])).await.map(drop);
     let scanned = log.scan(Offset(100), all_records()).await.map(drop);
-    for refused in [ended, appended, scanned] {
-        assert_eq!(refused.expect_err("it gets no more records").code(), "takes_no_part");
+    for rejected in [ended, appended, scanned] {
+        assert_eq!(rejected.expect_err("it gets no more records").code(), "takes_no_part");
     }
     assert_eq!(log.read(Offset(0)).await.expect("an old record").value, "x");
     until("the others don't count on it", async || {

@@ -1,13 +1,13 @@
-//! Several servers of a cluster, over real sockets.
+//! Several nodes of a cluster, over real sockets.
 //!
-//! - `founding`: how servers find or found a cluster
+//! - `bootstrap`: how nodes find or bootstrap a cluster
 //! - `directories`: nodes that have lost files, and idle ones
-//! - `failures`: what happens to appends when a server is gone
+//! - `failures`: what happens to appends when a node is gone
 //! - `members`: who may get or lose a vote
-//! - `metrics`: what each server shows of the others
+//! - `metrics`: what each node shows of the others
 //! - `readiness`: when clients should ask another one
 //! - `released`: directories that a released version has written
-//! - `offline`: clusters of one, begun or made out of a server that is left
+//! - `offline`: clusters of one, begun or made out of a node that is left
 //! - `processes`: the program itself, killed and stopped under many clients
 //! - `stale_reads`, `streams`: linearizable offsets and streams without holes, through each interface
 //! - `status`: what the status says, and what it advises
@@ -16,9 +16,9 @@
 //! `nodes` starts and stops nodes within the test's process, `servers` as processes.
 
 mod appends;
+mod bootstrap;
 mod directories;
 mod failures;
-mod founding;
 mod members;
 mod metrics;
 mod nodes;

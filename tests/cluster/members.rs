@@ -10,34 +10,34 @@ use tokio::time::timeout;
 
 use crate::nodes::{Nodes, PATIENCE, batch, config, listen, until};
 
-/// Asks for a change that has to be refused, and returns why it was. The cluster has to go on.
-async fn refused(nodes: &Nodes, leader: usize, change: ClusterChange) -> String {
+/// Asks for a change that has to be rejected, and returns why it was. The cluster has to continue.
+async fn rejected(nodes: &Nodes, leader: usize, change: ClusterChange) -> String {
     let log = nodes.log(leader);
-    let refused = log.change_cluster(change).await.expect_err("nobody would lead");
+    let rejected = log.change_cluster(change).await.expect_err("nobody would lead");
     let appended = timeout(Duration::from_secs(5), log.append(batch(&["after"])));
-    appended.await.expect("a majority is there").expect("an append");
-    refused
+    appended.await.expect("a quorum is there").expect("an append");
+    rejected
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_server_is_removed_if_the_others_are_no_majority() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn no_node_is_removed_if_the_others_are_no_quorum() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let (dead, living) = ((leader + 1) % 3, (leader + 2) % 3);
     nodes.append(leader, &["before"]).await;
     nodes.kill(dead);
     let [dead, living] = [dead, living].map(|number| nodes.peers[number].name.clone());
-    let reason = refused(&nodes, leader, ClusterChange::Remove(living)).await;
+    let reason = rejected(&nodes, leader, ClusterChange::Remove(living)).await;
     assert!(reason.contains(&format!("{dead} doesn't respond")), "{reason}");
     let removed = nodes.log(leader).change_cluster(ClusterChange::Remove(dead)).await;
     removed.expect("that is the way on");
     nodes.log(leader).append(batch(&["at last"])).await.expect("both are there");
 }
 
-/// Each removal alone leaves a majority, and both together don't.
+/// Each removal alone leaves a quorum, and both together don't.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_removals_at_once_leave_a_majority() {
-    let mut nodes = Nodes::found(&["a", "b", "c", "d"]).await;
+async fn two_removals_at_once_leave_a_quorum() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c", "d"]).await;
     let leader = nodes.leader().await;
     nodes.append(leader, &["before"]).await;
     let [dead, first, second] = [1, 2, 3].map(|number| (leader + number) % 4);
@@ -48,25 +48,25 @@ async fn two_removals_at_once_leave_a_majority() {
     let (first, second) = tokio::join!(remove(first), remove(second));
     assert!(first.is_ok() != second.is_ok(), "{first:?}, {second:?}");
     let appended = timeout(PATIENCE, log.append(batch(&["after"])));
-    appended.await.expect("a majority is there").expect("an append");
+    appended.await.expect("a quorum is there").expect("an append");
 }
 
-/// A server `d` joins and is gone again. Returns its address, and how to start it.
+/// A node `d` joins and is gone again. Returns its address, and how to start it.
 async fn join_and_die(nodes: &Nodes, dir: &Path) -> (String, NodeConfig) {
     let (listener, address) = listen().await;
     let seeds = Seeds::Join(vec![nodes.peers[0].address.clone()]);
     let config = config("d", dir.join("d"), &address, seeds);
-    drop(Node::start(listener, config.clone(), None).await.expect("a server that joins"));
+    drop(Node::start(listener, config.clone(), None).await.expect("a node that joins"));
     (address, config)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_is_gone_gets_no_vote() {
-    let nodes = Nodes::found(&["a"]).await;
+async fn a_node_that_is_gone_gets_no_vote() {
+    let nodes = Nodes::bootstrap(&["a"]).await;
     let dir = tempfile::tempdir().expect("a directory");
     let (address, config) = join_and_die(&nodes, dir.path()).await;
     let add = ClusterChange::Add("d".to_owned());
-    let reason = refused(&nodes, 0, add.clone()).await;
+    let reason = rejected(&nodes, 0, add.clone()).await;
     assert_eq!(reason, "d doesn't respond: start it first");
 
     let _new = until("it is back", async || {
@@ -75,13 +75,13 @@ async fn a_server_that_is_gone_gets_no_vote() {
     })
     .await;
     let added = timeout(PATIENCE, nodes.log(0).change_cluster(add)).await;
-    added.expect("an answer").expect("it has the whole log in time");
+    added.expect("a response").expect("it has the whole log in time");
     nodes.log(0).append(batch(&["x"])).await.expect("both are there");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_server_that_is_waited_for_holds_up_no_other_change() {
-    let nodes = Nodes::found(&["a"]).await;
+async fn a_new_node_that_is_waited_for_holds_up_no_other_change() {
+    let nodes = Nodes::bootstrap(&["a"]).await;
     let dir = tempfile::tempdir().expect("a directory");
     join_and_die(&nodes, dir.path()).await;
     let log = nodes.log(0);
@@ -89,17 +89,17 @@ async fn a_new_server_that_is_waited_for_holds_up_no_other_change() {
     tokio::select! {
         biased;
         added = change(ClusterChange::Add) => panic!("it doesn't respond: {added:?}"),
-        removed = change(ClusterChange::Remove) => removed.expect("that needs no answer of it"),
+        removed = change(ClusterChange::Remove) => removed.expect("that needs no response of it"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_removed_itself_does_not_join_again() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     nodes.append(leader, &["x"]).await;
     let remove = ClusterChange::Remove(nodes.peers[leader].name.clone());
-    nodes.log(leader).change_cluster(remove).await.expect("the others are a majority");
+    nodes.log(leader).change_cluster(remove).await.expect("the others are a quorum");
     nodes.stop(leader).await;
     nodes.start(leader).await;
     until("it says that it was removed", async || {
@@ -111,15 +111,15 @@ async fn a_leader_that_removed_itself_does_not_join_again() {
     assert_eq!(servers.len(), 2, "{servers:?}");
 }
 
-/// Starts a server that asks for a vote by itself.
+/// Starts a node that asks for a vote by itself.
 async fn start_voter(nodes: &Nodes, name: &str, dir: &Path) -> Node {
     let (listener, address) = listen().await;
     let seeds = Seeds::Join(vec![nodes.peers[0].address.clone()]);
     let config = NodeConfig { wants_vote: true, ..config(name, dir.join(name), &address, seeds) };
-    Node::start(listener, config, None).await.expect("a server that joins")
+    Node::start(listener, config, None).await.expect("a node that joins")
 }
 
-/// The servers of a name, by whether they have a vote.
+/// The nodes of a name, by whether they have a vote.
 fn roles(nodes: &Nodes, name: &str) -> Vec<bool> {
     let servers = nodes.log(0).cluster().expect("a cluster").servers.into_iter();
     let of_name = servers.filter(|server| server.name == name);
@@ -130,7 +130,7 @@ fn roles(nodes: &Nodes, name: &str) -> Vec<bool> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_takes_a_vote_by_itself_and_is_not_ready_before() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let [first, second] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
     let d = start_voter(&nodes, "d", first.path()).await;
     let _e = start_voter(&nodes, "e", first.path()).await;
@@ -149,7 +149,7 @@ async fn a_node_takes_a_vote_by_itself_and_is_not_ready_before() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn changes_wait_through_a_failover() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;
     let leader = nodes.leader().await;
     nodes.kill(leader);

@@ -1,4 +1,4 @@
-//! What each server shows of its cluster.
+//! What each node shows of its cluster.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use proglog::service::{ClusterChange, CommitLog};
 
 use crate::nodes::{Nodes, until};
 
-/// The servers that say that they lead.
+/// The nodes that say that they lead.
 fn leaders(nodes: &Nodes) -> Vec<usize> {
     let says_so = |number: &usize| nodes.metric(*number, "proglog_raft_is_leader") == Some(1.0);
     (0..nodes.len()).filter(says_so).collect()
@@ -18,8 +18,8 @@ fn of_peer(name: &str, peer: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn servers_agree_on_who_leads_and_what_is_committed() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn nodes_agree_on_who_leads_and_what_is_committed() {
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x", "y"]).await;
     let leader = nodes.leader().await;
     assert_eq!(leaders(&nodes), [leader]);
@@ -31,7 +31,7 @@ async fn servers_agree_on_who_leads_and_what_is_committed() {
         assert_eq!(nodes.metric(number, "proglog_raft_quorum_reachable"), Some(1.0));
         assert!(nodes.metric(number, "proglog_raft_term") >= Some(1.0));
         let own = of_peer("last_contact_seconds", &nodes.peers[number].name);
-        assert_eq!(nodes.metric(number, &own), None, "a server is no peer of itself");
+        assert_eq!(nodes.metric(number, &own), None, "a node is no peer of itself");
         let other = of_peer("peer_lag_records", &nodes.peers[(number + 1) % 3].name);
         assert_eq!(nodes.metric(number, &other).is_some(), number == leader, "{number}");
     }
@@ -44,11 +44,11 @@ async fn servers_agree_on_who_leads_and_what_is_committed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_shows_what_a_dead_server_lacks() {
-    // The same server has to lead all the time, also on a busy machine.
+async fn a_leader_shows_what_a_dead_node_lacks() {
+    // The same node has to lead all the time, also on a busy machine.
     let timing = Timing { heartbeat: Duration::from_millis(100), election: Duration::from_secs(4) };
     let slow = |config| NodeConfig { timing, ..config };
-    let mut nodes = Nodes::found_with(&["a", "b", "c"], slow).await;
+    let mut nodes = Nodes::bootstrap_with(&["a", "b", "c"], slow).await;
     let leader = nodes.leader().await;
     let (dead, living) = ((leader + 1) % 3, (leader + 2) % 3);
     let [dead_name, living_name] = [dead, living].map(|number| nodes.peers[number].name.clone());
@@ -83,7 +83,7 @@ async fn a_leader_shows_what_a_dead_server_lacks() {
     assert!(silence(&living_name).is_some_and(|seconds| seconds < 2.0));
     assert_eq!(nodes.metric(leader, "proglog_raft_quorum_reachable"), Some(1.0));
     nodes.kill(living);
-    until("no majority is there", async || {
+    until("no quorum is there", async || {
         (nodes.metric(leader, "proglog_raft_quorum_reachable")? == 0.0).then_some(())
     })
     .await;

@@ -1,4 +1,4 @@
-//! Servers that share a process, each with a directory and a port of its own.
+//! Nodes that share a process, each with a directory and a port of its own.
 
 use std::fs::File;
 use std::ops::Range;
@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 /// How long anything may take that has to happen.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The servers of a test. A server that was stopped is `None`.
+/// The nodes of a test. A node that was stopped is `None`.
 pub(crate) struct Nodes {
     dir: TempDir,
     pub(crate) peers: Vec<Peer>,
@@ -53,7 +53,7 @@ pub(crate) async fn listen() -> (TcpListener, String) {
     (listener, address)
 }
 
-/// The options of the servers' logs, with segments that are soon full.
+/// The options of the nodes' logs, with segments that are soon full.
 pub(crate) fn small_segments() -> LogConfig {
     LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() }
 }
@@ -77,13 +77,13 @@ pub(crate) fn config(name: &str, dir: PathBuf, address: &str, seeds: Seeds) -> N
 }
 
 impl Nodes {
-    /// Founds a cluster of servers with these names.
-    pub(crate) async fn found(names: &[&str]) -> Nodes {
-        Nodes::found_with(names, |config| config).await
+    /// Bootstraps a cluster of nodes with these names.
+    pub(crate) async fn bootstrap(names: &[&str]) -> Nodes {
+        Nodes::bootstrap_with(names, |config| config).await
     }
 
-    /// Like [`Nodes::found`], with other options for each server.
-    pub(crate) async fn found_with(
+    /// Like [`Nodes::bootstrap`], with other options for each node.
+    pub(crate) async fn bootstrap_with(
         names: &[&str],
         change: impl Fn(NodeConfig) -> NodeConfig,
     ) -> Nodes {
@@ -102,7 +102,7 @@ impl Nodes {
             Node::start(listener, change(config), Some(Arc::clone(metrics)))
         });
         let nodes = join_all(started).await.into_iter();
-        let nodes = nodes.map(|node| Some(node.expect("a server that starts"))).collect();
+        let nodes = nodes.map(|node| Some(node.expect("a node that starts"))).collect();
         Nodes { dir, peers, nodes, metrics }
     }
 
@@ -111,14 +111,14 @@ impl Nodes {
     }
 
     pub(crate) fn log(&self, number: usize) -> Arc<ClusterLog> {
-        self.nodes[number].as_ref().expect("a server that runs").log()
+        self.nodes[number].as_ref().expect("a node that runs").log()
     }
 
     pub(crate) fn dir(&self, number: usize) -> PathBuf {
         self.dir.path().join(&self.peers[number].name)
     }
 
-    /// The server that leads.
+    /// The node that leads.
     pub(crate) async fn leader(&self) -> usize {
         until("a leader", async || {
             let running = self.nodes.iter().enumerate();
@@ -128,19 +128,19 @@ impl Nodes {
         .await
     }
 
-    /// A metric of a server, by its name and labels as a scrape has them.
+    /// A metric of a node, by its name and labels as a scrape has them.
     pub(crate) fn metric(&self, number: usize, series: &str) -> Option<f64> {
         let shown = self.metrics[number].render(ExpositionFormat::Classic);
         let mut lines = shown.lines().filter_map(|line| line.strip_prefix(series));
         lines.find_map(|rest| rest.strip_prefix(' ')).map(|value| value.parse().expect("a number"))
     }
 
-    /// Ends a server as a crash would.
+    /// Ends a node as a crash would.
     pub(crate) fn kill(&mut self, number: usize) {
         self.nodes[number] = None;
     }
 
-    /// Waits until no task of killed servers holds their directories any more.
+    /// Waits until no task of killed nodes holds their directories any more.
     pub(crate) async fn wait_for_ends(&self, numbers: Range<usize>) {
         for number in numbers {
             let lock = async || File::open(self.dir(number)).ok()?.try_lock().ok();
@@ -148,13 +148,13 @@ impl Nodes {
         }
     }
 
-    /// Ends a server in order.
+    /// Ends a node in order.
     pub(crate) async fn stop(&mut self, number: usize) {
-        let node = self.nodes[number].take().expect("a server that runs");
+        let node = self.nodes[number].take().expect("a node that runs");
         node.log().close().await.expect("a clean end");
     }
 
-    /// Starts a server again, at the address that it had.
+    /// Starts a node again, at the address that it had.
     pub(crate) async fn start(&mut self, number: usize) {
         self.metrics[number] = Arc::default();
         let Peer { name, address } = &self.peers[number];
@@ -173,7 +173,7 @@ impl Nodes {
         self.nodes[number] = Some(node.await);
     }
 
-    /// Appends a batch at a server, however often that takes. Only for a batch that may be there twice.
+    /// Appends a batch at a node, however often that takes. Only for a batch that may be there twice.
     pub(crate) async fn append(&self, number: usize, values: &[&str]) -> Offset {
         until("an append", async || match self.log(number).append(batch(values)).await {
             Ok(appended) => Some(appended.first_offset),
@@ -183,7 +183,7 @@ impl Nodes {
         .await
     }
 
-    /// The values of all records, as a server reads them.
+    /// The values of all records, as a node reads them.
     pub(crate) async fn values(&self, number: usize) -> Vec<String> {
         let log = self.log(number);
         let (mut values, mut from) = (Vec::new(), log.info().lowest);

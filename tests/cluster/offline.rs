@@ -1,4 +1,4 @@
-//! What is done while servers are stopped: a cluster of one is begun, or made out of a server that is left.
+//! What is done while nodes are stopped: a cluster of one is begun, or made out of a node that is left.
 
 use std::path::Path;
 
@@ -9,15 +9,15 @@ use proglog::service::{ClusterChange, CommitLog, ServerRole};
 
 use crate::nodes::{Nodes, all_records, batch, config, listen, until};
 
-/// Starts a server that joins the one at `leader`, or that needs nobody.
+/// Starts a node that joins the one at `leader`, or that needs nobody.
 async fn start(name: &str, dir: &Path, leader: Option<&str>) -> (Node, String) {
     let (listener, address) = listen().await;
     let seeds = Seeds::Join(leader.into_iter().map(str::to_owned).collect());
     let started = Node::start(listener, config(name, dir.to_owned(), &address, seeds), None).await;
-    (started.expect("a server that starts"), address)
+    (started.expect("a node that starts"), address)
 }
 
-/// Starts a server with an empty directory, and gives it a vote.
+/// Starts a node with an empty directory, and gives it a vote.
 async fn add(name: &str, dir: &Path, leader: (&Node, &str)) -> Node {
     let (node, _) = start(name, dir, Some(leader.1)).await;
     let add = ClusterChange::Add(name.to_owned());
@@ -29,15 +29,15 @@ async fn add(name: &str, dir: &Path, leader: (&Node, &str)) -> Node {
 /// The offset of the first record, and the values of all.
 async fn content(node: &Node) -> (Offset, Vec<String>) {
     let log = node.log();
-    let lowest = log.latest_info().await.expect("an answer").lowest;
+    let lowest = log.latest_info().await.expect("a response").lowest;
     let chunk = log.scan(lowest, all_records()).await.expect("records");
     let text = |value: &[u8]| String::from_utf8(value.to_vec()).expect("text");
     (lowest, chunk.records.iter().map(|record| text(&record.value)).collect())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_is_left_becomes_a_cluster_without_the_others() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_node_that_is_left_becomes_a_cluster_without_the_others() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["before", "the loss"]).await;
     assert_eq!(nodes.values(2).await.len(), 2);
     let old = nodes.log(2).cluster().expect("a cluster").id;
@@ -52,7 +52,7 @@ async fn a_server_that_is_left_becomes_a_cluster_without_the_others() {
     assert_eq!(recovered.membership.members.len(), 1);
     assert_ne!(recovered.membership.cluster, old);
 
-    // The others come back after all. They are a majority of the old cluster, but no part of the new one.
+    // The others come back after all. They are a quorum of the old cluster, but no part of the new one.
     nodes.start(0).await;
     nodes.start(1).await;
     nodes.append(0, &["in the old cluster"]).await;
@@ -98,7 +98,7 @@ async fn a_cluster_of_one_begins_at_any_offset_and_others_join_it() {
 }
 
 #[test]
-fn only_a_cluster_that_never_began_is_forgotten() {
+fn only_a_cluster_that_was_never_bootstrapped_is_forgotten() {
     let dir = tempfile::tempdir().expect("a directory");
     let dir = dir.path().join("a");
     let promised = MemberLog::create(&dir, LogConfig::default(), (1, 7), &Boundary::default());

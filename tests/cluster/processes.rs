@@ -1,4 +1,4 @@
-//! The program itself: three servers as processes, killed and stopped while many clients append.
+//! The program itself: three nodes as processes, killed and stopped while many clients append.
 //!
 //! `PROGLOG_CLUSTER_SECONDS` sets how long that takes, and `PROGLOG_BIN` names another build of the program, such as a
 //! release build.
@@ -25,7 +25,7 @@ fn seconds(default: u64) -> Duration {
 
 /// What the clients were told.
 #[derive(Default)]
-struct Answers {
+struct Responses {
     acknowledged: Mutex<BTreeMap<Offset, String>>,
     n_unknown: AtomicU64,
     /// When something was last acknowledged, and the longest pause between two acknowledgements.
@@ -34,7 +34,7 @@ struct Answers {
     is_over: AtomicBool,
 }
 
-impl Answers {
+impl Responses {
     fn acknowledge(&self, offset: Offset, name: String) {
         let earlier = self.acknowledged.lock().expect("no panic").insert(offset, name);
         assert_eq!(earlier, None, "offset {offset} was acknowledged twice");
@@ -51,30 +51,30 @@ impl Answers {
 }
 
 /// Appends records of 1 KiB that begin with a name of their own, until it is over.
-async fn append(client: Client, writer: usize, answers: Arc<Answers>) {
+async fn append(client: Client, writer: usize, responses: Arc<Responses>) {
     for number in 0_u64.. {
-        if answers.is_over.load(Ordering::Relaxed) {
+        if responses.is_over.load(Ordering::Relaxed) {
             return;
         }
         let name = format!("{writer}.{number}");
         let record = NewRecord::new(format!("{name} {:01$}", 0, 1022 - name.len()));
         match client.append(Batch::of(record)).await {
-            Ok(appended) => answers.acknowledge(appended.first_offset, name),
+            Ok(appended) => responses.acknowledge(appended.first_offset, name),
             Err(ClientError::OutcomeUnknown { .. }) => {
-                answers.n_unknown.fetch_add(1, Ordering::Relaxed);
+                responses.n_unknown.fetch_add(1, Ordering::Relaxed);
             }
             Err(error) => panic!("{error}"),
         }
     }
 }
 
-/// Asks one node where the log ends, through the client and the command line by turns, until it is over. Returns how often
-/// it got a result.
-async fn read_end(address: String, answers: Arc<Answers>) -> u64 {
+/// Asks one node where the log ends, through the client and the command line by turns, until it is over. Returns how
+/// often it got a result.
+async fn read_end(address: String, responses: Arc<Responses>) -> u64 {
     let client = Client::lazy(&address, ClientConfig::default()).expect("an address");
     let mut n_results = 0;
-    while !answers.is_over.load(Ordering::Relaxed) {
-        let newest = answers.acknowledged.lock().expect("no panic").keys().next_back().copied();
+    while !responses.is_over.load(Ordering::Relaxed) {
+        let newest = responses.acknowledged.lock().expect("no panic").keys().next_back().copied();
         let next = if n_results % 2 == 0 {
             client.info(&[]).await.ok().map(|status| status.next.0)
         } else {
@@ -94,11 +94,11 @@ async fn read_end(address: String, answers: Arc<Answers>) -> u64 {
     n_results
 }
 
-async fn check(servers: &Servers, answers: &Answers, what: &str) {
-    let acknowledged = answers.acknowledged.lock().expect("no panic").clone();
+async fn check(servers: &Servers, responses: &Responses, what: &str) {
+    let acknowledged = responses.acknowledged.lock().expect("no panic").clone();
     let first = servers.values(0).await;
     for number in 1..NAMES.len() {
-        assert!(servers.values(number).await == first, "all servers hold the same records");
+        assert!(servers.values(number).await == first, "all nodes hold the same records");
     }
     let name_of = |value: &Vec<u8>| {
         let text = str::from_utf8(value).expect("text");
@@ -113,8 +113,8 @@ async fn check(servers: &Servers, answers: &Answers, what: &str) {
     println!(
         "{what}: {} records acknowledged, {} unknown, longest pause {:?}: 0 lost, 0 wrong",
         acknowledged.len(),
-        answers.n_unknown.load(Ordering::Relaxed),
-        *answers.longest_pause.lock().expect("no panic"),
+        responses.n_unknown.load(Ordering::Relaxed),
+        *responses.longest_pause.lock().expect("no panic"),
     );
 }
 
@@ -122,13 +122,13 @@ async fn check(servers: &Servers, answers: &Answers, what: &str) {
 async fn what_was_acknowledged_is_there_after_each_leader_was_killed() {
     const INTERVAL: Duration = Duration::from_secs(10);
     let mut servers = Servers::start().await;
-    let (answers, mut writers) = (Arc::<Answers>::default(), JoinSet::new());
+    let (responses, mut writers) = (Arc::<Responses>::default(), JoinSet::new());
     for writer in 0..64 {
         let client = servers.client(Duration::from_secs(60));
-        writers.spawn(append(client, writer, Arc::clone(&answers)));
+        writers.spawn(append(client, writer, Arc::clone(&responses)));
     }
     let readers =
-        servers.grpc.iter().map(|address| read_end(address.clone(), Arc::clone(&answers)));
+        servers.grpc.iter().map(|address| read_end(address.clone(), Arc::clone(&responses)));
     let readers: JoinSet<u64> = readers.collect();
     let begun = Instant::now();
     while begun.elapsed() < seconds(10) {
@@ -139,19 +139,19 @@ async fn what_was_acknowledged_is_there_after_each_leader_was_killed() {
         tokio::time::sleep_until(next_kill.into()).await;
     }
     // The last pause may still last.
-    answers.end_pause();
-    answers.is_over.store(true, Ordering::Relaxed);
+    responses.end_pause();
+    responses.is_over.store(true, Ordering::Relaxed);
     writers.join_all().await;
     assert!(readers.join_all().await.iter().all(|n_results| *n_results > 0));
-    check(&servers, &answers, "leaders killed").await;
+    check(&servers, &responses, "leaders killed").await;
 }
 
-/// Restarts one server after the other, each after some more appends.
+/// Restarts one node after the other, each after some more appends.
 async fn restart_each(servers: &mut Servers, n_acknowledged: impl Fn() -> u64) {
     const N_BETWEEN: u64 = 100;
     for (number, name) in NAMES.iter().enumerate() {
         let before = n_acknowledged();
-        until("appends go on", async || (n_acknowledged() > before + N_BETWEEN).then_some(()))
+        until("appends continue", async || (n_acknowledged() > before + N_BETWEEN).then_some(()))
             .await;
         assert!(servers.end(number, Signal::TERM), "{name} ends well");
         servers.start_one(number);
@@ -197,20 +197,20 @@ async fn a_rolling_restart_fails_no_append_that_names_its_offset() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_loses_and_repeats_nothing_of_many_writers() {
     let mut servers = Servers::start().await;
-    let (answers, mut writers) = (Arc::<Answers>::default(), JoinSet::new());
+    let (responses, mut writers) = (Arc::<Responses>::default(), JoinSet::new());
     for writer in 0..16 {
         let client = servers.client(Duration::from_secs(60));
-        writers.spawn(append(client, writer, Arc::clone(&answers)));
+        writers.spawn(append(client, writer, Arc::clone(&responses)));
     }
-    let n_acknowledged = || answers.acknowledged.lock().expect("no panic").len() as u64;
+    let n_acknowledged = || responses.acknowledged.lock().expect("no panic").len() as u64;
     restart_each(&mut servers, n_acknowledged).await;
-    answers.is_over.store(true, Ordering::Relaxed);
+    responses.is_over.store(true, Ordering::Relaxed);
     writers.join_all().await;
-    check(&servers, &answers, "servers restarted in turn").await;
+    check(&servers, &responses, "nodes restarted in turn").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_stands_still_stops_the_others_for_seconds_only() {
+async fn a_node_that_is_paused_stops_the_others_for_seconds_only() {
     const LONGEST: Duration = Duration::from_secs(7);
     let servers = Servers::start().await;
     let leader = servers.leader().await;
@@ -231,27 +231,27 @@ async fn a_server_that_stands_still_stops_the_others_for_seconds_only() {
     others.iter().for_each(|other| servers.signal(*other, Signal::CONT));
     let begun = Instant::now();
     append.await.expect("a task").expect("an append");
-    println!("an append after a majority was back: {:?}", begun.elapsed());
+    println!("an append after a quorum was back: {:?}", begun.elapsed());
     assert!(begun.elapsed() < LONGEST, "an append waited for {:?}", begun.elapsed());
 
-    // The leader stands still, and doesn't even close its connections.
+    // The leader is paused, and doesn't even close its connections.
     let leader = servers.leader().await;
     let client = client_of((leader + 1) % 3);
     client.read(Offset(0)).await.expect("a record");
     servers.signal(leader, Signal::STOP);
     let begun = Instant::now();
     client.read(Offset(100)).await.expect_err("no such record");
-    println!("a read after the leader stood still: {:?}", begun.elapsed());
+    println!("a read after the leader was paused: {:?}", begun.elapsed());
     assert!(begun.elapsed() < LONGEST, "a read waited for {:?}", begun.elapsed());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_outside_are_told_where_they_reach_the_servers() {
+async fn clients_outside_are_told_where_they_reach_the_nodes() {
     let servers = Servers::start().await;
     let names_seen_at = async |address: &str| {
         let mut client = LogClient::connect(format!("http://{address}")).await.ok()?;
-        let answer = client.get_servers(v1::GetServersRequest {}).await.ok()?.into_inner();
-        let addresses = answer.servers.into_iter().map(|server| server.rpc_addr);
+        let response = client.get_servers(v1::GetServersRequest {}).await.ok()?.into_inner();
+        let addresses = response.servers.into_iter().map(|server| server.rpc_addr);
         Some(addresses.collect::<Vec<_>>()).filter(|addresses| addresses.len() == NAMES.len())
     };
     let outside = NAMES.map(|name| format!("{name}.example.com:8400"));
@@ -259,6 +259,6 @@ async fn clients_outside_are_told_where_they_reach_the_servers() {
         let (internal, external) = (&servers.grpc[number], &servers.external_grpc[number]);
         let inside = until("it knows all", async || names_seen_at(internal).await).await;
         assert_eq!(inside, servers.grpc);
-        assert_eq!(names_seen_at(external).await.expect("an answer"), outside);
+        assert_eq!(names_seen_at(external).await.expect("a response"), outside);
     }
 }

@@ -1,4 +1,4 @@
-//! When clients should ask another server.
+//! When clients should ask another node.
 
 use proglog::log::Offset;
 use proglog::service::CommitLog;
@@ -8,7 +8,7 @@ use crate::nodes::{Nodes, PATIENCE};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_that_is_left_alone_is_not_ready_but_reads() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;
     let leader = nodes.leader().await;
     let (other, left) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -27,8 +27,8 @@ async fn a_follower_that_is_left_alone_is_not_ready_but_reads() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_comes_back_is_ready_once_it_has_everything() {
-    let mut nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn a_node_that_comes_back_is_ready_once_it_has_everything() {
+    let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let late = (leader + 1) % 3;
     nodes.kill(late);

@@ -1,7 +1,8 @@
-//! Directories that the program of version 0.1.0 has written, in `tests/data/0.1.0`. Every later version opens them whole.
+//! Directories that the program of version 0.1.0 has written, in `tests/data/0.1.0`. Every later version opens them
+//! whole.
 //!
-//! Each got twelve batches of five records, a segment each, of which the oldest were removed. The cluster began as a, b and
-//! x; then c was added and x removed. c was killed before the last batch, and the others were stopped after it.
+//! Each got twelve batches of five records, a segment each, of which the oldest were removed. The cluster began as a, b
+//! and x; then c was added and x removed. c was killed before the last batch, and the others were stopped after it.
 
 use std::fs;
 use std::ops::Range;

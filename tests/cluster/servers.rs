@@ -19,7 +19,7 @@ use crate::nodes::until;
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
 /// An address of this machine that nobody else uses. A free port of 127.0.0.1 might be taken by another test before the
-/// server listens there, and so might one that the system gives to connections.
+/// node listens there, and so might one that the system gives to connections.
 pub(crate) fn own_address() -> String {
     static N_GIVEN: AtomicU16 = AtomicU16::new(0);
     let [_, high, middle, low] = std::process::id().to_be_bytes();
@@ -40,7 +40,7 @@ pub(crate) async fn proglog(args: &[&str]) -> Result<String, String> {
     if output.status.success() { Ok(out.into_owned()) } else { Err(format!("{out}{error}")) }
 }
 
-/// Servers as processes of their own.
+/// Nodes as processes of their own.
 pub(crate) struct Servers {
     dir: TempDir,
     /// The addresses for peers, of gRPC, and of gRPC for clients from outside.
@@ -99,8 +99,8 @@ impl Servers {
         self.running[number] = Some(started.expect("proglog runs"));
     }
 
-    pub(crate) fn client(&self, patience: Duration) -> Client {
-        let retry = RetryConfig { total: patience, ..RetryConfig::default() };
+    pub(crate) fn client(&self, retry_for: Duration) -> Client {
+        let retry = RetryConfig { total: retry_for, ..RetryConfig::default() };
         let config = ClientConfig { retry, ..ClientConfig::default() };
         Client::lazy(&self.grpc.join(","), config).expect("addresses")
     }
@@ -119,15 +119,15 @@ impl Servers {
     }
 
     pub(crate) fn signal(&self, number: usize, signal: Signal) {
-        let child = self.running[number].as_ref().expect("a server that runs");
+        let child = self.running[number].as_ref().expect("a node that runs");
         let id = Pid::from_raw(child.id().cast_signed()).expect("a process");
         kill_process(id, signal).expect("a signal");
     }
 
-    /// Ends a server by a signal, and returns whether it ended well.
+    /// Ends a node by a signal, and returns whether it ended well.
     pub(crate) fn end(&mut self, number: usize, signal: Signal) -> bool {
         self.signal(number, signal);
-        let mut child = self.running[number].take().expect("a server that runs");
+        let mut child = self.running[number].take().expect("a node that runs");
         child.wait().expect("its end").success()
     }
 
@@ -170,7 +170,7 @@ impl Servers {
         std::fs::read_to_string(file).unwrap_or_default()
     }
 
-    /// The values of all records, as one server returns them.
+    /// The values of all records, as one node returns them.
     pub(crate) async fn values(&self, number: usize) -> Vec<Vec<u8>> {
         let client = Client::lazy(&self.grpc[number], ClientConfig::default()).expect("an address");
         let (mut records, mut values) =

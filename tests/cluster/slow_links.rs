@@ -70,7 +70,7 @@ impl Link {
 /// A cluster of one, and a node that it reaches over `link`.
 async fn two_nodes(link: &Arc<Link>, dir: &std::path::Path) -> (Nodes, Node) {
     let nodes =
-        Nodes::found_with(&["a"], |config| NodeConfig { timing: Timing::default(), ..config })
+        Nodes::bootstrap_with(&["a"], |config| NodeConfig { timing: Timing::default(), ..config })
             .await;
     let (listener, address) = listen().await;
     let seeds = Seeds::Join(vec![nodes.peers[0].address.clone()]);

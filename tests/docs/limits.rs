@@ -267,7 +267,7 @@ async fn of_a_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_a_batch_in_a_cluster() {
-    let nodes = Nodes::found(&["a", "b"]).await;
+    let nodes = Nodes::bootstrap(&["a", "b"]).await;
     let follower = nodes.log(1 - nodes.leader().await);
     let [most, per_record] = limits_of("a batch in a cluster")[..] else { panic!("two limits") };
     for (more, expected) in [(1, Err("batch_too_large")), (0, Ok(Offset(15)))] {

@@ -1,10 +1,10 @@
-//! What clients of a cluster asked and were told, checked against the log that is there in the end.
+//! A linearizability checker: compares the requests and responses of clients with the final log.
 //!
-//! The log explains a history if each answer is true and all calls can be put into one order: each takes effect at one
-//! moment between its begin and its end. For a log that only grows, that order is the order of its records, so no search is
-//! needed. Offsets that the log no longer has aren't judged.
+//! The log explains a history if each response is true and all calls can be put into one order: each takes effect at
+//! one moment between its begin and its end. For a log that only grows, that order is the order of its records, so no
+//! search is needed. Offsets that the log no longer has aren't judged.
 //!
-//! Used by several test programs, each with clients and servers of its own.
+//! Used by several test programs, each with clients and nodes of its own.
 
 #[cfg(test)]
 mod tests;
@@ -41,13 +41,13 @@ impl Batch {
 
 /// What the client of an append was told.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(crate) enum Response {
     /// The first record has this offset.
     Appended(u64),
     /// The log ended at this offset instead of the expected one.
     Mismatch(u64),
     /// The batch is in no log.
-    Refused,
+    Rejected,
     /// The batch may be in the log, now or later.
     Unknown,
 }
@@ -63,35 +63,35 @@ pub(crate) enum Found {
 /// All calls of all clients.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    appends: Vec<(Batch, Span, Answer)>,
+    appends: Vec<(Batch, Span, Response)>,
     reads: Vec<(u64, Span, Found)>,
 }
 
-/// The values of all records by offset, as the servers had them.
+/// The values of all records by offset, as the nodes had them.
 pub(crate) type Records = BTreeMap<u64, Vec<u8>>;
 
 /// How many calls a history has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Summary {
     pub(crate) n_acknowledged: usize,
-    pub(crate) n_refused: usize,
+    pub(crate) n_rejected: usize,
     pub(crate) n_unknown: usize,
     pub(crate) n_reads: usize,
 }
 
 impl std::fmt::Display for Summary {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Summary { n_acknowledged, n_refused, n_unknown, n_reads } = self;
+        let Summary { n_acknowledged, n_rejected, n_unknown, n_reads } = self;
         write!(
             f,
-            "{n_acknowledged} batches acknowledged, {n_refused} refused, {n_unknown} unknown, {n_reads} reads"
+            "{n_acknowledged} batches acknowledged, {n_rejected} rejected, {n_unknown} unknown, {n_reads} reads"
         )
     }
 }
 
 impl History {
-    pub(crate) fn append(&mut self, batch: Batch, span: Span, answer: Answer) {
-        self.appends.push((batch, span, answer));
+    pub(crate) fn append(&mut self, batch: Batch, span: Span, response: Response) {
+        self.appends.push((batch, span, response));
     }
 
     pub(crate) fn read(&mut self, offset: u64, span: Span, found: Found) {
@@ -105,25 +105,27 @@ impl History {
     }
 
     pub(crate) fn summary(&self) -> Summary {
-        let n = |is: fn(&Answer) -> bool| {
-            self.appends.iter().filter(|(_, _, answer)| is(answer)).count()
+        let n = |is: fn(&Response) -> bool| {
+            self.appends.iter().filter(|(_, _, response)| is(response)).count()
         };
         Summary {
-            n_acknowledged: n(|answer| matches!(answer, Answer::Appended(_))),
-            n_refused: n(|answer| matches!(answer, Answer::Mismatch(_) | Answer::Refused)),
-            n_unknown: n(|answer| matches!(answer, Answer::Unknown)),
+            n_acknowledged: n(|response| matches!(response, Response::Appended(_))),
+            n_rejected: n(|response| {
+                matches!(response, Response::Mismatch(_) | Response::Rejected)
+            }),
+            n_unknown: n(|response| matches!(response, Response::Unknown)),
             n_reads: self.reads.len(),
         }
     }
 
-    /// Checks whether `records` explain all answers.
+    /// Checks whether `records` explain all responses.
     ///
     /// # Errors
-    /// The first answer that isn't true, or the first record that shouldn't be there, in words.
+    /// The first response that isn't true, or the first record that shouldn't be there, in words.
     pub(crate) fn check(&self, records: &Records) -> Result<Summary, String> {
         let log = Log::new(self, records)?;
-        for (batch, span, answer) in &self.appends {
-            log.check_append(batch, *span, answer)?;
+        for (batch, span, response) in &self.appends {
+            log.check_append(batch, *span, response)?;
         }
         for (offset, span, found) in &self.reads {
             log.check_read(*offset, *span, found)?;
@@ -178,7 +180,7 @@ impl<'a> Log<'a> {
         self.known_since(offset).is_some_and(|since| since < begun)
     }
 
-    fn check_append(&self, batch: &Batch, span: Span, answer: &Answer) -> Result<(), String> {
+    fn check_append(&self, batch: &Batch, span: Span, response: &Response) -> Result<(), String> {
         let name = &batch.name;
         let there = self.batches.get(&name[..]).copied();
         if let Some(offset) = there.filter(|offset| self.was_known(*offset, span.begun)) {
@@ -186,28 +188,28 @@ impl<'a> Log<'a> {
                 "OUT OF ORDER: {name} is at offset {offset}, where there was a record before it was sent"
             ));
         }
-        match (answer, there) {
-            (Answer::Appended(offset), Some(there)) if *offset == there => Ok(()),
-            (Answer::Appended(offset), _)
+        match (response, there) {
+            (Response::Appended(offset), Some(there)) if *offset == there => Ok(()),
+            (Response::Appended(offset), _)
                 if batch.expected_offset.is_some_and(|e| e != *offset) =>
             {
                 Err(format!(
                     "MISPLACED: {name} was acknowledged at offset {offset}, which it didn't expect"
                 ))
             }
-            (Answer::Appended(offset), None) if offset + batch.n_records <= self.first => Ok(()),
+            (Response::Appended(offset), None) if offset + batch.n_records <= self.first => Ok(()),
             // Its first records were removed.
-            (Answer::Appended(offset), None) if *offset < self.first => {
+            (Response::Appended(offset), None) if *offset < self.first => {
                 self.check_rest(batch, *offset)
             }
-            (Answer::Appended(offset), there) => Err(format!(
+            (Response::Appended(offset), there) => Err(format!(
                 "LOST: {name} was acknowledged at offset {offset}, and is at {there:?}"
             )),
-            (Answer::Mismatch(_) | Answer::Refused, Some(offset)) => {
-                Err(format!("REFUSED: {name} was refused, and is at offset {offset}"))
+            (Response::Mismatch(_) | Response::Rejected, Some(offset)) => {
+                Err(format!("REFUSED: {name} was rejected, and is at offset {offset}"))
             }
-            (Answer::Mismatch(next), None) => self.check_mismatch(batch, span, *next),
-            (Answer::Refused | Answer::Unknown, _) => Ok(()),
+            (Response::Mismatch(next), None) => self.check_mismatch(batch, span, *next),
+            (Response::Rejected | Response::Unknown, _) => Ok(()),
         }
     }
 
@@ -228,7 +230,7 @@ impl<'a> Log<'a> {
         let end = self.records.keys().next_back().map_or(0, |last| last + 1);
         let is_end_of_batch = next < self.first || next == end || self.begins.contains(&next);
         if batch.expected_offset == Some(next) {
-            return Err(format!("WRONG END: {name} expected offset {next}, and was refused"));
+            return Err(format!("WRONG END: {name} expected offset {next}, and was rejected"));
         }
         if !is_end_of_batch || self.was_known(next, span.begun) {
             return Err(format!(
@@ -289,12 +291,13 @@ fn parse(value: &[u8]) -> Option<(&str, u64, u64)> {
     Some((words.next()?, words.next()?.parse().ok()?, words.next()?.parse().ok()?))
 }
 
-/// For the last offset that each call has shown, when that was known. Those known later than one behind them are left out.
+/// For the last offset that each call has shown, when that was known. Those known later than one behind them are left
+/// out.
 fn known(history: &History) -> BTreeMap<u64, Duration> {
-    let appends = history.appends.iter().filter_map(|(batch, span, answer)| match answer {
-        Answer::Appended(first) => Some((first + batch.n_records - 1, span.ended)),
-        Answer::Mismatch(next) => Some((next.checked_sub(1)?, span.ended)),
-        Answer::Refused | Answer::Unknown => None,
+    let appends = history.appends.iter().filter_map(|(batch, span, response)| match response {
+        Response::Appended(first) => Some((first + batch.n_records - 1, span.ended)),
+        Response::Mismatch(next) => Some((next.checked_sub(1)?, span.ended)),
+        Response::Rejected | Response::Unknown => None,
     });
     let reads = history.reads.iter().filter_map(|(offset, span, found)| match found {
         Found::Record(_) => Some((*offset, span.ended)),

@@ -1,4 +1,4 @@
-//! Each kind of wrong answer is found.
+//! Each kind of wrong response is found.
 
 use super::*;
 
@@ -16,8 +16,8 @@ fn two_batches() -> (History, Records) {
     let values = a.values(10).into_iter().chain(b.values(10));
     let records = (0..).zip(values).collect();
     let mut history = History::default();
-    history.append(a, span(10, 20), Answer::Appended(0));
-    history.append(b, span(30, 40), Answer::Appended(2));
+    history.append(a, span(10, 20), Response::Appended(0));
+    history.append(b, span(30, 40), Response::Appended(2));
     (history, records)
 }
 
@@ -34,7 +34,7 @@ fn assert_found(kind: &str, spoil: impl FnOnce(&mut History, &mut Records)) {
 fn a_lost_batch_is_found() {
     assert_found("LOST", |_, records| drop(records.remove(&2)));
     assert_found("LOST", |history, _| {
-        history.append(batch("c", 1, None), span(50, 60), Answer::Appended(3));
+        history.append(batch("c", 1, None), span(50, 60), Response::Appended(3));
     });
 }
 
@@ -57,15 +57,15 @@ fn a_batch_that_is_there_twice_or_against_the_word_of_the_cluster_is_found() {
     });
     assert_found("REFUSED", |history, records| {
         records.extend((3..).zip(batch("c", 1, None).values(10)));
-        history.append(batch("c", 1, None), span(50, 60), Answer::Refused);
+        history.append(batch("c", 1, None), span(50, 60), Response::Rejected);
     });
     assert_found("MISPLACED", |history, records| {
         records.extend((3..).zip(batch("c", 1, None).values(10)));
-        history.append(batch("c", 1, Some(2)), span(50, 60), Answer::Appended(3));
+        history.append(batch("c", 1, Some(2)), span(50, 60), Response::Appended(3));
     });
     assert_found("MISPLACED", |history, records| {
         records.extend((3..).zip(batch("c", 1, None).values(10)));
-        history.append(batch("c", 1, Some(4)), span(50, 60), Answer::Unknown);
+        history.append(batch("c", 1, Some(4)), span(50, 60), Response::Unknown);
     });
 }
 
@@ -74,8 +74,8 @@ fn a_batch_before_one_that_was_acknowledged_earlier_is_found() {
     let (late, early) = (batch("late", 1, None), batch("early", 1, None));
     let values = late.values(10).into_iter().chain(early.values(10));
     let mut history = History::default();
-    history.append(early, span(10, 20), Answer::Appended(1));
-    history.append(late, span(30, 40), Answer::Appended(0));
+    history.append(early, span(10, 20), Response::Appended(1));
+    history.append(late, span(30, 40), Response::Appended(0));
     let error = history.check(&(0..).zip(values).collect()).expect_err("a wrong order");
     assert!(error.starts_with("OUT OF ORDER"), "{error}");
 }
@@ -84,8 +84,8 @@ fn a_batch_before_one_that_was_acknowledged_earlier_is_found() {
 fn a_wrong_end_is_found() {
     let ends = |next, begun, ended| {
         move |history: &mut History, _: &mut Records| {
-            let refused = batch("c", 1, Some(9));
-            history.append(refused, span(begun, ended), Answer::Mismatch(next));
+            let rejected = batch("c", 1, Some(9));
+            history.append(rejected, span(begun, ended), Response::Mismatch(next));
         }
     };
     assert_found("WRONG END", ends(2, 50, 60));

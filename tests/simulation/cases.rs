@@ -11,7 +11,7 @@ use crate::world::Order;
 
 const THREE: [&str; 3] = ["a", "b", "c"];
 
-/// Starts a cluster that has taken some appends, and returns its leader and the other servers.
+/// Starts a cluster that has taken some appends, and returns its leader and the other nodes.
 fn begin(seed: u64, names: &'static [&'static str]) -> (Cluster, &'static str, Vec<&'static str>) {
     let mut cluster = Cluster::new(seed, names);
     cluster.run_until_appended(20);
@@ -20,16 +20,16 @@ fn begin(seed: u64, names: &'static [&'static str]) -> (Cluster, &'static str, V
     (cluster, leader, others)
 }
 
-/// A leader without the others goes on to take appends of its own clients. None of them is acknowledged.
+/// A leader without the others still takes appends of its own clients. None of them is acknowledged.
 pub(crate) fn cut_off_leader(seed: u64) -> Outcome {
     let (mut cluster, leader, _) = begin(seed, &THREE);
     cluster.isolate(leader);
     cluster.run_for(Duration::from_secs(8));
-    cluster.mend();
+    cluster.heal();
     cluster.conclude()
 }
 
-/// One server still hears a leader that no majority answers, and is needed to elect another one.
+/// One node still hears a leader that has lost its quorum, and is needed to elect another one.
 pub(crate) fn bridge(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &["a", "b", "c", "d", "e"]);
     let [bridge, one, other, alone] = others[..] else { unreachable!("four others") };
@@ -39,18 +39,18 @@ pub(crate) fn bridge(seed: u64) -> Outcome {
     }
     cluster.run_for(Duration::from_secs(1));
     let begun = cluster.elapsed();
-    cluster.run_until("another server leads", |cluster| {
+    cluster.run_until("another node leads", |cluster| {
         [bridge, one, other].iter().any(|name| cluster.leads(name))
     });
     cluster.run_until_appended(20);
     let took = cluster.elapsed() - begun;
     assert!(took < Duration::from_secs(20), "nobody else led for {took:?}");
-    cluster.mend();
+    cluster.heal();
     cluster.conclude()
 }
 
-/// A server is removed whose connections hang without an error.
-pub(crate) fn hung_server(seed: u64) -> Outcome {
+/// A node is removed whose connections hang without an error.
+pub(crate) fn hung_node(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &THREE);
     for other in [leader, others[1]] {
         cluster.sim.hold(others[0], other);
@@ -61,18 +61,18 @@ pub(crate) fn hung_server(seed: u64) -> Outcome {
     cluster.run_until_appended(50);
     let took = cluster.elapsed() - begun;
     assert!(took < Duration::from_secs(15), "50 appends took {took:?}");
-    cluster.mend();
+    cluster.heal();
     cluster.complete();
     cluster.conclude()
 }
 
-/// A leader sends its whole log to a new server, and can't read one record.
+/// A leader sends its whole log to a new node, and can't read one record.
 pub(crate) fn damaged_leader(seed: u64) -> Outcome {
     let (mut cluster, _, _) = begin(seed, &THREE);
     cluster.run_until_appended(150);
     cluster.crash("a", End::Killed);
     cluster.world.state().hosts["a"].disk.damage_first("store");
-    cluster.mend();
+    cluster.heal();
     cluster.run_until_appended(5);
     cluster.run_until_ordered(
         "a leads",
@@ -84,8 +84,8 @@ pub(crate) fn damaged_leader(seed: u64) -> Outcome {
     cluster.conclude()
 }
 
-/// A former leader has a list of members that was never agreed on, and gets a boundary which takes its place.
-pub(crate) fn boundary_over_members(seed: u64) -> Outcome {
+/// A former leader has a membership that was never agreed on, and gets a snapshot which takes its place.
+pub(crate) fn snapshot_over_membership(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &["a", "b", "c", "d", "e"]);
     cluster.order(leader, Order::Change(ClusterChange::Remove(others[0].to_owned())));
     cluster.run_until("the leader has another list", |cluster| cluster.is_half_changed(leader));
@@ -99,44 +99,46 @@ pub(crate) fn boundary_over_members(seed: u64) -> Outcome {
     });
     // The others forget them a little later.
     cluster.run_for(Duration::from_secs(5));
-    cluster.mend();
+    cluster.heal();
     cluster.run_until("the old leader follows", |cluster| {
         cluster.log(leader).is_some_and(|log| log.info().lowest.0 > end)
     });
     cluster.conclude()
 }
 
-/// A server comes back with an old copy of its disk. With one that lacks the same records, it would make a majority.
+/// A node comes back with an old copy of its disk. With one that lacks the same records, it would make a quorum.
 pub(crate) fn old_disk(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &THREE);
     let [forgetful, absent] = others[..] else { unreachable!("two others") };
     cluster.crash(forgetful, End::Killed);
-    cluster.mend();
+    cluster.heal();
     cluster.run_until_appended(10);
     cluster.isolate(absent);
     cluster.run_until_appended(20);
     cluster.bring_back_old_disk(forgetful);
     cluster.run_for(Duration::from_secs(3));
-    cluster.mend();
+    cluster.heal();
     cluster.isolate(leader);
     cluster.run_for(Duration::from_secs(15));
-    cluster.mend();
+    cluster.heal();
     cluster.complete();
     cluster.conclude()
 }
 
-/// The server that has founded the cluster comes back without its disk, and with the same command line. It finds nobody.
-pub(crate) fn founder_without_disk(seed: u64) -> Outcome {
+/// The node that has bootstrapped the cluster comes back without its disk, and with the same command line. It finds
+/// nobody.
+pub(crate) fn initial_voter_without_disk(seed: u64) -> Outcome {
     let (mut cluster, _, _) = begin(seed, &THREE);
     cluster.isolate("a");
     cluster.lose_disk("a");
     cluster.run_for(Duration::from_secs(20));
-    cluster.mend();
+    cluster.heal();
     cluster.complete();
     cluster.conclude()
 }
 
-/// A server without its disk comes back while old records wait to be removed: the leader still sends entries to a slow one.
+/// A node without its disk comes back while old records wait to be removed: the leader still sends entries to a slow
+/// one.
 pub(crate) fn join_during_removal(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &THREE);
     cluster.run_until_appended(150);
@@ -145,20 +147,20 @@ pub(crate) fn join_during_removal(seed: u64) -> Outcome {
     cluster.run_for(Duration::from_secs(2));
     cluster.lose_disk(others[0]);
     cluster.run_for(Duration::from_secs(8));
-    cluster.mend();
+    cluster.heal();
     cluster.complete();
     cluster.conclude()
 }
 
-/// A leader dies while it removes a server. The next one finishes that, or the loss of one more server might stop a cluster
-/// that seems to have a majority.
+/// A leader dies while it removes a node. The next one finishes that, or the loss of one more node might stop a cluster
+/// that seems to have a quorum.
 pub(crate) fn half_a_change(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &THREE);
     cluster.order(leader, Order::Change(ClusterChange::Remove(others[0].to_owned())));
     cluster.run_until("the change is half done", |cluster| cluster.is_half_changed(others[1]));
     cluster.crash(leader, End::Killed);
     cluster.run_for(Duration::from_secs(3));
-    cluster.mend();
+    cluster.heal();
     cluster.complete();
     cluster.conclude()
 }
@@ -173,32 +175,32 @@ fn a_leader_without_the_others_acknowledges_nothing() {
 }
 
 #[test]
-fn a_leader_without_a_majority_is_replaced_although_some_still_hear_it() {
+fn a_leader_without_a_quorum_is_replaced_although_some_still_hear_it() {
     run("bridge");
 }
 
 #[test]
-fn appends_go_on_while_a_server_is_removed_that_hangs() {
-    run("hung server");
+fn appends_continue_while_a_node_is_removed_that_hangs() {
+    run("hung node");
 }
 
 #[test]
-fn a_leader_sends_sound_copies_of_its_damaged_records() {
+fn a_leader_sends_intact_copies_of_its_damaged_records() {
     run("damaged leader");
 }
 
 #[test]
-fn a_boundary_replaces_members_that_were_never_agreed_on() {
-    run("boundary");
+fn a_snapshot_replaces_members_that_were_never_agreed_on() {
+    run("snapshot");
 }
 
 #[test]
-fn a_server_with_an_old_disk_makes_no_majority() {
+fn a_node_with_an_old_disk_makes_no_quorum() {
     run("old disk");
 }
 
 #[test]
-fn a_server_joins_while_old_records_are_removed() {
+fn a_node_joins_while_old_records_are_removed() {
     run("join during removal");
 }
 
@@ -208,6 +210,6 @@ fn a_change_is_finished_whose_leader_has_died() {
 }
 
 #[test]
-fn a_founder_without_its_disk_founds_no_second_cluster() {
-    run("founder without disk");
+fn an_initial_voter_without_its_disk_bootstraps_no_second_cluster() {
+    run("initial voter without disk");
 }

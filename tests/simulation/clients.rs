@@ -1,4 +1,4 @@
-//! Clients of one server. They end with it, and what they were waiting for is never known.
+//! Clients of one node. They end with it, and what they were waiting for is never known.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use proglog::cluster::ClusterLog;
 use proglog::service::{self, CommitLog, NewRecord, Offset, ServiceError};
 use tokio::time::sleep;
 
-use crate::history::{Answer, Batch, Found};
+use crate::history::{Batch, Found, Response};
 use crate::world::{World, now};
 
 /// The longest pause of a client between two calls.
@@ -32,18 +32,18 @@ pub(crate) async fn append(log: Arc<ClusterLog>, world: World, name: String, exp
         let records = batch.values(60).into_iter().map(NewRecord::new).collect();
         let sent = service::Batch { records, expected_offset: expected_offset.map(Offset) };
         let call = world.begin_append(batch);
-        let answer = match log.append(sent).await {
-            Ok(appended) => Answer::Appended(appended.first_offset.0),
-            Err(ServiceError::OffsetMismatch { next, .. }) => Answer::Mismatch(next.0),
-            Err(ServiceError::AnswerLost) => Answer::Unknown,
-            Err(_) => Answer::Refused,
+        let response = match log.append(sent).await {
+            Ok(appended) => Response::Appended(appended.first_offset.0),
+            Err(ServiceError::OffsetMismatch { next, .. }) => Response::Mismatch(next.0),
+            Err(ServiceError::AnswerLost) => Response::Unknown,
+            Err(_) => Response::Rejected,
         };
-        match answer {
-            Answer::Appended(first) => next = first + n_records,
-            Answer::Mismatch(end) => next = end,
-            Answer::Refused | Answer::Unknown => {}
+        match response {
+            Response::Appended(first) => next = first + n_records,
+            Response::Mismatch(end) => next = end,
+            Response::Rejected | Response::Unknown => {}
         }
-        world.end_append(call, answer);
+        world.end_append(call, response);
     }
 }
 

@@ -15,9 +15,9 @@ use crate::server;
 use crate::world::{DISK_WAIT, Order, World};
 
 /// How long anything may take that has to happen, in the simulation's time.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The servers run in turns of this length. Shorter ones take the simulation more time than all else.
+/// The nodes run in turns of this length. Shorter ones take the simulation more time than all else.
 const TICK: Duration = Duration::from_millis(4);
 
 pub(crate) struct Cluster {
@@ -28,7 +28,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts servers that found a cluster together.
+    /// Starts nodes that bootstrap a cluster together.
     pub(crate) fn new(seed: u64, names: &[&'static str]) -> Cluster {
         let mut sim = turmoil::Builder::new()
             .rng_seed(seed)
@@ -38,10 +38,10 @@ impl Cluster {
             .max_message_latency(Duration::from_millis(8))
             .tcp_capacity(1 << 16)
             .build();
-        let (world, founders) = (World::new(seed, names), names.to_vec());
+        let (world, initial_voters) = (World::new(seed, names), names.to_vec());
         for &name in names {
-            let (founders, world) = (founders.clone(), world.clone());
-            sim.host(name, move || server::run(name, founders.clone(), world.clone()));
+            let (initial_voters, world) = (initial_voters.clone(), world.clone());
+            sim.host(name, move || server::run(name, initial_voters.clone(), world.clone()));
         }
         Cluster { sim, names: names.to_vec(), world, random: Random::new(!seed) }
     }
@@ -52,7 +52,7 @@ impl Cluster {
 
     /// Lets a [`TICK`] pass. Machines whose power has failed meanwhile stop.
     pub(crate) fn step(&mut self) {
-        self.sim.step().expect("no server ends by itself");
+        self.sim.step().expect("no node ends by itself");
         entropy::set_elapsed(self.elapsed());
         for name in self.names.clone() {
             if self.world.state().hosts[name].disk.has_ended() && self.sim.is_host_running(name) {
@@ -70,9 +70,9 @@ impl Cluster {
 
     /// Lets time pass until `is_so`.
     pub(crate) fn run_until(&mut self, what: &str, is_so: impl Fn(&Cluster) -> bool) {
-        let end = self.elapsed() + PATIENCE;
+        let end = self.elapsed() + TIMEOUT;
         while !is_so(self) {
-            assert!(self.elapsed() < end, "{what}: not within {PATIENCE:?}");
+            assert!(self.elapsed() < end, "{what}: not within {TIMEOUT:?}");
             self.step();
         }
     }
@@ -123,8 +123,8 @@ impl Cluster {
         self.world.state().hosts.get_mut(name).expect("a host").disk_wait = longest;
     }
 
-    /// Ends all troubles of the network, the disks and the power.
-    pub(crate) fn mend(&mut self) {
+    /// Ends all faults of the network, the disks and the power.
+    pub(crate) fn heal(&mut self) {
         let names = self.names.clone();
         for (number, one) in names.iter().enumerate() {
             for other in &names[number + 1..] {
@@ -142,12 +142,12 @@ impl Cluster {
         self.world.state().hosts.get_mut(name).expect("a host").orders.push_back(order);
     }
 
-    /// The log of a server that runs.
+    /// The log of a node that runs.
     pub(crate) fn log(&self, name: &str) -> Option<Arc<ClusterLog>> {
         self.world.state().hosts[name].log.upgrade()
     }
 
-    /// Whether a server takes itself for the leader.
+    /// Whether a node takes itself for the leader.
     pub(crate) fn leads(&self, name: &str) -> bool {
         self.log(name).is_some_and(|log| log.is_leader())
     }
@@ -161,7 +161,7 @@ impl Cluster {
         self.leader().expect("a leader")
     }
 
-    /// Cuts all links of a server.
+    /// Cuts all links of a node.
     pub(crate) fn isolate(&self, name: &str) {
         for other in self.names.iter().filter(|other| **other != name) {
             self.sim.partition(name, *other);
@@ -175,9 +175,9 @@ impl Cluster {
         order: Order,
         is_so: impl Fn(&Cluster) -> bool,
     ) {
-        let end = self.elapsed() + PATIENCE;
+        let end = self.elapsed() + TIMEOUT;
         while !is_so(self) {
-            assert!(self.elapsed() < end, "{what}: not within {PATIENCE:?}");
+            assert!(self.elapsed() < end, "{what}: not within {TIMEOUT:?}");
             if let Some(leader) = self.leader() {
                 self.order(leader, order.clone());
             }
@@ -185,7 +185,7 @@ impl Cluster {
         }
     }
 
-    /// The numbers of the voters, as a server sees them.
+    /// The IDs of the voters, as a node sees them.
     fn members(&self, name: &str) -> Option<Vec<u64>> {
         let servers = self.log(name)?.cluster()?.servers;
         let voters = servers.iter().filter(|server| server.role != ServerRole::Learner);
@@ -196,21 +196,21 @@ impl Cluster {
     pub(crate) fn conclude(mut self) -> Outcome {
         self.run_until_appended(5);
         self.world.state().is_busy = false;
-        // The longest that a call waits for a leader or an answer.
+        // The longest that a call waits for a leader or a response.
         self.run_for(Duration::from_secs(15));
-        // A change of the members may have been under way for longer than who asked for it has waited.
+        // A membership change may have been in progress for longer than its caller waited.
         self.complete();
-        // If clients were told something untrue, some servers may never agree with the others again.
+        // If clients were told something untrue, some nodes may never agree with the others again.
         let leader = self.wait_for_leader();
         self.order(leader, Order::Read);
-        self.run_until("the leader answers", |cluster| {
+        self.run_until("the leader responds", |cluster| {
             cluster.world.state().hosts[leader].end.is_some()
         });
         self.world.check()?;
         for name in &self.names {
             self.order(name, Order::Read);
         }
-        self.run_until("all servers answer", |cluster| {
+        self.run_until("all nodes respond", |cluster| {
             cluster.world.state().hosts.values().all(|host| host.end.is_some())
         });
         let ends: Vec<_> = self.world.state().hosts.values().map(|host| host.end).collect();
@@ -219,7 +219,7 @@ impl Cluster {
         }
         let members: Vec<_> = self.names.iter().map(|name| self.members(name)).collect();
         if members.iter().any(|seen| *seen != members[0]) {
-            return Err(format!("DIFFERENT: the servers disagree about the members: {members:?}"));
+            return Err(format!("DIFFERENT: the nodes disagree about the members: {members:?}"));
         }
         self.world.check()
     }

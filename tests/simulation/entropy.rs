@@ -1,5 +1,5 @@
-//! Random numbers and clocks of the system, as a simulation has them. This program's own functions stand in for those of the
-//! C library, which the standard library and others call. Threads without a simulation get the real ones.
+//! Random numbers and clocks of the system, as a simulation has them. This program's own functions stand in for those
+//! of the C library, which the standard library and others call. Threads without a simulation get the real ones.
 #![expect(unsafe_code, reason = "C functions take pointers")]
 
 use std::cell::Cell;
@@ -19,8 +19,8 @@ thread_local! {
     static ELAPSED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// Runs a simulation on a new thread. Many parts of a program draw random numbers once a thread, so each simulation needs its
-/// own.
+/// Runs a simulation on a new thread. Many parts of a program draw random numbers once a thread, so each simulation
+/// needs its own.
 pub(crate) fn simulate<T: Send>(seed: u64, run: impl FnOnce() -> T + Send) -> T {
     let simulation = || {
         SEED.set(Some(seed));

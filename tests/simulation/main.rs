@@ -1,13 +1,13 @@
-//! Whole clusters in one thread: the servers of `proglog::cluster` on simulated disks, with a simulated network and clock.
-//! One number, the seed, determines everything that happens, so each failure can be repeated.
+//! Whole clusters in one thread: the nodes of `proglog::cluster` on simulated disks, with a simulated network and
+//! clock. One number, the seed, determines everything that happens, so each failure can be repeated.
 //!
-//! - `random_troubles`: many clusters, each with troubles of its own
+//! - `random_faults`: many clusters, each with faults of its own
 //! - `cases`: cases that have broken other clusters, or earlier designs of this one
 //!
-//! Helpers: the `cluster`, which `mending` makes whole again; its servers in `server`, with their `clients`; the `world` that
-//! they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
+//! Helpers: the `cluster`, which `healing` makes whole again; its nodes in `server`, with their `clients`; the `world`
+//! that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
 //!
-//! For `random_troubles`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how many there are.
+//! For `random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how many there are.
 
 mod cases;
 mod clients;
@@ -16,16 +16,16 @@ mod cluster;
 #[allow(dead_code, reason = "this disk makes only some of the calls")]
 mod disk_call;
 mod entropy;
+mod healing;
 #[path = "../history/mod.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod history;
 #[path = "../engine/member/memory_disk.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod memory_disk;
-mod mending;
 #[path = "../engine/member/random.rs"]
 mod random;
-mod random_troubles;
+mod random_faults;
 mod runs;
 mod server;
 mod world;

@@ -6,7 +6,7 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
 use crate::history::Summary;
-use crate::{cases, random_troubles};
+use crate::{cases, random_faults};
 
 /// What the clients of a cluster were told, and how many records it has in the end.
 pub(crate) type Outcome = Result<(Summary, usize), String>;
@@ -16,16 +16,16 @@ type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
 const SIMULATIONS: [(&str, Simulation); 10] = [
-    ("random troubles", random_troubles::live),
+    ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
-    ("hung server", cases::hung_server),
+    ("hung node", cases::hung_node),
     ("damaged leader", cases::damaged_leader),
-    ("boundary", cases::boundary_over_members),
+    ("snapshot", cases::snapshot_over_membership),
     ("old disk", cases::old_disk),
     ("join during removal", cases::join_during_removal),
     ("half a change", cases::half_a_change),
-    ("founder without disk", cases::founder_without_disk),
+    ("initial voter without disk", cases::initial_voter_without_disk),
 ];
 
 /// The environment variables by which a test tells another process what to simulate.
@@ -71,7 +71,7 @@ pub(crate) fn note(text: &str) {
     println!("{PREFIX}{text}");
 }
 
-/// `PROGLOG_LOG=debug` shows what the servers log.
+/// `PROGLOG_LOG=debug` shows what the nodes log.
 #[test]
 #[ignore = "other tests run it with the name of a simulation"]
 fn one_simulation() {

@@ -1,4 +1,4 @@
-//! A server of a simulated cluster, with its clients.
+//! A node of a simulated cluster, with its clients.
 
 use std::future::pending;
 use std::net::Ipv4Addr;
@@ -20,7 +20,7 @@ use crate::world::{Order, World};
 
 const PORT: u16 = 8401;
 
-/// How often a server looks for orders.
+/// How often a node looks for orders.
 const ORDER_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Segments are small, so that there are many.
@@ -36,14 +36,14 @@ fn machine(name: &'static str, world: &World) -> Machine {
     Machine { files, wait: Arc::new(wait) }
 }
 
-fn config(name: &'static str, founders: &[&'static str]) -> NodeConfig {
+fn config(name: &'static str, initial_voters: &[&'static str]) -> NodeConfig {
     let address = |name: &str| format!("{name}:{PORT}");
     let peer = |name: &&str| Peer { name: (*name).to_owned(), address: address(name) };
     NodeConfig {
         name: name.to_owned(),
         dir: PathBuf::from("/log"),
         log: LogConfig { segment_bytes: SEGMENT_BYTES, ..LogConfig::default() },
-        seeds: Seeds::Found(founders.iter().map(peer).collect()),
+        seeds: Seeds::Found(initial_voters.iter().map(peer).collect()),
         wants_vote: false,
         peer_address: address(name),
         http_address: None,
@@ -59,12 +59,12 @@ fn config(name: &'static str, founders: &[&'static str]) -> NodeConfig {
 /// Runs until the machine is stopped.
 pub(crate) async fn run(
     name: &'static str,
-    founders: Vec<&'static str>,
+    initial_voters: Vec<&'static str>,
     world: World,
 ) -> turmoil::Result {
     machine(name, &world).enter();
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
-    let Ok(node) = start_node(listener, config(name, &founders)).await else {
+    let Ok(node) = start_node(listener, config(name, &initial_voters)).await else {
         // Its disk has failed. The test stops the machine.
         return pending().await;
     };
@@ -99,7 +99,7 @@ pub(crate) async fn run(
             },
             Some(Order::Truncate) => {
                 if let Ok(end) = read_all(name, &node.log(), &world).await {
-                    // It may be refused, like any call.
+                    // It may be rejected, like any call.
                     let _ = node.log().truncate_before(Offset(end / 2)).await;
                 }
             }

@@ -1,4 +1,4 @@
-//! What the servers of a simulation and the test share.
+//! What the nodes of a simulation and the test share.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
@@ -7,11 +7,11 @@ use std::time::Duration;
 use proglog::cluster::ClusterLog;
 use proglog::service::ClusterChange;
 
-use crate::history::{Answer, Batch, Found, History, Records, Span, Summary};
+use crate::history::{Batch, Found, History, Records, Response, Span, Summary};
 use crate::memory_disk::MemoryDisk;
 use crate::random::Random;
 
-/// The longest time that a call takes which may wait for a sound disk.
+/// The longest time that a call takes which may wait for an intact disk.
 pub(crate) const DISK_WAIT: Duration = Duration::from_millis(2);
 
 /// Clones are the same one.
@@ -25,31 +25,31 @@ pub(crate) struct State {
     pub(crate) is_busy: bool,
     pub(crate) n_acknowledged: u64,
     history: History,
-    /// What any server has returned at any time.
+    /// What any node has returned at any time.
     records: Records,
-    /// Two servers have returned different records, or one has at different times.
+    /// Two nodes have returned different records, or one has at different times.
     contradiction: Option<String>,
-    /// Appends without an answer so far, by number.
+    /// Appends without a response so far, by number.
     open: BTreeMap<u64, (Batch, Duration)>,
     n_begun: u64,
 }
 
-/// The machine of a server.
+/// The machine of a node.
 pub(crate) struct Host {
     pub(crate) disk: MemoryDisk,
     /// A copy of the disk from the first time that the machine stopped.
     pub(crate) old_disk: Option<MemoryDisk>,
     /// The longest time that a call takes which may wait for the disk.
     pub(crate) disk_wait: Duration,
-    /// The log, as long as the server runs.
+    /// The log, as long as the node runs.
     pub(crate) log: Weak<ClusterLog>,
     pub(crate) orders: VecDeque<Order>,
-    /// Where the records end that the server has read last.
+    /// Where the records end that the node has read last.
     pub(crate) end: Option<u64>,
     pub(crate) n_starts: u64,
 }
 
-/// What a server is asked to do.
+/// What a node is asked to do.
 #[derive(Clone, Debug)]
 pub(crate) enum Order {
     /// Read all records, and note where they end.
@@ -99,18 +99,18 @@ impl World {
         number
     }
 
-    pub(crate) fn end_append(&self, number: u64, answer: Answer) {
+    pub(crate) fn end_append(&self, number: u64, response: Response) {
         let mut state = self.state();
-        state.n_acknowledged += u64::from(matches!(answer, Answer::Appended(_)));
+        state.n_acknowledged += u64::from(matches!(response, Response::Appended(_)));
         let (batch, begun) = state.open.remove(&number).expect("a call that has begun");
-        state.history.append(batch, Span { begun, ended: now() }, answer);
+        state.history.append(batch, Span { begun, ended: now() }, response);
     }
 
     pub(crate) fn read(&self, offset: u64, begun: Duration, found: Found) {
         self.state().history.read(offset, Span { begun, ended: now() }, found);
     }
 
-    /// Notes records that a server has returned.
+    /// Notes records that a node has returned.
     pub(crate) fn see(&self, name: &str, records: Records) {
         let mut state = self.state();
         for (offset, value) in records {
@@ -122,7 +122,7 @@ impl World {
         }
     }
 
-    /// Whether the records explain all answers. Calls without an answer have an unknown outcome.
+    /// Whether the records explain all responses. Calls without a response have an unknown outcome.
     pub(crate) fn check(&self) -> Result<(Summary, usize), String> {
         let mut state = self.state();
         if let Some(error) = state.contradiction.take() {
@@ -130,13 +130,13 @@ impl World {
         }
         let State { history, open, records, .. } = &mut *state;
         for (batch, begun) in std::mem::take(open).into_values() {
-            history.append(batch, Span { begun, ended: Duration::MAX }, Answer::Unknown);
+            history.append(batch, Span { begun, ended: Duration::MAX }, Response::Unknown);
         }
         Ok((history.check(records)?, records.len()))
     }
 }
 
-/// The time since the simulation began, on the server that runs now.
+/// The time since the simulation began, on the node that runs now.
 pub(crate) fn now() -> Duration {
     turmoil::sim_elapsed().expect("a call within a simulation")
 }

@@ -289,7 +289,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_server_that_gets_the_log_is_not_told_to_change_its_address() {
+    async fn a_node_that_gets_the_log_is_not_told_to_change_its_address() {
         let progress = ProgressNote::default();
         let mut reporter = WaitReporter::new(progress.clone());
         let mut reason_at = |next: u64| {

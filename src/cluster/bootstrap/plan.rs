@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_by_name_founds_once_all_are_there_with_the_same_list() {
+    fn the_first_by_name_bootstraps_once_all_are_there_with_the_same_list() {
         let seeds = Seeds::Found(peers("cab"));
         let all = [response("b", "abc", 0, ""), response("c", "abc", 0, "")];
         assert_eq!(plan("a", &seeds, &all, &[]), Plan::Bootstrap);
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_founds_a_second_cluster() {
+    fn nobody_bootstraps_a_second_cluster() {
         let seeds = Seeds::Found(peers("abc"));
         // The first node has lost its disk, before and after the bootstrap finished.
         let promised = [response("b", "abc", 7, ""), response("c", "abc", 0, "")];
@@ -188,10 +188,10 @@ mod tests {
     }
 
     #[test]
-    fn founders_without_their_disks_go_back_to_those_who_joined_later() {
+    fn initial_voters_without_their_disks_go_back_to_those_who_joined_later() {
         let seeds = Seeds::Found(peers("ab"));
         let responses = [response("b", "ab", 0, "")];
-        let caller = |members| response("d", "", 7, members).info.expect("a server");
+        let caller = |members| response("d", "", 7, members).info.expect("a node");
         let without_leader = NodeInfo { leader: 0, ..caller("abd") };
         waits_for(&plan("a", &seeds, &responses, &[without_leader]), "cluster of d has no leader");
         assert_eq!(plan("a", &seeds, &responses, &[caller("abd")]), Plan::Join(7));
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_founds_or_joins_among_servers_that_it_does_not_understand() {
+    fn nobody_bootstraps_or_joins_among_nodes_that_it_does_not_understand() {
         let mut newer = response("b", "ab", 7, "ab");
         if let Ok(info) = &mut newer.info {
             (info.version, info.lowest_protocol) = ("9.0.0".to_owned(), 1000);
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn who_joins_needs_one_answer() {
+    fn who_joins_needs_one_response() {
         let seeds = Seeds::Join(vec!["a:8401".to_owned(), "b:8401".to_owned()]);
         assert_eq!(
             plan("d", &seeds, &[silent("a"), response("b", "ab", 7, "ab")], &[]),

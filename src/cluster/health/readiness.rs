@@ -106,13 +106,13 @@ mod tests {
     }
 
     #[test]
-    fn a_server_is_ready_once_it_has_what_was_committed() {
+    fn a_node_is_ready_once_it_has_what_was_committed() {
         let checks = [(None, 3, 90), (None, 50, 95), (None, 95, 95)];
         assert_eq!(codes(&checks), ["catching_up", "catching_up", "ready"]);
     }
 
     #[test]
-    fn a_server_that_follows_closely_is_ready_under_load() {
+    fn a_node_that_follows_closely_is_ready_under_load() {
         let checks: Vec<_> =
             (0..20).map(|second| (None, 100 * second, 100 * second + 50)).collect();
         let codes = codes(&checks);
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_stands_still_or_is_too_slow_is_not_ready() {
+    fn a_node_that_is_stuck_or_too_slow_is_not_ready() {
         let still = (1..10).map(|second| (None, 7, 7 + second));
         let codes_of_still = codes(&[(None, 7, 7)].into_iter().chain(still).collect::<Vec<_>>());
         assert_eq!(codes_of_still[6], "ready");
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn an_election_leaves_a_server_ready_and_a_lost_majority_does_not() {
+    fn an_election_leaves_a_node_ready_and_a_lost_quorum_does_not() {
         let mut checks = vec![(None, 7, 7)];
         checks.extend(vec![(Some(no_leader()), 7, 7); 4]);
         checks.push((None, 7, 8));

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_is_compared_with_the_time_of_the_answer() {
+    fn a_clock_is_compared_with_the_time_of_the_response() {
         let at = |seconds: u64| NodeInfo { time_us: seconds * 1_000_000, ..NodeInfo::default() };
         let silence = Duration::from_secs(60);
         assert_eq!(clock_ms(&at(1000), silence, &at(1060)), 0);

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_verdict_comes_through_whole() {
+    fn every_result_comes_through_whole() {
         let expected = Some(Offset(3));
         for result in [
             AppendResult::Appended(Offset(7)),

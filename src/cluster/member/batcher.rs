@@ -187,7 +187,7 @@ mod tests {
     use crate::service::NewRecord;
 
     #[tokio::test]
-    async fn entries_that_nobody_agrees_on_do_not_hold_up_a_refusal() {
+    async fn entries_that_nobody_agrees_on_do_not_hold_up_a_rejection() {
         let dir = tempfile::tempdir().expect("a directory");
         let batcher = Batcher::new(leaderless(dir.path()).await.consensus);
         for _ in 0..MAX_IN_FLIGHT {
@@ -217,7 +217,7 @@ mod tests {
         deliver(proposals, AppendResult::Appended(Offset(5)));
         let mut offsets = Vec::new();
         for result in results {
-            offsets.push(format!("{:?}", result.await.expect("a verdict")));
+            offsets.push(format!("{:?}", result.await.expect("a result")));
         }
         assert_eq!(offsets, ["Appended(Offset(5))", "Appended(Offset(6))", "Appended(Offset(8))"]);
     }

@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_are_refused_between_the_watermarks_until_there_is_room() {
+    fn records_are_rejected_between_the_watermarks_until_there_is_space() {
         let percent = Arc::new(AtomicU64::new(0));
         let gauge = Arc::clone(&percent);
         let watch = DiskWatch {
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_nearly_full_disk_has_room_for_what_is_under_way() {
+    fn a_nearly_full_disk_has_space_for_what_is_in_flight() {
         let watch = |used_bytes| DiskWatch {
             gauge: Box::new(move || {
                 let available_bytes = 1000 - used_bytes;
@@ -146,14 +146,14 @@ mod tests {
         disk.measure(&watch(500));
         disk.reserve(10_000).expect("nothing is counted yet");
         disk.measure(&watch(900));
-        disk.reserve(30).expect("some room");
+        disk.reserve(30).expect("some space");
         let rejected = disk.reserve(30).expect_err("it is used up");
         assert_eq!(rejected.code(), "disk_nearly_full");
         disk.reserve(0).expect("entries without records");
     }
 
     #[test]
-    fn the_leader_needs_a_majority_with_room() {
+    fn the_leader_needs_a_quorum_with_space() {
         let full = Some(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 });
         let disk = Disk::default();
         for (rejections, is_rejected) in [

@@ -234,7 +234,7 @@ mod tests {
     use crate::cluster::{Seeds, Timing};
 
     #[tokio::test]
-    async fn a_server_says_which_protocols_it_understands_before_it_has_a_cluster() {
+    async fn a_node_says_which_protocols_it_understands_before_it_has_a_cluster() {
         let config = NodeConfig {
             name: "a".to_owned(),
             dir: PathBuf::new(),

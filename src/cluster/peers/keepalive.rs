@@ -1,8 +1,9 @@
 //! Keepalive responses on the streams between nodes.
 //!
 //! On a slow link an HTTP/2 ping queues behind a large request and times out, which would cancel a transfer that makes
-//! progress. So the receiver sends an empty response whenever it has had none to send for a while. A caller that receives
-//! them sends no pings, and knows that its peer is alive. It has to ask for them, since version 0.1.0 doesn't know them.
+//! progress. So the receiver sends an empty response whenever it has had none to send for a while. A caller that
+//! receives them sends no pings, and knows that its peer is alive. It has to ask for them, since version 0.1.0 doesn't
+//! know them.
 
 use std::time::Duration;
 

@@ -244,7 +244,7 @@ mod tests {
         let mut responses = Vec::new();
         for number in 0..n_batches {
             let batch = Batch::of(NewRecord::new(number.to_string()));
-            responses.push(queue.push(batch, None).await.expect("room"));
+            responses.push(queue.push(batch, None).await.expect("capacity"));
         }
         responses
     }
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn batches_that_come_back_late_are_sent_again_in_order() {
+    async fn batches_that_come_back_late_are_retried_in_order() {
         let dir = tempfile::tempdir().expect("a directory");
         let mut router = router(dir.path()).await;
         let ([first, second, third], mut responses) = appends(&mut router).await;
@@ -275,14 +275,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_refused_batch_leaves_earlier_ones_waiting_for_a_leader() {
+    async fn a_rejected_batch_leaves_earlier_ones_waiting_for_a_leader() {
         let dir = tempfile::tempdir().expect("a directory");
         let mut router = router(dir.path()).await;
         let ([first, second], mut responses) = appends(&mut router).await;
         router.complete(first, AppendResult::NotLeader);
         router.complete(second, AppendResult::Rejected(ServiceError::EmptyBatch));
         assert_eq!(router.to_retry.len(), 1);
-        responses.remove(1).await.expect_err("it is refused");
+        responses.remove(1).await.expect_err("it is rejected");
     }
 
     #[tokio::test]
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_batch_without_a_verdict_holds_up_neither_the_others_nor_the_end() {
+    async fn a_batch_without_a_result_holds_up_neither_the_others_nor_the_end() {
         let dir = tempfile::tempdir().expect("a directory");
         let mut router = router(dir.path()).await;
         let ([append], mut responses) = appends(&mut router).await;

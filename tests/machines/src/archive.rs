@@ -1,4 +1,4 @@
-//! All records that the cluster has had. They are read before servers may remove them, so that they can still be
+//! All records that the cluster has had. They are read before nodes may remove them, so that they can still be
 //! compared with what clients were told.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use crate::cluster::get;
 use crate::history::Records;
 use crate::network::NAMES;
 
-/// A record as a server returns it.
+/// A record as a node returns it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
     time: String,
@@ -26,7 +26,7 @@ impl Archive {
         self.0.last_key_value().map_or(0, |(last, _)| last + 1)
     }
 
-    /// Adds the records that a server has behind those that are known.
+    /// Adds the records that a node has behind those that are known.
     pub(crate) fn read_on(&mut self, server: usize) -> Result<(), String> {
         loop {
             let end = self.end();
@@ -37,7 +37,7 @@ impl Archive {
         }
     }
 
-    /// Checks that a server still has these records with their times, from its lowest offset on, and no other ones.
+    /// Checks that a node still has these records with their times, from its lowest offset on, and no other ones.
     pub(crate) fn compare(&self, server: usize) -> Result<(), String> {
         let name = NAMES[server];
         let lowest = get(server, "/v1/log")?["lowest_offset"].as_u64().ok_or("no lowest offset")?;

@@ -1,4 +1,4 @@
-//! Clients that append and read through any server, and note what they were told.
+//! Clients that append and read through any node, and note what they were told.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -7,19 +7,19 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::answer::answer_of;
 use crate::archive::records_of;
-use crate::history::{Answer, Batch, Found, History, Span};
+use crate::history::{Batch, Found, History, Response, Span};
 use crate::http::{Connection, Reply};
 use crate::needs;
 use crate::network::{NAMES, address};
 use crate::numbers::Numbers;
 use crate::progress::Progress;
+use crate::response::response_of;
 
-/// How long clients wait for an answer. Some wait for the servers' last word.
-const PATIENCE: [u64; 4] = [1, 3, 10, 40];
+/// How long clients wait for a response. Some wait for the nodes' last word.
+const TIMEOUT: [u64; 4] = [1, 3, 10, 40];
 
-/// How long a client waits after it was refused or didn't reach a server.
+/// How long a client waits after it was rejected or didn't reach a node.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The type of a line of JSON for each record.
@@ -66,7 +66,7 @@ impl Clients {
 
 struct Client {
     number: u64,
-    /// The server that it asks, and its connection there.
+    /// The node that it asks, and its connection there.
     server: usize,
     connection: Option<Connection>,
     numbers: Numbers,
@@ -89,20 +89,20 @@ impl Client {
         self.history
     }
 
-    /// Asks another server from now on.
+    /// Asks another node from now on.
     fn leave_server(&mut self) {
         self.connection = None;
         self.server = self.numbers.below(NAMES.len() as u64) as usize;
     }
 
-    /// Sends a request, and returns the complete answer if there was one. Returns `None` if nothing was sent.
+    /// Sends a request, and returns the complete response if there was one. Returns `None` if nothing was sent.
     fn ask(
         &mut self,
         request: impl FnOnce(&mut Connection) -> std::io::Result<Reply>,
     ) -> Option<(Span, Option<Reply>)> {
         if self.connection.is_none() {
-            let patience = Duration::from_secs(PATIENCE[self.number as usize % PATIENCE.len()]);
-            self.connection = Connection::open(&address(self.server), patience).ok();
+            let timeout = Duration::from_secs(TIMEOUT[self.number as usize % TIMEOUT.len()]);
+            self.connection = Connection::open(&address(self.server), timeout).ok();
         }
         let Some(connection) = &mut self.connection else {
             self.leave_server();
@@ -131,21 +131,22 @@ impl Client {
         let lines = lines_of(&batch, self.numbers.of_any_size(9) as usize);
         let post = |connection: &mut Connection| connection.post(&path, LINES, &lines);
         let Some((span, reply)) = self.ask(post) else { return };
-        let answer = reply.map_or(Answer::Unknown, |reply| {
-            answer_of(&reply, &batch).unwrap_or_else(|| {
-                self.progress.report_wrong_answer(format!("WRONG ANSWER to {batch:?}: {reply:?}"));
-                Answer::Unknown
+        let response = reply.map_or(Response::Unknown, |reply| {
+            response_of(&reply, &batch).unwrap_or_else(|| {
+                self.progress
+                    .report_wrong_response(format!("WRONG RESPONSE to {batch:?}: {reply:?}"));
+                Response::Unknown
             })
         });
-        match answer {
-            Answer::Appended(first) => {
+        match response {
+            Response::Appended(first) => {
                 self.progress.has_seen_end(first + batch.n_records);
                 self.progress.acknowledge(span);
             }
-            Answer::Mismatch(next) => self.progress.has_seen_end(next),
-            Answer::Refused | Answer::Unknown => {}
+            Response::Mismatch(next) => self.progress.has_seen_end(next),
+            Response::Rejected | Response::Unknown => {}
         }
-        self.history.append(batch, span, answer);
+        self.history.append(batch, span, response);
     }
 
     /// Asks for the newest record with the command line, and so with the client library.
@@ -191,10 +192,12 @@ impl Client {
                 }
             }
             416 => self.history.read(first, span, Found::Nothing),
-            // The record was removed, or the server can't answer now.
+            // The record was removed, or the node can't respond now.
             410 => {}
             500.. if reply.body["code"] != "corrupt" => {}
-            _ => self.progress.report_wrong_answer(format!("WRONG ANSWER to {path}: {reply:?}")),
+            _ => {
+                self.progress.report_wrong_response(format!("WRONG RESPONSE to {path}: {reply:?}"))
+            }
         }
     }
 
@@ -205,9 +208,9 @@ impl Client {
         let Some((span, Some(Reply { body, .. }))) = asked else { return };
         let Some(next) = body["next_offset"].as_u64() else { return };
         if next < end {
-            let answer =
+            let response =
                 format!("STALE: the log had {end} records when {server} was asked: {body}");
-            return self.progress.report_wrong_answer(answer);
+            return self.progress.report_wrong_response(response);
         }
         self.progress.has_seen_end(next);
         self.history.read(next, span, Found::Nothing);

@@ -1,4 +1,4 @@
-//! The three servers together, as a person who runs them sees them.
+//! The three nodes together, as a person who runs them sees them.
 
 use std::path::Path;
 use std::process::Command;
@@ -17,14 +17,14 @@ use crate::numbers::Numbers;
 use crate::server::Server;
 
 /// How long anything may take that has to happen.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The servers of a cluster.
+/// The nodes of a cluster.
 pub(crate) struct Cluster {
     pub(crate) servers: Vec<Server>,
 }
 
-/// Tries again until it succeeds.
+/// Retries until it succeeds.
 ///
 /// # Errors
 /// It didn't in time; with its last error.
@@ -36,15 +36,15 @@ pub(crate) fn until<T>(
     loop {
         match attempt() {
             Ok(done) => return Ok(done),
-            Err(error) if begun.elapsed() > PATIENCE => {
-                return Err(format!("{what}: not within {PATIENCE:?}: {error}"));
+            Err(error) if begun.elapsed() > TIMEOUT => {
+                return Err(format!("{what}: not within {TIMEOUT:?}: {error}"));
             }
             Err(_) => thread::sleep(Duration::from_millis(50)),
         }
     }
 }
 
-/// Asks a server for something that it has to have.
+/// Asks a node for something that it has to have.
 pub(crate) fn get(number: usize, path: &str) -> Result<Value, String> {
     ask(number, path, |connection| connection.get(path))
 }
@@ -60,12 +60,12 @@ fn ask(
     if reply.status == 200 {
         return Ok(reply.body);
     }
-    Err(format!("{} answers {path} with {}: {}", NAMES[number], reply.status, reply.body))
+    Err(format!("{} responds to {path} with {}: {}", NAMES[number], reply.status, reply.body))
 }
 
 impl Cluster {
-    /// Founds a cluster on empty disks, and waits until it takes requests.
-    pub(crate) fn found(dir: &Path) -> Result<Cluster, String> {
+    /// Bootstraps a cluster on empty disks, and waits until it takes requests.
+    pub(crate) fn bootstrap(dir: &Path) -> Result<Cluster, String> {
         let servers = (0..NAMES.len()).map(|number| Server::new(number, dir));
         let mut cluster = Cluster { servers: servers.collect::<Result<_, _>>()? };
         cluster.start_all()?;
@@ -77,7 +77,7 @@ impl Cluster {
         self.servers.iter_mut().try_for_each(|server| server.start(None))
     }
 
-    /// From now on no disk syncs anything. The servers stand still meanwhile, so that none has promised more to another
+    /// From now on no disk syncs anything. The nodes are paused meanwhile, so that none has promised more to another
     /// one than its disk holds.
     pub(crate) fn pretend_to_sync(&self) -> Result<(), String> {
         self.servers.iter().try_for_each(|server| server.signal(Signal::STOP))?;
@@ -91,21 +91,21 @@ impl Cluster {
         self.servers.iter_mut().try_for_each(|server| server.cut_power(numbers))
     }
 
-    /// Waits until all servers take requests and have what was committed some seconds ago.
+    /// Waits until all nodes take requests and have what was committed some seconds ago.
     pub(crate) fn wait_until_ready(&self) -> Result<(), String> {
         (0..NAMES.len()).try_for_each(|number| {
             until(&format!("{} is ready", NAMES[number]), || get(number, "/readyz").map(drop))
         })
     }
 
-    /// The server that leads, if there is one.
+    /// The node that leads, if there is one.
     pub(crate) fn leader(&self) -> Option<usize> {
         (0..NAMES.len()).find(|number| {
             get(*number, "/v1/log").is_ok_and(|about| about["role"].as_str() == Some("leader"))
         })
     }
 
-    /// Gives the vote of a server that has lost its disk to the one that came back under its name.
+    /// Gives the vote of a node that has lost its disk to the one that came back under its name.
     pub(crate) fn replace(&self, number: usize) -> Result<(), String> {
         until(&format!("{} is a learner", NAMES[number]), || {
             let role = get(number, "/v1/log")?["role"].clone();
@@ -116,7 +116,7 @@ impl Cluster {
         })
     }
 
-    /// All records, which have to be the same on each server.
+    /// All records, which have to be the same on each node.
     pub(crate) fn records(&self, mut archive: Archive) -> Result<Records, String> {
         archive.read_on(0)?;
         (0..NAMES.len()).try_for_each(|number| archive.compare(number))?;
@@ -127,7 +127,7 @@ impl Cluster {
         self.servers.iter().try_for_each(Server::check_messages)
     }
 
-    /// Stops all servers in order, and checks what they leave.
+    /// Stops all nodes in order, and checks what they leave.
     pub(crate) fn stop_and_verify(&mut self) -> Result<(), String> {
         self.servers.iter().try_for_each(|server| server.signal(Signal::TERM))?;
         self.servers.iter_mut().try_for_each(Server::wait)?;
@@ -138,7 +138,7 @@ impl Cluster {
     }
 }
 
-/// Lets all servers remove segments whose records are below `offset`.
+/// Lets all nodes remove segments whose records are below `offset`.
 pub(crate) fn truncate(number: usize, offset: u64) -> Result<(), String> {
     let path = "/v1/log/truncate";
     let body = format!("{{\"before\":{offset}}}");

@@ -1,4 +1,4 @@
-//! The disk of one server. Its syncs can hang, it can fail, be full, or only pretend to sync.
+//! The disk of one node. Its syncs can hang, it can fail, be full, or only pretend to sync.
 //!
 //! The file system of the power cuts (`tests/power_cut/src/fuse.rs`) works on it as on that crate's own device.
 
@@ -20,13 +20,13 @@ pub(crate) enum Health {
     Fine,
     /// Each sync takes much longer than on a good disk.
     IsSlow,
-    /// Syncs wait until the disk is mended.
+    /// Syncs wait until the disk is healed.
     Hangs,
     /// Changes and syncs fail.
     Fails,
-    /// The little room that is left isn't for records.
+    /// The little space that is left isn't for records.
     IsNearlyFull,
-    /// Changes that need room fail.
+    /// Changes that need space fail.
     IsFull,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct Device {
 }
 
 impl Device {
-    /// The number of operations that the file system may do at once. Those that aren't syncs go on while some hang.
+    /// The number of operations that the file system may do at once. Those that aren't syncs continue while some hang.
     pub(crate) const N_THREADS: usize = 4;
 
     pub(crate) fn new(disk: Disk) -> Device {
@@ -102,7 +102,7 @@ impl Device {
         }
     }
 
-    /// Changes the disk in a way that needs room on it.
+    /// Changes the disk in a way that needs space on it.
     pub(crate) fn grow<T>(&self, change: impl FnOnce(&mut Disk) -> T) -> Result<T, DiskError> {
         if self.state().health == Health::IsFull {
             return Err(DiskError::Full);
@@ -115,8 +115,8 @@ impl Device {
             thread::sleep(SLOW_SYNC);
         }
         let hangs = |state: &mut State| state.health == Health::Hangs;
-        let mended = self.state.1.wait_while(self.state(), hangs);
-        drop(mended.expect("nobody panics on the file system's threads"));
+        let healed = self.state.1.wait_while(self.state(), hangs);
+        drop(healed.expect("nobody panics on the file system's threads"));
         self.change(sync)
     }
 
@@ -156,7 +156,7 @@ mod tests {
     fn a_disk_that_pretends_to_sync_loses_what_came_since() {
         let device = Device::new(Disk::empty());
         let create = |name| {
-            device.grow(|disk| disk.create(ROOT, name, empty_file())).expect("room");
+            device.grow(|disk| disk.create(ROOT, name, empty_file())).expect("space");
             device.sync(|disk| disk.dir(ROOT).expect("a directory").sync()).expect("a sync");
         };
         create("early");
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_takes_only_what_needs_no_room() {
+    fn a_full_disk_takes_only_what_needs_no_space() {
         let device = Device::new(Disk::empty());
         device.set_health(Health::IsFull);
         assert!(device.grow(|_| ()).is_err());

@@ -1,4 +1,4 @@
-//! A client of HTTP that knows when a request was sent and when it was answered.
+//! A client of HTTP that knows when a request was sent and when its response came.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -7,27 +7,27 @@ use std::time::Duration;
 use serde_json::Value;
 
 /// How long a connection may take to open.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A connection that is used for one request after the other. After an error it can't be used any more.
 pub(crate) struct Connection(BufReader<TcpStream>);
 
-/// A complete answer.
+/// A complete response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
-    /// Whether the server asks to try again later.
+    /// Whether the node asks to retry later.
     pub(crate) has_retry_after: bool,
     pub(crate) body: Value,
 }
 
 impl Connection {
-    /// Connects to a machine. Each answer may take as long as `patience`.
-    pub(crate) fn open(address: &str, patience: Duration) -> io::Result<Connection> {
+    /// Connects to a machine. Each response may take as long as `timeout`.
+    pub(crate) fn open(address: &str, timeout: Duration) -> io::Result<Connection> {
         let address = format!("{address}:8080").parse::<SocketAddr>().map_err(io::Error::other)?;
-        let stream = TcpStream::connect_timeout(&address, CONNECT_PATIENCE)?;
-        stream.set_read_timeout(Some(patience))?;
-        stream.set_write_timeout(Some(patience))?;
+        let stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
+        stream.set_read_timeout(Some(timeout))?;
+        stream.set_write_timeout(Some(timeout))?;
         stream.set_nodelay(true)?;
         Ok(Connection(BufReader::new(stream)))
     }
@@ -64,7 +64,7 @@ impl Connection {
         }
         let mut body = vec![0; n_bytes];
         self.0.read_exact(&mut body)?;
-        // Not all answers are JSON.
+        // Not all responses are JSON.
         let body = serde_json::from_slice(&body).unwrap_or_default();
         Ok(Reply { status, has_retry_after, body })
     }

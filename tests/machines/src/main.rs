@@ -1,4 +1,4 @@
-//! Runs the `proglog` binary as a cluster of three servers, each on a machine and a disk of its own, and lets them
+//! Runs the `proglog` binary as a cluster of three nodes, each on a machine and a disk of its own, and lets them
 //! fail: kills, power cuts, partitions, disks that hang, fail or are full, wrong clocks. What clients were told is
 //! compared with the log in the end.
 //!
@@ -6,13 +6,13 @@
 //! synced. `PROGLOG_MACHINES_SECONDS` is how long it runs, `PROGLOG_SEED` repeats the choices of an earlier run, and
 //! `PROGLOG_BIN` names another binary.
 
-mod answer;
 mod archive;
 mod clients;
 mod cluster;
 mod device;
 #[path = "../../power_cut/src/disk/mod.rs"]
 mod disk;
+mod fault;
 #[path = "../../power_cut/src/fuse.rs"]
 mod fuse;
 #[path = "../../history/mod.rs"]
@@ -23,10 +23,10 @@ mod network;
 #[path = "../../power_cut/src/numbers.rs"]
 mod numbers;
 mod progress;
+mod response;
 mod rounds;
 mod run;
 mod server;
-mod trouble;
 
 use std::fs;
 use std::process::ExitCode;
@@ -63,8 +63,7 @@ fn prove() -> Result<(), String> {
     };
     let done = run::check_harness(&in_dir("pretending")?, seed)
         .and_then(|()| run::run(&in_dir("run")?, seed, Duration::from_secs(seconds)));
-    let line =
-        done.map_err(|error| format!("{error}\nwhat the servers said: {}", dir.display()))?;
+    let line = done.map_err(|error| format!("{error}\nwhat the nodes said: {}", dir.display()))?;
     println!("machines: {line}");
     fs::remove_dir_all(&dir).map_err(|error| format!("can't remove {}: {error}", dir.display()))
 }

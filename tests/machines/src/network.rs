@@ -6,7 +6,7 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-/// The names of the machines, and of the servers on them.
+/// The names of the machines, and of the nodes on them.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
 /// The rule that drops what one machine sends to another one while the pair is in the set.
@@ -51,7 +51,7 @@ pub(crate) fn cut(pairs: &[(usize, usize)]) -> Result<(), String> {
 }
 
 /// Lets all machines reach each other again.
-pub(crate) fn mend() -> Result<(), String> {
+pub(crate) fn heal() -> Result<(), String> {
     change_rules("flush set bridge machines cut")
 }
 
@@ -79,5 +79,5 @@ fn change_rules(rules: &str) -> Result<(), String> {
     let mut child = nft.args(["-f", "-"]).stdin(Stdio::piped()).spawn().map_err(failed)?;
     child.stdin.take().expect("a pipe").write_all(rules.as_bytes()).map_err(failed)?;
     let status = child.wait().map_err(failed)?;
-    if status.success() { Ok(()) } else { Err(format!("nft refused: {rules}")) }
+    if status.success() { Ok(()) } else { Err(format!("nft rejected: {rules}")) }
 }

@@ -24,8 +24,8 @@ pub(crate) struct Progress {
     is_over: AtomicBool,
     acknowledged: Mutex<Acknowledged>,
     changed: Condvar,
-    /// The first answer that no server may give.
-    wrong_answer: Mutex<Option<String>>,
+    /// The first response that no node may give.
+    wrong_response: Mutex<Option<String>>,
 }
 
 impl Progress {
@@ -36,7 +36,7 @@ impl Progress {
             is_over: AtomicBool::new(false),
             acknowledged: Mutex::default(),
             changed: Condvar::new(),
-            wrong_answer: Mutex::default(),
+            wrong_response: Mutex::default(),
         }
     }
 
@@ -71,27 +71,23 @@ impl Progress {
     ///
     /// # Errors
     /// There was none in time.
-    pub(crate) fn wait_for_append(
-        &self,
-        since: Duration,
-        patience: Duration,
-    ) -> Result<(), String> {
+    pub(crate) fn wait_for_append(&self, since: Duration, timeout: Duration) -> Result<(), String> {
         let is_older = |acknowledged: &mut Acknowledged| acknowledged.newest_begun <= since;
-        let waited = self.changed.wait_timeout_while(self.acknowledged(), patience, is_older);
+        let waited = self.changed.wait_timeout_while(self.acknowledged(), timeout, is_older);
         if waited.expect("nobody panics with it").1.timed_out() {
-            return Err(format!("no append was acknowledged within {patience:?}"));
+            return Err(format!("no append was acknowledged within {timeout:?}"));
         }
         Ok(())
     }
 
-    pub(crate) fn report_wrong_answer(&self, answer: String) {
-        self.wrong_answer.lock().expect("nobody panics with it").get_or_insert(answer);
+    pub(crate) fn report_wrong_response(&self, response: String) {
+        self.wrong_response.lock().expect("nobody panics with it").get_or_insert(response);
     }
 
-    /// Fails once a server has given an answer that none may give.
-    pub(crate) fn check_answers(&self) -> Result<(), String> {
-        let wrong_answer = self.wrong_answer.lock().expect("nobody panics with it").clone();
-        wrong_answer.map_or(Ok(()), Err)
+    /// Fails once a node has given a response that none may give.
+    pub(crate) fn check_responses(&self) -> Result<(), String> {
+        let wrong_response = self.wrong_response.lock().expect("nobody panics with it").clone();
+        wrong_response.map_or(Ok(()), Err)
     }
 
     pub(crate) fn longest_pause(&self) -> Duration {

@@ -1,4 +1,4 @@
-//! Rounds: one trouble after the other, each until the cluster goes on without the server and then with it again.
+//! Rounds: one fault after the other, each until the cluster continues without the node and then with it again.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,13 +10,13 @@ use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::archive::Archive;
-use crate::cluster::{Cluster, PATIENCE, truncate};
+use crate::cluster::{Cluster, TIMEOUT, truncate};
+use crate::fault::{Fault, Kind};
 use crate::network::{self, NAMES};
 use crate::numbers::Numbers;
 use crate::progress::Progress;
-use crate::trouble::{Kind, Trouble};
 
-/// The longest time for which a trouble lasts if appends go on.
+/// The longest time for which a fault lasts if appends continue.
 const LONGEST_MS: u64 = 5000;
 
 /// What is known of the rounds so far.
@@ -25,7 +25,7 @@ pub(crate) struct Rounds {
     archive: Archive,
     progress: Arc<Progress>,
     numbers: Numbers,
-    /// When each trouble began and ended, to be compared with the servers' messages.
+    /// When each fault began and ended, to be compared with the nodes' messages.
     report: File,
 }
 
@@ -41,43 +41,43 @@ impl Rounds {
         })
     }
 
-    /// What servers may have removed.
+    /// What nodes may have removed.
     pub(crate) fn take_archive(&mut self) -> Archive {
         std::mem::take(&mut self.archive)
     }
 
-    /// Begins a trouble, and sometimes another one, and mends them.
+    /// Begins a fault, and sometimes another one, and heals them.
     pub(crate) fn run_one(&mut self, cluster: &mut Cluster) -> Result<(), String> {
-        let first = Trouble::choose(cluster, &mut self.numbers);
-        let troubles = [Some(first), first.choose_second(&mut self.numbers)];
-        let troubles: Vec<Trouble> = troubles.into_iter().flatten().collect();
-        self.note(&format!("{troubles:?}"));
-        self.suffer(cluster, &troubles).map_err(|error| format!("{troubles:?}: {error}"))?;
+        let first = Fault::choose(cluster, &mut self.numbers);
+        let faults = [Some(first), first.choose_second(&mut self.numbers)];
+        let faults: Vec<Fault> = faults.into_iter().flatten().collect();
+        self.note(&format!("{faults:?}"));
+        self.inject(cluster, &faults).map_err(|error| format!("{faults:?}: {error}"))?;
         self.note("is over");
-        troubles.iter().for_each(|one| *self.n_of_kind.entry(one.kind).or_default() += 1);
+        faults.iter().for_each(|one| *self.n_of_kind.entry(one.kind).or_default() += 1);
         Ok(())
     }
 
-    fn suffer(&mut self, cluster: &mut Cluster, troubles: &[Trouble]) -> Result<(), String> {
-        for trouble in troubles {
-            trouble.begin(cluster, &mut self.numbers)?;
+    fn inject(&mut self, cluster: &mut Cluster, faults: &[Fault]) -> Result<(), String> {
+        for fault in faults {
+            fault.begin(cluster, &mut self.numbers)?;
         }
         let begun = self.progress.now();
-        // Short troubles are as frequent as those in which another server is elected.
+        // Short faults are as frequent as those in which another node is elected.
         let lasts_ms = self.numbers.of_any_size(13).min(LONGEST_MS);
         thread::sleep(Duration::from_millis(lasts_ms));
-        if let [trouble] = troubles
-            && trouble.kind != Kind::PowerCutOfAll
+        if let [fault] = faults
+            && fault.kind != Kind::PowerCutOfAll
         {
-            self.progress.wait_for_append(begun, PATIENCE)?;
+            self.progress.wait_for_append(begun, TIMEOUT)?;
             if self.numbers.one_in(3) {
-                self.truncate(trouble.server);
+                self.truncate(fault.server);
             }
         }
-        self.note("is mended");
+        self.note("is healed");
         // A lost disk comes first, and needs the others.
-        troubles.iter().rev().try_for_each(|trouble| trouble.mend(cluster))?;
-        self.progress.wait_for_append(self.progress.now(), PATIENCE)?;
+        faults.iter().rev().try_for_each(|fault| fault.heal(cluster))?;
+        self.progress.wait_for_append(self.progress.now(), TIMEOUT)?;
         let are_ready = match self.numbers.one_in(2) {
             true => cluster.wait_until_ready(),
             false => Ok(()),
@@ -86,12 +86,12 @@ impl Rounds {
         cluster.check_messages().and(are_ready)
     }
 
-    /// Removes old records, of which a server in trouble may still lack some.
-    fn truncate(&mut self, in_trouble: usize) {
-        let server = (in_trouble + 1 + self.numbers.below(2) as usize) % NAMES.len();
+    /// Removes old records, of which a node with a fault may still lack some.
+    fn truncate(&mut self, faulty: usize) {
+        let server = (faulty + 1 + self.numbers.below(2) as usize) % NAMES.len();
         let tried = self.archive.read_on(server);
         let tried = tried.and_then(|()| truncate(server, self.archive.end()));
-        // A server that is cut off from the leader can't do it.
+        // A node that is cut off from the leader can't do it.
         self.note(&format!("truncated before {}: {tried:?}", self.archive.end()));
     }
 

@@ -1,4 +1,4 @@
-//! A run: a cluster under clients, one trouble after the other, and the comparison with the log in the end.
+//! A run: a cluster under clients, one fault after the other, and the comparison with the log in the end.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::archive::Archive;
 use crate::clients::Clients;
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, TIMEOUT};
 use crate::history::{History, Records};
 use crate::numbers::Numbers;
 use crate::rounds::Rounds;
@@ -15,11 +15,11 @@ use crate::server::Server;
 
 /// Checks the harness itself: what disks that only pretend to sync lose with the power has to be found.
 pub(crate) fn check_harness(dir: &Path, seed: u64) -> Result<(), String> {
-    let mut cluster = Cluster::found(dir)?;
+    let mut cluster = Cluster::bootstrap(dir)?;
     let clients = Clients::start(1, 0, seed);
-    clients.progress.wait_for_append(Duration::ZERO, PATIENCE)?;
+    clients.progress.wait_for_append(Duration::ZERO, TIMEOUT)?;
     cluster.pretend_to_sync()?;
-    clients.progress.wait_for_append(clients.progress.now(), PATIENCE)?;
+    clients.progress.wait_for_append(clients.progress.now(), TIMEOUT)?;
     let history = clients.end();
     cluster.cut_power(&mut Numbers::new(seed))?;
     cluster.start_all()?;
@@ -32,7 +32,7 @@ pub(crate) fn check_harness(dir: &Path, seed: u64) -> Result<(), String> {
 
 /// Runs a cluster for some time, and returns what happened in a line.
 pub(crate) fn run(dir: &Path, seed: u64, time: Duration) -> Result<String, String> {
-    let mut cluster = Cluster::found(dir)?;
+    let mut cluster = Cluster::bootstrap(dir)?;
     let done = run_cluster(&mut cluster, dir, seed, time);
     done.inspect_err(|_| cluster.servers.iter().for_each(Server::keep_log))
 }
@@ -46,8 +46,8 @@ fn run_cluster(
     let clients = Clients::start(12, 6, seed);
     let progress = Arc::clone(&clients.progress);
     let mut rounds = Rounds::new(dir, Arc::clone(&progress), seed)?;
-    let mut result = progress.wait_for_append(Duration::ZERO, PATIENCE);
-    while result.is_ok() && progress.check_answers().is_ok() && progress.now() < time {
+    let mut result = progress.wait_for_append(Duration::ZERO, TIMEOUT);
+    while result.is_ok() && progress.check_responses().is_ok() && progress.now() < time {
         result = rounds.run_one(cluster);
     }
     let history = clients.end();
@@ -55,7 +55,7 @@ fn run_cluster(
     cluster.wait_until_ready()?;
     let records = cluster.records(rounds.take_archive())?;
     let summary = history.check(&records).inspect_err(|_| keep(dir, &history, &records))?;
-    progress.check_answers()?;
+    progress.check_responses()?;
     notices_a_lost_batch(&history, records)?;
     cluster.stop_and_verify()?;
     let longest = progress.longest_pause().as_secs_f64();
@@ -70,12 +70,12 @@ fn keep(dir: &Path, history: &History, records: &Records) {
     let _ = fs::write(dir.join("history"), format!("{history:#?}"));
 }
 
-/// Checks the harness itself: a log without the newest batch that was acknowledged doesn't explain the answers.
+/// Checks the harness itself: a log without the newest batch that was acknowledged doesn't explain the responses.
 fn notices_a_lost_batch(history: &History, mut records: Records) -> Result<(), String> {
     while let Some((_, newest)) = records.pop_last() {
         let name = newest.split(|byte| *byte == b' ').next().unwrap_or_default().to_vec();
         records.retain(|_, value| value.split(|byte| *byte == b' ').next() != Some(&name));
-        // The newest batch may be one whose client got no answer.
+        // The newest batch may be one whose client got no response.
         if history.check(&records).is_err() {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! One server of the cluster, on a machine and a disk of its own.
+//! One node of the cluster, on a machine and a disk of its own.
 
 use std::fs::{self, File};
 use std::os::unix::process::ExitStatusExt;
@@ -16,7 +16,7 @@ use crate::needs;
 use crate::network::{NAMES, address};
 use crate::numbers::Numbers;
 
-/// A server, which runs or doesn't, and its mounted disk.
+/// A node, which runs or doesn't, and its mounted disk.
 pub(crate) struct Server {
     name: &'static str,
     address: String,
@@ -30,7 +30,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Prepares a server with an empty disk, which is mounted in `dir`.
+    /// Prepares a node with an empty disk, which is mounted in `dir`.
     pub(crate) fn new(number: usize, dir: &Path) -> Result<Server, String> {
         let name = NAMES[number];
         let mut server = Server {
@@ -51,7 +51,7 @@ impl Server {
         self.device.pretend_to_sync();
     }
 
-    /// Breaks the disk or mends it.
+    /// Breaks the disk or heals it.
     pub(crate) fn change_health(&self, health: Health) -> Result<(), String> {
         self.device.set_health(health);
         Ok(())
@@ -62,7 +62,7 @@ impl Server {
         self.mount.join("log")
     }
 
-    /// Starts the server. `clock` is how far its clock is off, such as `+20s`.
+    /// Starts the node. `clock` is how far its clock is off, such as `+20s`.
     pub(crate) fn start(&mut self, clock: Option<&str>) -> Result<(), String> {
         let messages = File::options().create(true).append(true).open(&self.messages);
         let messages = messages.map_err(|error| format!("no file for messages: {error}"))?;
@@ -70,7 +70,7 @@ impl Server {
             (0..NAMES.len()).map(|number| format!("{}={}:8401", NAMES[number], address(number)));
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{}", self.name));
-        // Servers die with the thread of the harness that starts them, however it ends.
+        // Nodes die with the thread of the harness that starts them, however it ends.
         command.args(["setpriv", "--pdeathsig", "KILL"]);
         command.arg(needs::proglog()).arg("--dir").arg(self.log_dir());
         command.args(["serve", "--insecure", "--segment-bytes", "64KiB", "--node-name", self.name]);
@@ -94,14 +94,14 @@ impl Server {
         kill_process(id, signal).map_err(|error| format!("can't send a signal: {error}"))
     }
 
-    /// Kills the server, if it runs.
+    /// Kills the node, if it runs.
     pub(crate) fn kill(&mut self) -> Result<(), String> {
         let Some(mut process) = self.process.take() else { return Ok(()) };
         let killed = process.kill().and_then(|()| process.wait());
         killed.map(drop).map_err(|error| format!("can't kill {}: {error}", self.name))
     }
 
-    /// Waits until the server has ended after a signal to stop. One that has just been started may not know signals
+    /// Waits until the node has ended after a signal to stop. One that has just been started may not know signals
     /// yet.
     pub(crate) fn wait(&mut self) -> Result<(), String> {
         let name = self.name;
@@ -117,21 +117,21 @@ impl Server {
         Err(format!("{name} ended with {status}"))
     }
 
-    /// Cuts the power: the server is gone, and so is a part of what wasn't synced.
+    /// Cuts the power: the node is gone, and so is a part of what wasn't synced.
     pub(crate) fn cut_power(&mut self, numbers: &mut Numbers) -> Result<(), String> {
         self.kill()?;
         self.unmount()?;
         self.change_disk(self.device.after_cut(numbers))
     }
 
-    /// Ends the server and gives it an empty disk.
+    /// Ends the node and gives it an empty disk.
     pub(crate) fn lose_disk(&mut self) -> Result<(), String> {
         self.kill()?;
         self.unmount()?;
         self.change_disk(Device::new(Disk::empty()))
     }
 
-    /// Checks that the server has never panicked, nor distrusted another one: none here ever runs with an old disk.
+    /// Checks that the node has never panicked, nor fenced another one: none here ever runs with an old disk.
     pub(crate) fn check_messages(&self) -> Result<(), String> {
         let messages = fs::read_to_string(&self.messages);
         let messages =
@@ -164,7 +164,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // A server that waits for its disk can't be killed.
+        // A node that waits for its disk can't be killed.
         self.device.set_health(Health::Fine);
         let _ = self.kill();
         let _ = self.unmount();

@@ -12,7 +12,7 @@ fn said_at(number: u64, time_us: u64) -> NodeInfo {
 }
 
 #[test]
-fn a_server_that_comes_back_with_an_old_disk_is_distrusted() {
+fn a_node_that_comes_back_with_an_old_disk_is_fenced() {
     let peer_table = PeerTable::default();
     let started = |number| NodeInfo {
         id: 7,
@@ -28,7 +28,7 @@ fn a_server_that_comes_back_with_an_old_disk_is_distrusted() {
 }
 
 #[test]
-fn a_backup_of_the_last_start_is_an_old_disk_too() {
+fn a_backup_of_the_last_incarnation_is_an_old_disk_too() {
     let peer_table = PeerTable::default();
     peer_table.note_gossip(NodeInfo {
         id: 7,
@@ -45,7 +45,7 @@ fn a_backup_of_the_last_start_is_an_old_disk_too() {
 }
 
 #[test]
-fn a_message_of_an_earlier_start_does_not_count() {
+fn a_message_of_an_earlier_incarnation_does_not_count() {
     let peer_table = PeerTable::default();
     assert!(peer_table.accept_incarnation(7, incarnation(2, 1)));
     assert!(peer_table.accept_incarnation(7, incarnation(3, 2)));
@@ -55,7 +55,7 @@ fn a_message_of_an_earlier_start_does_not_count() {
 }
 
 #[test]
-fn only_a_server_that_says_so_leads() {
+fn only_a_node_that_says_so_leads() {
     let peer_table = PeerTable::default();
     let within = Duration::from_secs(60);
     peer_table.note_gossip(NodeInfo { id: 7, ..NodeInfo::default() });
@@ -66,7 +66,7 @@ fn only_a_server_that_says_so_leads() {
 }
 
 #[test]
-fn a_server_that_this_one_does_not_understand_is_shut_out_until_it_does() {
+fn an_incompatible_node_is_blocked_until_it_is_upgraded() {
     let peer_table = PeerTable::default();
     let said = |number, lowest_protocol, highest_protocol| NodeInfo {
         id: 7,
@@ -84,7 +84,7 @@ fn a_server_that_this_one_does_not_understand_is_shut_out_until_it_does() {
 }
 
 #[test]
-fn a_late_message_from_before_a_restart_costs_no_trust() {
+fn a_late_message_from_before_a_restart_fences_nobody() {
     let peer_table = PeerTable::default();
     peer_table.note_gossip(said_at(3, 200));
     peer_table.note_gossip(said_at(2, 100));
@@ -94,7 +94,7 @@ fn a_late_message_from_before_a_restart_costs_no_trust() {
 }
 
 #[test]
-fn a_late_message_costs_no_trust_if_the_clock_was_set_back_meanwhile() {
+fn a_late_message_fences_nobody_if_the_clock_was_set_back_meanwhile() {
     let peer_table = PeerTable::default();
     for (number, time_us) in [(1, 900), (2, 1000), (3, 200), (2, 1001), (1, 901)] {
         peer_table.note_gossip(said_at(number, time_us));
@@ -103,7 +103,7 @@ fn a_late_message_costs_no_trust_if_the_clock_was_set_back_meanwhile() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_speaks_on_beside_its_copy_is_distrusted() {
+async fn a_node_that_speaks_on_beside_its_copy_is_fenced() {
     let peer_table = PeerTable::default();
     let said = |number| NodeInfo {
         id: 7,
@@ -113,14 +113,14 @@ async fn a_server_that_speaks_on_beside_its_copy_is_distrusted() {
     peer_table.note_gossip(said(3));
     peer_table.note_gossip(said(4));
     peer_table.note_gossip(said(3));
-    assert_eq!(peer_table.block_reason(7), None, "it may have been under way");
+    assert_eq!(peer_table.block_reason(7), None, "it may have been in flight");
     tokio::time::advance(MAX_MESSAGE_DELAY).await;
     peer_table.note_gossip(said(3));
     assert_eq!(peer_table.block_reason(7), Some(FenceReason::OldDisk.reason()));
 }
 
 #[test]
-fn a_late_message_costs_no_trust_if_the_new_start_is_known_otherwise() {
+fn a_late_message_fences_nobody_if_the_new_incarnation_is_known_otherwise() {
     let peer_table = PeerTable::default();
     let said = |time_us| NodeInfo {
         id: 7,
@@ -135,7 +135,7 @@ fn a_late_message_costs_no_trust_if_the_new_start_is_known_otherwise() {
 }
 
 #[test]
-fn two_servers_with_copies_of_one_disk_are_distrusted() {
+fn two_nodes_with_copies_of_one_disk_are_fenced() {
     let peer_table = PeerTable::default();
     let started = |number, id, address: &str| {
         let peer_address = address.to_owned();
@@ -155,7 +155,7 @@ fn two_servers_with_copies_of_one_disk_are_distrusted() {
 }
 
 #[test]
-fn a_server_may_miss_only_what_it_has_not_acknowledged() {
+fn a_node_may_miss_only_what_it_has_not_acknowledged() {
     let peer_table = PeerTable::default();
     peer_table.acknowledge(7, 5);
     peer_table.acknowledge(7, 3);

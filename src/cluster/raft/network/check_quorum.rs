@@ -1,5 +1,5 @@
-//! Check quorum: a leader that no quorum responds to stops its heartbeats for a while. Followers that still hear it would
-//! otherwise reject every vote request, and no other leader could be elected.
+//! Check quorum: a leader that no quorum responds to stops its heartbeats for a while. Followers that still hear it
+//! would otherwise reject every vote request, and no other leader could be elected.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -54,8 +54,8 @@ impl CheckQuorum {
         overdue.is_none_or(|overdue| overdue.as_nanos() / period % 2 == 1)
     }
 
-    /// For how long this leader has had entries to commit without committing any. A quorum may respond to heartbeats and
-    /// still store nothing, such as when it needs an entry that is damaged everywhere.
+    /// For how long this leader has had entries to commit without committing any. A quorum may respond to heartbeats
+    /// and still store nothing, such as when it needs an entry that is damaged everywhere.
     pub(crate) fn commit_stall(&self) -> Duration {
         let Some(watched) = self.0.get() else { return Duration::ZERO };
         let metrics = watched.metrics.borrow_watched();

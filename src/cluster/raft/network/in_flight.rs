@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_does_not_count_for_a_later_message_with_the_same_end() {
+    fn a_response_does_not_count_for_a_later_message_with_the_same_end() {
         let mut in_flight = InFlightRequests::new();
         // The second one only carries the commit index.
         for indexes in [(1, 5), (5, 5), (5, 6)] {
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_room_for_a_few_messages_of_some_bytes() {
+    fn there_is_capacity_for_a_few_messages_of_some_bytes() {
         let mut in_flight = InFlightRequests::new();
         in_flight.add(sent((1, 2), 2 * MAX_BYTES));
         assert!(!in_flight.has_capacity());
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_is_late_once_nothing_has_come_for_so_long() {
+    async fn a_response_is_late_once_nothing_has_come_for_so_long() {
         let mut in_flight = InFlightRequests::new();
         tokio::time::advance(Duration::from_secs(9)).await;
         in_flight.add(sent((1, 2), 0));

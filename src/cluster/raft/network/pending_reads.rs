@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_read_waits_until_it_has_its_answer_or_is_given_up() {
+    fn a_read_waits_until_it_has_its_response_or_times_out() {
         let reads = PendingReads::default();
         let (first, second) = (reads.begin(), reads.begin());
         drop(first);

@@ -18,7 +18,7 @@ use crate::log::member::{Boundary, MemberLog};
 use crate::log::{LogConfig, Offset};
 use crate::wire::peers::{EntryId, Incarnation, RaftVote, VoteRequest};
 
-/// Starts a member of a cluster that hasn't begun.
+/// Starts a member of a cluster that isn't bootstrapped.
 pub(crate) async fn start(dir: &Path) -> (Consensus, Links) {
     start_on(Arc::new(OsFileSystem), dir).await
 }
@@ -42,10 +42,10 @@ async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
 }
 
 /// Starts the only member of a cluster.
-async fn found_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Consensus {
+async fn bootstrap_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Consensus {
     let (consensus, _) = start_on(fs, dir).await;
     consensus.bootstrap(BTreeMap::from([(7, Peer::default())])).await.expect("a cluster of one");
-    // The list of members is an entry, too, and can't be changed before that is committed.
+    // The membership is an entry, too, and can't be changed before that is committed.
     until("it leads", || consensus.log.commit_index_if_alone().map(drop)).await;
     consensus
 }
@@ -55,7 +55,7 @@ async fn append(consensus: &Consensus, offsets: Range<u64>) {
     for offset in offsets {
         let batches = vec![Arc::new(batch("x", 1, None))];
         let proposed = consensus.propose(batches).await.expect("a leader");
-        let outcome = proposed.await.expect("a majority");
+        let outcome = proposed.await.expect("a quorum");
         assert_eq!(outcome, Outcome::Appended(Offset(offset)));
     }
 }
@@ -72,10 +72,10 @@ async fn a_panic_of_openraft_is_a_failure_of_the_member() {
 }
 
 #[tokio::test]
-async fn a_sole_voter_acknowledges_what_is_on_its_device() {
+async fn a_sole_voter_acknowledges_what_is_durable() {
     let dir = tempfile::tempdir().expect("a directory");
     let (path, device) = (dir.path().join("log"), Device::default());
-    let consensus = found_on(Arc::new(device.clone()), &path).await;
+    let consensus = bootstrap_on(Arc::new(device.clone()), &path).await;
     append(&consensus, 0..3).await;
     device.cut_power();
     consensus.close().await.expect_err("nothing can be written any more");
@@ -92,13 +92,13 @@ async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_sp
     // The first record needs an index, which is made first.
     for (full_for, file) in [(FullFor::Records, "0.store"), (FullFor::Everything, "0.index")] {
         let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
-        let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+        let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
         device.fill(full_for);
         let proposed = consensus.propose(vec![Arc::new(batch("x", 10_000, None))]).await;
         let error = until("it says so", || consensus.disk_full_as_sole_voter()).await;
         assert!(error.to_string().contains(file), "{error}");
         consensus.read_index().await.expect("reads still work");
-        device.go_on();
+        device.resume();
         assert_eq!(proposed.expect("a leader").await.expect("space"), Outcome::Appended(Offset(0)));
         assert!(consensus.disk_full_as_sole_voter().is_none());
         assert_eq!(consensus.status().failure, None);
@@ -108,7 +108,7 @@ async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_sp
 #[tokio::test]
 async fn a_sole_member_stops_if_its_disk_turns_out_to_be_full_at_a_sync() {
     let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
-    let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+    let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
     device.fill(FullFor::Syncs);
     let proposed = consensus.propose(vec![Arc::new(batch("x", 1, None))]).await;
     proposed.expect("a leader").await.expect_err("it isn't durable");
@@ -116,9 +116,9 @@ async fn a_sole_member_stops_if_its_disk_turns_out_to_be_full_at_a_sync() {
 }
 
 #[tokio::test]
-async fn a_sole_member_that_another_server_deposes_keeps_what_it_has_written() {
+async fn a_sole_member_that_another_node_deposes_keeps_what_it_has_written() {
     let dir = tempfile::tempdir().expect("a directory");
-    let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
+    let consensus = bootstrap_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
     let request = VoteRequest {
         vote: Some(RaftVote { term: 99, id: 9, committed: false }),
@@ -126,7 +126,7 @@ async fn a_sole_member_that_another_server_deposes_keeps_what_it_has_written() {
         is_leadership_transfer: true,
         ..VoteRequest::default()
     };
-    consensus.vote(request).await.expect("an answer");
+    consensus.vote(request).await.expect("a response");
     let leads = || consensus.status().term > 99 && consensus.leader() == Some(7);
     until("it leads again", || leads().then_some(())).await;
     append(&consensus, 20..40).await;
@@ -136,11 +136,11 @@ async fn a_sole_member_that_another_server_deposes_keeps_what_it_has_written() {
 #[tokio::test]
 async fn a_new_member_gets_nothing_that_waits_to_be_removed() {
     let dir = tempfile::tempdir().expect("a directory");
-    let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
+    let consensus = bootstrap_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
     let last = consensus.member().last().expect("an entry");
     consensus.log.plan_purge(last.index);
-    let planned = consensus.log.planned_snapshot().await.expect("a boundary");
+    let planned = consensus.log.planned_snapshot().await.expect("a snapshot");
     assert_eq!((planned.last, planned.next_offset), (Some(last), Offset(20)));
     assert_eq!(consensus.member().boundary().last, None, "the log still has them");
 }
@@ -148,7 +148,7 @@ async fn a_new_member_gets_nothing_that_waits_to_be_removed() {
 #[tokio::test]
 async fn a_sole_member_forgets_entries_that_it_has_just_written() {
     let dir = tempfile::tempdir().expect("a directory");
-    let consensus = found_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
+    let consensus = bootstrap_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
     let last = consensus.member().last().expect("an entry");
     consensus.purge(last.index).await.expect("openraft takes it");
@@ -157,18 +157,18 @@ async fn a_sole_member_forgets_entries_that_it_has_just_written() {
 }
 
 #[tokio::test]
-async fn a_sole_member_answers_reads_while_old_entries_wait_for_room_to_be_removed() {
+async fn a_sole_member_serves_reads_while_old_entries_wait_for_space_to_be_removed() {
     let dir = tempfile::tempdir().expect("a directory");
     let device = Device::default();
-    let consensus = found_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+    let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
     let last = consensus.member().last().expect("an entry");
     device.fill(FullFor::Everything);
     consensus.purge(last.index).await.expect("openraft takes it");
     until("it waits", || consensus.log.disk_full.is_awaited().then_some(())).await;
     assert!(!consensus.waits_for_free_space());
-    assert_eq!(consensus.read_index().await.expect("an answer"), last.index);
-    device.go_on();
+    assert_eq!(consensus.read_index().await.expect("a response"), last.index);
+    device.resume();
     let is_purged = || consensus.member().boundary().last == Some(last);
     until("the log begins after them", || is_purged().then_some(())).await;
 }

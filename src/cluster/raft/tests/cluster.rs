@@ -23,9 +23,9 @@ use crate::cluster::raft::types::{Outcome, Types};
 pub(super) const MEMBERS: [u64; 3] = [1, 2, 3];
 
 /// How long anything may take that has to happen.
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// openraft's options, as a server has them, but with shorter times.
+/// openraft's options, as a node has them, but with shorter times.
 pub(super) fn config() -> Config {
     Config {
         heartbeat_interval: 100,
@@ -46,11 +46,11 @@ pub(super) fn config() -> Config {
 
 /// What became of a proposal, as far as its sender can know.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum Response {
     /// The cluster has decided.
     Decided(Outcome),
-    /// It was refused, and is in no log.
-    Refused,
+    /// It was rejected, and is in no log.
+    Rejected,
     /// It may be appended, now or later.
     Unknown,
 }
@@ -70,7 +70,7 @@ pub(super) async fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T
         if let Some(found) = condition() {
             return found;
         }
-        assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        assert!(begun.elapsed() < TIMEOUT, "{what}: not within {TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
@@ -92,8 +92,8 @@ impl Cluster {
             cluster.start(member).await;
         }
         let addresses = MEMBERS.map(|member| (member, Peer::default()));
-        let founded = cluster.node(1).initialize(BTreeMap::from(addresses)).await;
-        founded.expect("a new cluster");
+        let bootstrapped = cluster.node(1).initialize(BTreeMap::from(addresses)).await;
+        bootstrapped.expect("a new cluster");
         cluster.leader().await;
         // Who doesn't know the members yet can't elect another leader.
         let knows = |member| {
@@ -197,13 +197,15 @@ impl Cluster {
     }
 
     /// Proposes a batch to a member.
-    pub(super) async fn propose(&self, member: u64, proposal: Batch) -> Answer {
-        let Some(node) = self.network.node(member) else { return Answer::Refused };
+    pub(super) async fn propose(&self, member: u64, proposal: Batch) -> Response {
+        let Some(node) = self.network.node(member) else { return Response::Rejected };
         let data = super::super::types::Data::Proposal(vec![Arc::new(proposal)]);
         match tokio::time::timeout(Duration::from_secs(3), node.client_write(data)).await {
-            Ok(Ok(written)) => Answer::Decided(written.data),
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => Answer::Refused,
-            Ok(Err(_)) | Err(_) => Answer::Unknown,
+            Ok(Ok(written)) => Response::Decided(written.data),
+            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
+                Response::Rejected
+            }
+            Ok(Err(_)) | Err(_) => Response::Unknown,
         }
     }
 
@@ -214,17 +216,17 @@ impl Cluster {
             let records = values.iter().map(|value| NewRecord::new((*value).to_owned())).collect();
             let proposal = Batch { records, expected_offset: None };
             match self.propose(self.leader().await, proposal).await {
-                Answer::Decided(Outcome::Appended(first)) => return first,
-                answer => assert!(begun.elapsed() < PATIENCE, "not appended: {answer:?}"),
+                Response::Decided(Outcome::Appended(first)) => return first,
+                response => assert!(begun.elapsed() < TIMEOUT, "not appended: {response:?}"),
             }
         }
     }
 
-    /// Mends all links, starts who is down, and waits until all have applied what was committed until then.
+    /// Heals all links, starts who is down, and waits until all have applied what was committed until then.
     pub(super) async fn recover(&self) {
-        self.network.mend();
+        self.network.heal();
         for member in MEMBERS {
-            self.device(member).go_on();
+            self.device(member).resume();
             if !self.runs(member) {
                 self.start(member).await;
             }

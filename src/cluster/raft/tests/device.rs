@@ -1,15 +1,15 @@
-//! A device whose power can be cut, below the log of one member. What no sync has brought to it is then gone, or a part of
-//! that: for each file, everything from some byte on. It can also hang, or be full.
+//! A device whose power can be cut, below the log of one member. What no sync has brought to it is then gone, or a part
+//! of that: for each file, everything from some byte on. It can also hang, or be full.
 //!
-//! Names reach the device at once, and so does what is written through a mapping. `tests/engine` has crashes at every call,
-//! and devices that keep any part of what wasn't synced.
+//! Names reach the device at once, and so does what is written through a mapping. `tests/engine` has crashes at every
+//! call, and devices that keep any part of what wasn't synced.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
-use super::cluster::PATIENCE;
+use super::cluster::TIMEOUT;
 use crate::log::fs::{
     Access, DirEntry, DirLock, FileId, FileSystem, LockKind, Mapping, OsFileSystem, StorageFile,
 };
@@ -25,7 +25,7 @@ struct State {
     is_off: bool,
     full_for: Option<FullFor>,
     /// How many calls have failed since then.
-    n_refused: usize,
+    n_rejected: usize,
     /// Whether syncs of stores hang.
     hangs: bool,
     n_hanging: usize,
@@ -34,7 +34,7 @@ struct State {
     unsynced: BTreeMap<FileId, Unsynced>,
 }
 
-/// What finds no room on a device.
+/// What finds no space on a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FullFor {
     /// No file can be created or grow.
@@ -75,31 +75,31 @@ impl Device {
         if state.is_off { Err(io::Error::other("the power is off")) } else { Ok(state) }
     }
 
-    /// Has no room until [`Device::go_on`].
+    /// Has no space until [`Device::resume`].
     pub(super) fn fill(&self, full_for: FullFor) {
         let mut state = self.state();
-        (state.full_for, state.n_refused) = (Some(full_for), 0);
+        (state.full_for, state.n_rejected) = (Some(full_for), 0);
     }
 
-    /// How many calls have found no room since the device is full.
-    pub(super) fn n_refused(&self) -> usize {
-        self.state().n_refused
+    /// How many calls have found no space since the device is full.
+    pub(super) fn n_rejected(&self) -> usize {
+        self.state().n_rejected
     }
 
-    /// Fails if there is no room for one of these.
+    /// Fails if there is no space for one of these.
     fn reserve(&self, needs: &[FullFor]) -> io::Result<()> {
         let mut state = self.state();
         let is_full = state.full_for.is_some_and(|full_for| needs.contains(&full_for));
-        state.n_refused += usize::from(is_full);
+        state.n_rejected += usize::from(is_full);
         if is_full { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 
-    /// Lets syncs of records hang until [`Device::go_on`], or until the power is cut. Those of other files work.
+    /// Lets syncs of records hang until [`Device::resume`], or until the power is cut. Those of other files work.
     pub(super) fn hang(&self) {
         self.state().hangs = true;
     }
 
-    pub(super) fn go_on(&self) {
+    pub(super) fn resume(&self) {
         let mut state = self.state();
         (state.full_for, state.hangs) = (None, false);
         self.state.1.notify_all();
@@ -116,8 +116,8 @@ impl Device {
         self.state.1.notify_all();
     }
 
-    /// Turns the power on again, once the member has stopped. `draw` chooses what is left of each file's unsynced changes:
-    /// it gets their number of bytes, and returns how many of them had reached the device.
+    /// Turns the power on again, once the member has stopped. `draw` chooses what is left of each file's unsynced
+    /// changes: it gets their number of bytes, and returns how many of them had reached the device.
     pub(super) fn turn_on(&self, mut draw: impl FnMut(usize) -> usize) {
         let mut state = self.state();
         for Unsynced { file, changes } in std::mem::take(&mut state.unsynced).into_values() {
@@ -260,8 +260,8 @@ impl DeviceFile {
         let n_changes = state.n_changes;
         state.n_hanging += 1;
         let hangs = |state: &mut State| state.hangs && self.is_store && !state.is_off;
-        // A test that has failed lets nobody go on.
-        let waited = self.device.state.1.wait_timeout_while(state, 2 * PATIENCE, hangs);
+        // A test that has failed lets nobody continue.
+        let waited = self.device.state.1.wait_timeout_while(state, 2 * TIMEOUT, hangs);
         state = waited.unwrap_or_else(PoisonError::into_inner).0;
         state.n_hanging -= 1;
         if state.is_off {

@@ -1,4 +1,4 @@
-//! What the members' logs and the answers to proposals have to agree on.
+//! What the members' logs and the responses to proposals have to agree on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,18 +6,18 @@ use crate::log::member::{MemberLog, StoredPayload};
 use crate::log::{Offset, Record, Verdict};
 use crate::service::{Batch, NewRecord};
 
-use super::cluster::{Answer, Cluster, MEMBERS};
+use super::cluster::{Cluster, MEMBERS, Response};
 use crate::cluster::raft::types::Outcome;
 
-/// The records that anybody could read, and the answers to those who proposed them.
+/// The records that anybody could read, and the responses to those who proposed them.
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// By offset. A member may have removed the first ones meanwhile.
     records: BTreeMap<u64, Record>,
     /// The offsets of acknowledged batches.
     appended: BTreeMap<String, Offset>,
-    /// Batches that were answered with a refusal.
-    refused: BTreeSet<String>,
+    /// Batches that were rejected.
+    rejected: BTreeSet<String>,
     n_unknown: usize,
 }
 
@@ -28,18 +28,18 @@ pub(super) fn batch(name: &str, n_records: usize, expected_offset: Option<Offset
 }
 
 impl History {
-    /// Notes the answer to a batch.
-    pub(super) fn answered(&mut self, name: &str, answer: &Answer) {
-        match answer {
-            Answer::Decided(Outcome::Appended(first)) => {
+    /// Notes the response to a batch.
+    pub(super) fn note_response(&mut self, name: &str, response: &Response) {
+        match response {
+            Response::Decided(Outcome::Appended(first)) => {
                 let earlier = self.appended.insert(name.to_owned(), *first);
                 assert_eq!(earlier, None, "each batch has its own name");
             }
-            Answer::Decided(Outcome::Mismatch(_)) | Answer::Refused => {
-                self.refused.insert(name.to_owned());
+            Response::Decided(Outcome::Mismatch(_)) | Response::Rejected => {
+                self.rejected.insert(name.to_owned());
             }
-            Answer::Decided(Outcome::Noted) => panic!("batch {name} was no proposal"),
-            Answer::Unknown => self.n_unknown += 1,
+            Response::Decided(Outcome::Noted) => panic!("batch {name} was no proposal"),
+            Response::Unknown => self.n_unknown += 1,
         }
     }
 
@@ -47,13 +47,13 @@ impl History {
     fn see(&mut self, log: &MemberLog) {
         let mut scan = log.records().scan(log.records().lowest_offset()).expect("a scan");
         while let Some(record) = scan.next_record() {
-            let record = record.expect("a sound record").to_record();
+            let record = record.expect("an intact record").to_record();
             let known = self.records.entry(record.offset.0).or_insert_with(|| record.clone());
             assert_eq!(*known, record, "member {}", log.identity().node);
         }
     }
 
-    /// Whether all batches are whole and there once at most, and each answer is true.
+    /// Whether all batches are whole and there once at most, and each response is true.
     fn check(&self) {
         let mut batches: BTreeMap<&str, u64> = BTreeMap::new();
         let mut records = self.records.iter();
@@ -78,12 +78,12 @@ impl History {
         for (name, first) in &self.appended {
             assert_eq!(batches.get(&name[..]), Some(&first.0), "batch {name} was acknowledged");
         }
-        for name in &self.refused {
+        for name in &self.rejected {
             assert_eq!(batches.get(&name[..]), None, "batch {name} was refused");
         }
     }
 
-    /// Lets the cluster recover, compares all logs with each other and with the answers, and prints the numbers.
+    /// Lets the cluster recover, compares all logs with each other and with the responses, and prints the numbers.
     pub(super) async fn conclude(mut self, name: &str, cluster: Cluster) {
         cluster.recover().await;
         let logs = MEMBERS.map(|member| cluster.log(member));
@@ -94,7 +94,7 @@ impl History {
         let first = logs.iter().filter_map(|log| log.boundary().last).map(|id| id.index + 1).max();
         let entries = logs.each_ref().map(|log| {
             let end = log.committed().map_or(0, |committed| committed.index + 1);
-            log.entries(first.unwrap_or(0)..end, u64::MAX).expect("the entries of a sound log")
+            log.entries(first.unwrap_or(0)..end, u64::MAX).expect("the entries of an intact log")
         });
         for others in &entries[1..] {
             for (entry, other) in entries[0].iter().zip(others) {
@@ -112,10 +112,10 @@ impl History {
             assert_eq!(report.verdict(), Verdict::Sound, "{:?}", report.findings);
         }
         println!(
-            "{name}: {} records on three members, {} batches acknowledged, {} refused, {} unanswered: 0 lost, 0 wrong",
+            "{name}: {} records on three members, {} batches acknowledged, {} rejected, {} unknown: 0 lost, 0 wrong",
             self.records.len(),
             self.appended.len(),
-            self.refused.len(),
+            self.rejected.len(),
             self.n_unknown
         );
     }

@@ -48,12 +48,12 @@ impl Network {
         self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner).get(&member).cloned()
     }
 
-    /// Loses what `from` sends to `to`, answers included.
+    /// Loses what `from` sends to `to`, responses included.
     pub(super) fn cut(&self, from: u64, to: u64) {
         self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).insert((from, to));
     }
 
-    pub(super) fn mend(&self) {
+    pub(super) fn heal(&self) {
         self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
@@ -95,7 +95,7 @@ fn lost(reason: impl ToString) -> Unreachable<Types> {
 }
 
 impl Link {
-    /// Sends a request, and returns the answer if both directions work.
+    /// Sends a request, and returns the response if both directions work.
     async fn call<T, E: ToString>(
         &self,
         request: impl AsyncFnOnce(Node) -> Result<T, E>,
@@ -104,11 +104,11 @@ impl Link {
         if self.network.is_cut(self.from, self.to) {
             return Err(lost("the link is cut"));
         }
-        let answer = request(node).await.map_err(|error| lost(error.to_string()))?;
+        let response = request(node).await.map_err(|error| lost(error.to_string()))?;
         if self.network.is_cut(self.to, self.from) {
             return Err(lost("the answer is lost"));
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 

@@ -9,7 +9,7 @@ use openraft::raft::AppendEntriesRequest;
 use openraft::type_config::alias::VoteOf;
 use openraft::{Config, RaftMetrics};
 
-use super::cluster::{Answer, Cluster, MEMBERS, PATIENCE, config, until};
+use super::cluster::{Cluster, MEMBERS, Response, TIMEOUT, config, until};
 use super::device::FullFor;
 use super::history::{History, batch};
 use super::writers::Writers;
@@ -21,8 +21,8 @@ fn others(member: u64) -> [u64; 2] {
     [others[0], others[1]]
 }
 
-/// Proposes a batch whose answer may take until the cluster has recovered.
-fn propose_later(cluster: &Arc<Cluster>, to: u64, name: &str) -> tokio::task::JoinHandle<Answer> {
+/// Proposes a batch whose response may take until the cluster has recovered.
+fn propose_later(cluster: &Arc<Cluster>, to: u64, name: &str) -> tokio::task::JoinHandle<Response> {
     let (cluster, proposal) = (Arc::clone(cluster), batch(name, 10, None));
     tokio::spawn(async move { cluster.propose(to, proposal).await })
 }
@@ -32,14 +32,14 @@ async fn wait_for_entry(cluster: &Cluster, member: u64, index: u64) {
     until("the entry is written", || has_it().then_some(())).await;
 }
 
-/// Waits until a follower has told the leader that an entry is on its device. Without that it gets no other entry.
+/// Waits until a follower has told the leader that an entry is durable. Without that it gets no other entry.
 async fn wait_until_synced(cluster: &Cluster, leader: u64, follower: u64, index: u64) {
     let is_synced = |metrics: &RaftMetrics<Types>| {
         let synced = metrics.replication.as_ref().and_then(|synced| synced.get(&follower).copied());
         synced.flatten().is_some_and(|id| id.index >= index)
     };
-    let wait = cluster.node(leader).wait(Some(PATIENCE));
-    wait.metrics(is_synced, "the entry is synced").await.expect("a leader that goes on");
+    let wait = cluster.node(leader).wait(Some(TIMEOUT));
+    wait.metrics(is_synced, "the entry is synced").await.expect("a leader that continues");
 }
 
 fn last_index(cluster: &Cluster, member: u64) -> u64 {
@@ -60,7 +60,7 @@ async fn cut_off_leaders(broadcast: bool) {
         let leader = cluster.leader().await;
         cluster.isolate(leader);
         writers.wait_for(50).await;
-        cluster.network.mend();
+        cluster.network.heal();
     }
     let history = writers.stop().await;
     conclude(&format!("offsets expected, broadcast {broadcast}"), history, cluster).await;
@@ -79,7 +79,7 @@ async fn the_leaders_log_decides_also_if_entries_are_sent_at_once() {
 
 /// openraft stops for good after an error of its storage, so a full disk must not be one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_go_on_by_themselves_once_their_disks_have_room() {
+async fn members_continue_by_themselves_once_their_disks_have_space() {
     let cluster = Arc::new(Cluster::new(config()).await);
     let writers = Writers::start(&cluster, 8);
     for hits_leader in [false, true] {
@@ -87,9 +87,9 @@ async fn members_go_on_by_themselves_once_their_disks_have_room() {
         let leader = cluster.leader().await;
         let full = if hits_leader { leader } else { others(leader)[0] };
         cluster.device(full).fill(FullFor::Everything);
-        until("it needs room", || (cluster.device(full).n_refused() > 0).then_some(())).await;
+        until("it needs space", || (cluster.device(full).n_rejected() > 0).then_some(())).await;
         writers.wait_for(50).await;
-        cluster.device(full).go_on();
+        cluster.device(full).resume();
     }
     let history = writers.stop().await;
     conclude("full disks", history, cluster).await;
@@ -110,14 +110,14 @@ async fn tear_a_batch(leader_lives: bool) {
     wait_for_entry(&cluster, follower, index).await;
     cluster.cut_power(follower, |n_bytes| n_bytes / 2).await;
     if !leader_lives {
-        cluster.network.mend();
+        cluster.network.heal();
         cluster.isolate(leader);
     }
     cluster.start(follower).await;
     assert_eq!(last_index(&cluster, follower), index - 1, "half a batch is none");
     cluster.append(&["after"]).await;
-    cluster.network.mend();
-    history.answered("torn", &torn.await.expect("an answer"));
+    cluster.network.heal();
+    history.note_response("torn", &torn.await.expect("a response"));
     conclude(&format!("torn batch, leader lives {leader_lives}"), history, cluster).await;
 }
 
@@ -157,22 +157,22 @@ async fn a_batch_of_a_leader_that_is_cut_off_is_there_as_a_whole_or_not_at_all()
         cluster.isolate(leader);
         let offset = cluster.append(&["after"]).await;
         assert_eq!(offset.0, if is_received { 11 } else { 1 }, "all ten records or none");
-        history.answered("half", &half.await.expect("an answer"));
+        history.note_response("half", &half.await.expect("a response"));
         conclude(&format!("cut off with a batch, received {is_received}"), history, cluster).await;
     }
 }
 
-/// openraft takes a saved vote as proof that everything written before it is on the device.
+/// openraft takes a saved vote as proof that everything written before it is durable.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_entry_is_acknowledged_by_the_next_leaders_vote() {
     // Nobody else is to become a leader.
-    let patient = Config {
+    let no_elections = Config {
         election_timeout_min: 60_000,
         election_timeout_max: 60_001,
         quorum_loss_probe_interval: None,
         ..config()
     };
-    let cluster = Arc::new(Cluster::new(patient).await);
+    let cluster = Arc::new(Cluster::new(no_elections).await);
     cluster.append(&["before"]).await;
     let leader = cluster.leader().await;
     let [follower, next_leader] = others(leader);
@@ -203,12 +203,12 @@ async fn no_entry_is_acknowledged_by_the_next_leaders_vote() {
     let mut voted = send(request(before.term + 1, next_leader, Vec::new()));
     until("the device hangs", || (cluster.device(follower).n_hanging() > 0).then_some(())).await;
     let a_while = Duration::from_millis(300);
-    tokio::time::timeout(a_while, &mut written).await.expect_err("the entry isn't on the device");
+    tokio::time::timeout(a_while, &mut written).await.expect_err("the entry isn't durable");
     tokio::time::timeout(a_while, &mut voted).await.expect_err("nor is the vote");
 
-    cluster.device(follower).go_on();
-    written.await.expect("an answer").expect("the entry is written");
-    voted.await.expect("an answer").expect("the vote is saved");
+    cluster.device(follower).resume();
+    written.await.expect("a response").expect("the entry is written");
+    voted.await.expect("a response").expect("the vote is saved");
     cluster.cut_power(follower, |_| 0).await;
     cluster.start(follower).await;
     assert_eq!(cluster.log(follower).last(), Some(EntryId { index, ..before }));
@@ -225,15 +225,15 @@ async fn a_leader_that_has_lost_its_unsynced_tail_gives_out_no_offset_again() {
     cluster.append(&["before"]).await;
     let leader = cluster.leader().await;
     let index = last_index(&cluster, leader);
-    // The followers may have acknowledged the first entry before it was on the leader's device.
+    // The followers may have acknowledged the first entry before it was durable on the leader.
     cluster.log(leader).sync().expect("a sync");
     cluster.device(leader).hang();
-    let answer = cluster.propose(leader, batch("fast", 10, None)).await;
+    let response = cluster.propose(leader, batch("fast", 10, None)).await;
     assert!(
-        matches!(answer, Answer::Decided(Outcome::Appended(_))),
-        "by two followers: {answer:?}"
+        matches!(response, Response::Decided(Outcome::Appended(_))),
+        "by two followers: {response:?}"
     );
-    history.answered("fast", &answer);
+    history.note_response("fast", &response);
     cluster.cut_power(leader, |_| 0).await;
     cluster.start(leader).await;
     assert_eq!(last_index(&cluster, leader), index, "the tail is lost");
@@ -242,9 +242,9 @@ async fn a_leader_that_has_lost_its_unsynced_tail_gives_out_no_offset_again() {
     conclude("leader without its tail", history, cluster).await;
 }
 
-/// The records of a dead leader have fewer entries than the boundary that it gets, but higher offsets.
+/// The records of a dead leader have fewer entries than the snapshot that it gets, but higher offsets.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_boundary_removes_the_records_of_a_dead_leader() {
+async fn a_snapshot_removes_the_records_of_a_dead_leader() {
     let cluster = Arc::new(Cluster::new(config()).await);
     let mut history = History::default();
     cluster.append(&["before"]).await;
@@ -260,20 +260,20 @@ async fn a_boundary_removes_the_records_of_a_dead_leader() {
             break;
         }
         let (name, expected) = (format!("void{number}"), Offset(1000));
-        let answer = cluster.propose(leader, batch(&name, 1, Some(expected))).await;
-        history.answered(&name, &answer);
+        let response = cluster.propose(leader, batch(&name, 1, Some(expected))).await;
+        history.note_response(&name, &response);
     }
     let last = last_committed(&cluster, leader);
     purge(&cluster, leader, last).await;
-    cluster.network.mend();
+    cluster.network.heal();
     let boundary = || cluster.log(dead).boundary().last.is_some_and(|id| id.index >= last);
-    until("the boundary arrives", || boundary().then_some(())).await;
+    until("the snapshot arrives", || boundary().then_some(())).await;
     let first = cluster.append(&["after"]).await;
     assert_eq!(first.0, 1);
     for (number, in_flight) in (1..).zip(in_flight) {
-        history.answered(&format!("dead{number}"), &in_flight.await.expect("an answer"));
+        history.note_response(&format!("dead{number}"), &in_flight.await.expect("a response"));
     }
-    conclude("boundary over dead records", history, cluster).await;
+    conclude("snapshot over dead records", history, cluster).await;
 }
 
 fn last_committed(cluster: &Cluster, member: u64) -> u64 {
@@ -282,13 +282,13 @@ fn last_committed(cluster: &Cluster, member: u64) -> u64 {
 
 /// Lets the log of a member begin after a committed entry.
 async fn purge(cluster: &Cluster, member: u64, last: u64) {
-    let (node, patience) = (cluster.node(member), Some(PATIENCE));
+    let (node, timeout) = (cluster.node(member), Some(TIMEOUT));
     node.trigger().snapshot().await.expect("a member that runs");
     let is_built =
         |metrics: &RaftMetrics<Types>| metrics.snapshot.is_some_and(|id| id.index >= last);
-    node.wait(patience).metrics(is_built, "a boundary").await.expect("a boundary");
+    node.wait(timeout).metrics(is_built, "a snapshot").await.expect("a snapshot");
     node.trigger().purge_log(last).await.expect("a member that runs");
     let is_purged =
         |metrics: &RaftMetrics<Types>| metrics.purged.is_some_and(|id| id.index >= last);
-    node.wait(patience).metrics(is_purged, "a purge").await.expect("a purge");
+    node.wait(timeout).metrics(is_purged, "a purge").await.expect("a purge");
 }

@@ -89,7 +89,7 @@ impl RaftLogStorage<Types> for FilledLog {
         self.store.truncate_after(last).await
     }
 
-    /// Purging entries that the log doesn't have yet is what a boundary from another member does.
+    /// Purging entries that the log doesn't have yet is what a snapshot from another member does.
     async fn purge(&mut self, last: LogIdOf<Types>) -> Result<()> {
         if self.member.last().is_some_and(|there| there.index < last.index) {
             let boundary = Boundary { last: Some(entry_id(last)), ..self.member.boundary() };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::log::Offset;
 use tokio::task::JoinSet;
 
-use super::cluster::{Answer, Cluster, until};
+use super::cluster::{Cluster, Response, until};
 use super::history::{History, batch};
 use crate::cluster::raft::types::Outcome;
 
@@ -41,7 +41,7 @@ impl Writers {
         until("appends are acknowledged", || (n_appended() >= enough).then_some(())).await;
     }
 
-    /// Stops the writers, and returns the answers that they got.
+    /// Stops the writers, and returns the responses that they got.
     pub(super) async fn stop(self) -> History {
         self.shared.is_over.store(true, Ordering::Relaxed);
         self.tasks.join_all().await;
@@ -62,18 +62,18 @@ async fn write(cluster: Arc<Cluster>, shared: Arc<Shared>, writer: usize) {
         };
         let (name, n_records) = (format!("{writer}.{number}"), 1 + (writer + number) % 5);
         let proposal = batch(&name, n_records, Some(next_offset));
-        let answer = cluster.propose(leader, proposal).await;
-        match answer {
-            Answer::Decided(Outcome::Appended(first)) => {
+        let response = cluster.propose(leader, proposal).await;
+        match response {
+            Response::Decided(Outcome::Appended(first)) => {
                 assert_eq!(first, next_offset, "batch {name} expected another offset");
                 next_offset = Offset(first.0 + n_records as u64);
                 shared.n_appended.fetch_add(1, Ordering::Relaxed);
             }
-            Answer::Decided(Outcome::Mismatch(next)) => next_offset = next,
+            Response::Decided(Outcome::Mismatch(next)) => next_offset = next,
             // Who leads may not know it yet.
             _ => tokio::time::sleep(Duration::from_millis(5)).await,
         }
         let history = shared.history.lock();
-        history.unwrap_or_else(PoisonError::into_inner).answered(&name, &answer);
+        history.unwrap_or_else(PoisonError::into_inner).note_response(&name, &response);
     }
 }

@@ -1,4 +1,4 @@
-//! The troubles that a cluster has to live with: what begins each of them, and what a person does to mend it.
+//! The injected faults: how each begins, and how an operator heals it.
 
 use rustix::process::Signal;
 
@@ -7,43 +7,43 @@ use crate::device::Health;
 use crate::network::{self, NAMES};
 use crate::numbers::Numbers;
 
-/// Kinds of trouble. All but one leave a majority at work.
+/// Kinds of fault. All but one leave a quorum at work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
-    /// The server is stopped in order.
+    /// The node is stopped in order.
     Stop,
-    /// The server is killed.
+    /// The node is killed.
     Kill,
-    /// The server's machine loses its power.
+    /// The node's machine loses its power.
     PowerCut,
     /// All machines lose their power.
     PowerCutOfAll,
-    /// The server stands still, and its connections stay open.
+    /// The node is paused, and its connections stay open.
     Pause,
-    /// The server and the others don't reach each other.
+    /// The node and the others don't reach each other.
     CutOff,
-    /// What the server sends doesn't reach the others.
+    /// What the node sends doesn't reach the others.
     Mute,
-    /// What the others send doesn't reach the server.
+    /// What the others send doesn't reach the node.
     Deaf,
-    /// Two servers don't reach each other, and both reach the third one.
+    /// Two nodes don't reach each other, and both reach the third one.
     HalfCut,
-    /// The syncs of the server's disk take long.
+    /// The syncs of the node's disk take long.
     DiskSlow,
-    /// The syncs of the server's disk hang.
+    /// The syncs of the node's disk hang.
     DiskHangs,
-    /// Writes and syncs of the server's disk fail.
+    /// Writes and syncs of the node's disk fail.
     DiskFails,
-    /// The server's disk is so full that the server takes no more records.
+    /// The node's disk is so full that the node takes no more records.
     DiskNearlyFull,
-    /// The server's disk has no room.
+    /// The node's disk has no space.
     DiskFull,
-    /// The server comes back with an empty disk.
+    /// The node comes back with an empty disk.
     DiskLost,
-    /// The server's clock is wrong.
+    /// The node's clock is wrong.
     WrongClock,
-    /// The server's clock is ahead, and what it sends doesn't reach the others. Some of that arrives late, when the
-    /// server has been started again with the right time.
+    /// The node's clock is ahead, and what it sends doesn't reach the others. Some of that arrives late, when the
+    /// node has been started again with the right time.
     ClockSetBack,
 }
 
@@ -67,41 +67,41 @@ const KINDS: [Kind; 17] = [
     Kind::ClockSetBack,
 ];
 
-/// Those that may come while another server is in trouble.
+/// Those that may come while another node has a fault.
 const SECOND_KINDS: [Kind; 6] =
     [Kind::Stop, Kind::Kill, Kind::PowerCut, Kind::Pause, Kind::DiskHangs, Kind::DiskFails];
 
-/// One trouble of one server.
+/// One fault of one node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Trouble {
+pub(crate) struct Fault {
     pub(crate) kind: Kind,
     pub(crate) server: usize,
-    /// How far the clock is off, if that is the trouble.
+    /// How far the clock is off, if that is the fault.
     clock: &'static str,
 }
 
-impl Trouble {
-    /// Chooses a trouble. Half of all hit the leader.
-    pub(crate) fn choose(cluster: &Cluster, numbers: &mut Numbers) -> Trouble {
+impl Fault {
+    /// Chooses a fault. Half of all hit the leader.
+    pub(crate) fn choose(cluster: &Cluster, numbers: &mut Numbers) -> Fault {
         let kind = numbers.one_of(&KINDS);
         let any = numbers.below(NAMES.len() as u64) as usize;
         let hits_leader = numbers.one_in(2);
         let clock = numbers.one_of(&["-1h", "-15s", "-2s", "+2s", "+15s", "+1h"]);
         let leader = cluster.leader().filter(|_| hits_leader);
-        Trouble { kind, server: leader.unwrap_or(any), clock }
+        Fault { kind, server: leader.unwrap_or(any), clock }
     }
 
-    /// Chooses a trouble of another server, so that there is no majority until one of them is mended.
-    pub(crate) fn choose_second(self, numbers: &mut Numbers) -> Option<Trouble> {
+    /// Chooses a fault of another node, so that there is no quorum until one of them is healed.
+    pub(crate) fn choose_second(self, numbers: &mut Numbers) -> Option<Fault> {
         let kind = numbers.one_of(&SECOND_KINDS);
         let server = (self.server + 1 + numbers.below(2) as usize) % NAMES.len();
         let is_chosen = numbers.one_in(4) && self.kind != Kind::PowerCutOfAll;
-        is_chosen.then_some(Trouble { kind, server, clock: self.clock })
+        is_chosen.then_some(Fault { kind, server, clock: self.clock })
     }
 
     pub(crate) fn begin(self, cluster: &mut Cluster, numbers: &mut Numbers) -> Result<(), String> {
-        // What only this server and one that lags behind have would be lost with another disk later. And a server that starts
-        // on a full disk ends.
+        // What only this node and one that lags behind have would be lost with another disk later. And a node that
+        // starts on a full disk ends.
         if let Kind::DiskLost | Kind::DiskFull = self.kind {
             cluster.wait_until_ready()?;
         }
@@ -130,7 +130,7 @@ impl Trouble {
         }
     }
 
-    /// The links that are cut, each from one server to another.
+    /// The links that are cut, each from one node to another.
     fn links(self) -> Vec<(usize, usize)> {
         let [next, last] = [1, 2].map(|distance| (self.server + distance) % NAMES.len());
         let (to_next, from_next) = ((self.server, next), (next, self.server));
@@ -143,17 +143,17 @@ impl Trouble {
         }
     }
 
-    pub(crate) fn mend(self, cluster: &mut Cluster) -> Result<(), String> {
+    pub(crate) fn heal(self, cluster: &mut Cluster) -> Result<(), String> {
         let server = &mut cluster.servers[self.server];
         match self.kind {
             Kind::Stop | Kind::Kill | Kind::PowerCut => server.start(None),
             Kind::PowerCutOfAll => cluster.start_all(),
             Kind::Pause => server.signal(Signal::CONT),
-            Kind::CutOff | Kind::Mute | Kind::Deaf | Kind::HalfCut => network::mend(),
+            Kind::CutOff | Kind::Mute | Kind::Deaf | Kind::HalfCut => network::heal(),
             Kind::DiskSlow | Kind::DiskHangs | Kind::DiskNearlyFull | Kind::DiskFull => {
                 server.change_health(Health::Fine)
             }
-            // A server that couldn't write has to be started again.
+            // A node that couldn't write has to be started again.
             Kind::DiskFails => {
                 server.change_health(Health::Fine)?;
                 server.kill()?;
@@ -170,7 +170,7 @@ impl Trouble {
             Kind::ClockSetBack => {
                 server.kill()?;
                 server.start(None)?;
-                network::mend()
+                network::heal()
             }
         }
     }

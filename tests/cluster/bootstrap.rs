@@ -1,4 +1,4 @@
-//! How servers find each other, found a cluster, and take in others.
+//! How nodes find each other, bootstrap a cluster, and add others.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use tokio::time::timeout;
 use crate::nodes::{Nodes, PATIENCE, batch, config, listen, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_servers_with_one_list_hold_one_log() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn three_nodes_with_one_list_hold_one_log() {
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let mut expected = Vec::new();
     for number in 0..9 {
         let (first, second) = (format!("{number} first"), format!("{number} second"));
@@ -31,14 +31,14 @@ async fn three_servers_with_one_list_hold_one_log() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_alone_is_a_cluster_too() {
-    let mut nodes = Nodes::found(&["a"]).await;
+async fn a_node_alone_is_a_cluster_too() {
+    let mut nodes = Nodes::bootstrap(&["a"]).await;
     assert_eq!(nodes.append(0, &["x"]).await.0, 0);
-    // Nobody else has to answer it.
+    // Nobody else has to respond.
     let log = nodes.log(0);
     log.ready().await;
-    let refused = timeout(Duration::from_secs(3), log.refused()).await;
-    assert!(refused.is_err(), "{refused:?}");
+    let rejected = timeout(Duration::from_secs(3), log.refused()).await;
+    assert!(rejected.is_err(), "{rejected:?}");
     drop(log);
     nodes.stop(0).await;
     nodes.start(0).await;
@@ -47,13 +47,13 @@ async fn a_server_alone_is_a_cluster_too() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_server_gets_the_log_from_the_others() {
-    let nodes = Nodes::found(&["a", "b"]).await;
+async fn a_new_node_gets_the_log_from_the_others() {
+    let nodes = Nodes::bootstrap(&["a", "b"]).await;
     nodes.append(0, &["before"]).await;
     let (dir, (listener, address)) = (tempfile::tempdir().expect("a directory"), listen().await);
     let seeds = Seeds::Join(nodes.peers.iter().map(|peer| peer.address.clone()).collect());
     let config = config("d", dir.path().join("d"), &address, seeds);
-    let joined = Node::start(listener, config, None).await.expect("a server that joins");
+    let joined = Node::start(listener, config, None).await.expect("a node that joins");
     nodes.append(1, &["after"]).await;
     let read = joined.log().read(proglog::log::Offset(1)).await.expect("a record");
     assert_eq!(read.value, "after");
@@ -62,8 +62,8 @@ async fn a_new_server_gets_the_log_from_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_expected_offset_holds_on_every_server() {
-    let nodes = Nodes::found(&["a", "b", "c"]).await;
+async fn an_expected_offset_holds_on_every_node() {
+    let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;
     for number in 0..nodes.len() {
         let log = nodes.log(number);
@@ -84,7 +84,7 @@ async fn an_expected_offset_holds_on_every_server() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_is_reached_by_two_names_does_not_count_twice() {
+async fn a_node_that_is_reached_by_two_names_does_not_count_twice() {
     let dir = tempfile::tempdir().expect("a directory");
     let ((a, a_address), (b, b_address)) = (listen().await, listen().await);
     // What is to be c leads to b, as an address of a load balancer may.
@@ -112,10 +112,10 @@ async fn a_server_that_is_reached_by_two_names_does_not_count_twice() {
         () = tokio::time::sleep(Duration::from_secs(3)) => None,
     };
     forwarding.abort();
-    assert!(started.is_none(), "two servers have founded a cluster of three: {started:?}");
+    assert!(started.is_none(), "two nodes have bootstrapped a cluster of three: {started:?}");
 }
 
-/// Starts servers that were killed, all at the same time.
+/// Starts nodes that were killed, all at the same time.
 async fn start_all(nodes: &Nodes) -> Vec<Result<Node, LogError>> {
     let mut starting = Vec::new();
     for (number, Peer { name, address }) in nodes.peers.iter().enumerate() {
@@ -128,9 +128,9 @@ async fn start_all(nodes: &Nodes) -> Vec<Result<Node, LogError>> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_founder_without_its_disk_waits_until_the_others_have_opened_theirs() {
+async fn an_initial_voter_without_its_disk_waits_until_the_others_have_opened_theirs() {
     let large_segments = |node| NodeConfig { log: LogConfig::default(), ..node };
-    let mut nodes = Nodes::found_with(&["a", "b", "c"], large_segments).await;
+    let mut nodes = Nodes::bootstrap_with(&["a", "b", "c"], large_segments).await;
     let values = vec!["x"; 10_000];
     for _ in 0..10 {
         nodes.append(0, &values).await;
@@ -139,21 +139,21 @@ async fn a_founder_without_its_disk_waits_until_the_others_have_opened_theirs() 
     nodes.wait_for_ends(0..3).await;
     std::fs::remove_dir_all(nodes.dir(0)).expect("a directory");
     let started = timeout(PATIENCE, start_all(&nodes)).await;
-    let started = started.expect("the new server joins the cluster that is there").into_iter();
+    let started = started.expect("the new node joins the cluster that is there").into_iter();
     let cluster = |node: Result<Node, _>| {
-        node.expect("a server that starts").log().cluster().expect("a cluster").id
+        node.expect("a node that starts").log().cluster().expect("a cluster").id
     };
     let clusters: Vec<u64> = started.map(cluster).collect();
     assert_eq!(clusters, [clusters[0]; 3]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn founders_without_their_disks_found_nothing_beside_a_server_that_joined_later() {
-    let mut nodes = Nodes::found(&["a", "b"]).await;
+async fn initial_voters_without_their_disks_bootstrap_nothing_beside_a_node_that_joined_later() {
+    let mut nodes = Nodes::bootstrap(&["a", "b"]).await;
     let (dir, (listener, address)) = (tempfile::tempdir().expect("a directory"), listen().await);
     let seeds = Seeds::Join(nodes.peers.iter().map(|peer| peer.address.clone()).collect());
     let config = config("d", dir.path().join("d"), &address, seeds);
-    let _later = Node::start(listener, config, None).await.expect("a server that joins");
+    let _later = Node::start(listener, config, None).await.expect("a node that joins");
     (0..2).for_each(|number| nodes.kill(number));
     nodes.wait_for_ends(0..2).await;
     (0..2).for_each(|number| std::fs::remove_dir_all(nodes.dir(number)).expect("a directory"));
@@ -162,23 +162,23 @@ async fn founders_without_their_disks_found_nothing_beside_a_server_that_joined_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_second_server_with_a_name_does_not_push_out_the_first_one() {
-    let nodes = Nodes::found(&["a", "b"]).await;
+async fn a_second_node_with_a_name_does_not_push_out_the_first_one() {
+    let nodes = Nodes::bootstrap(&["a", "b"]).await;
     let seeds = Seeds::Join(nodes.peers.iter().map(|peer| peer.address.clone()).collect());
     let dir = tempfile::tempdir().expect("a directory");
     let ((listener, address), (other_listener, other_address)) = (listen().await, listen().await);
     let first = config("d", dir.path().join("first"), &address, seeds.clone());
-    let first = Node::start(listener, first, None).await.expect("a server that joins");
+    let first = Node::start(listener, first, None).await.expect("a node that joins");
     tokio::time::sleep(Duration::from_secs(2)).await;
     let second = config("d", dir.path().join("second"), &other_address, seeds);
     let second = timeout(Duration::from_secs(5), Node::start(other_listener, second, None)).await;
-    assert!(second.is_err(), "the second server has joined, too");
+    assert!(second.is_err(), "the second node has joined, too");
     first.log().append(batch(&["x"])).await.expect("the first one still belongs to the cluster");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_server_removes_records_that_are_not_there() {
-    let nodes = Nodes::found(&["a", "b"]).await;
+async fn no_node_removes_records_that_are_not_there() {
+    let nodes = Nodes::bootstrap(&["a", "b"]).await;
     nodes.append(0, &["x"]).await;
     for number in 0..nodes.len() {
         let error = nodes.log(number).truncate_before(proglog::log::Offset(7)).await;
@@ -187,8 +187,8 @@ async fn no_server_removes_records_that_are_not_there() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_waits_says_for_what() {
-    let nodes = Nodes::found(&["a", "b"]).await;
+async fn a_node_that_waits_says_for_what() {
+    let nodes = Nodes::bootstrap(&["a", "b"]).await;
     let dir = tempfile::tempdir().expect("a directory");
     let reason = async |name: &str, address: &str, seeds: Seeds, said: &str| {
         let config = config(name, dir.path().join(name), address, seeds);
@@ -198,10 +198,10 @@ async fn a_server_that_waits_says_for_what() {
             .await;
         starting.abort();
     };
-    // The leader finds another server at that address.
+    // The leader finds another node at that address.
     let wrong = &nodes.peers[0].address;
     let seeds = Seeds::Join(vec![nodes.peers[1].address.clone()]);
-    reason("d", wrong, seeds, &format!("can't reach this server at {wrong}")).await;
+    reason("d", wrong, seeds, &format!("can't reach this node (a at {wrong}")).await;
     // A port that nobody listens on.
     let missing = listen().await.1;
     reason("e", "127.0.0.1:1", Seeds::Join(vec![missing.clone()]), &missing).await;

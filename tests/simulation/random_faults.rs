@@ -1,4 +1,4 @@
-//! Random troubles in random clusters.
+//! Random faults in random clusters.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -12,7 +12,7 @@ use crate::world::Order;
 
 const N_ROUNDS: u64 = 8;
 
-/// How long the removal of a server may take that somebody has asked for.
+/// How long the removal of a node may take that somebody has asked for.
 const REMOVAL_WAIT: Duration = Duration::from_secs(20);
 
 /// How many clusters are simulated at a time.
@@ -20,7 +20,7 @@ const N_PROCESSORS: usize = 2;
 
 /// What goes wrong in a round.
 #[derive(Clone, Copy, Debug)]
-enum Trouble {
+enum Fault {
     CutOff,
     CutOneWay,
     CutPair,
@@ -33,17 +33,17 @@ enum Trouble {
     OldDisk,
 }
 
-const TROUBLES: [Trouble; 10] = [
-    Trouble::CutOff,
-    Trouble::CutOneWay,
-    Trouble::CutPair,
-    Trouble::Delayed,
-    Trouble::Killed,
-    Trouble::PowerCut,
-    Trouble::AllWithoutPower,
-    Trouble::SlowDisk,
-    Trouble::LostDisk,
-    Trouble::OldDisk,
+const FAULTS: [Fault; 10] = [
+    Fault::CutOff,
+    Fault::CutOneWay,
+    Fault::CutPair,
+    Fault::Delayed,
+    Fault::Killed,
+    Fault::PowerCut,
+    Fault::AllWithoutPower,
+    Fault::SlowDisk,
+    Fault::LostDisk,
+    Fault::OldDisk,
 ];
 
 fn pick<T: Copy>(cluster: &mut Cluster, from: &[T]) -> T {
@@ -53,45 +53,45 @@ fn pick<T: Copy>(cluster: &mut Cluster, from: &[T]) -> T {
 /// Something goes wrong for a while. Often a person changes the cluster meanwhile.
 fn round(cluster: &mut Cluster) {
     let names = cluster.names.clone();
-    let trouble = pick(cluster, &TROUBLES);
+    let fault = pick(cluster, &FAULTS);
     let is_leader = cluster.random.happens(50);
     let leader = cluster.leader().filter(|_| is_leader);
     let victim = leader.unwrap_or_else(|| pick(cluster, &names));
     let others: Vec<_> = names.iter().copied().filter(|name| *name != victim).collect();
     let other = pick(cluster, &others);
-    if matches!(trouble, Trouble::LostDisk | Trouble::OldDisk) {
-        // A removal may still be under way. With two servers left, none of them may be lost.
+    if matches!(fault, Fault::LostDisk | Fault::OldDisk) {
+        // A removal may still be in flight. With two nodes left, none of them may be lost.
         cluster.run_for(REMOVAL_WAIT);
         cluster.complete();
     }
-    note(&format!("{:>8} ms: {trouble:?} {victim} {other}", cluster.elapsed().as_millis()));
-    match trouble {
-        Trouble::CutOff => others.iter().for_each(|other| cluster.sim.partition(victim, *other)),
-        Trouble::CutOneWay => cluster.sim.partition_oneway(victim, other),
-        Trouble::CutPair => cluster.sim.partition(victim, other),
-        Trouble::Delayed => others.iter().for_each(|other| cluster.sim.hold(victim, *other)),
-        Trouble::Killed => cluster.crash(victim, End::Killed),
-        Trouble::PowerCut => {
+    note(&format!("{:>8} ms: {fault:?} {victim} {other}", cluster.elapsed().as_millis()));
+    match fault {
+        Fault::CutOff => others.iter().for_each(|other| cluster.sim.partition(victim, *other)),
+        Fault::CutOneWay => cluster.sim.partition_oneway(victim, other),
+        Fault::CutPair => cluster.sim.partition(victim, other),
+        Fault::Delayed => others.iter().for_each(|other| cluster.sim.hold(victim, *other)),
+        Fault::Killed => cluster.crash(victim, End::Killed),
+        Fault::PowerCut => {
             let n_calls = cluster.random.within(0..=60);
             cluster.world.state().hosts[victim].disk.end_after(n_calls);
         }
-        Trouble::AllWithoutPower => {
+        Fault::AllWithoutPower => {
             names.iter().for_each(|name| cluster.crash(name, End::PowerCut));
         }
-        Trouble::SlowDisk => cluster.set_disk_wait(victim, Duration::from_millis(1500)),
-        Trouble::LostDisk => cluster.lose_disk(victim),
-        Trouble::OldDisk => cluster.bring_back_old_disk(victim),
+        Fault::SlowDisk => cluster.set_disk_wait(victim, Duration::from_millis(1500)),
+        Fault::LostDisk => cluster.lose_disk(victim),
+        Fault::OldDisk => cluster.bring_back_old_disk(victim),
     }
-    change(cluster, trouble, victim, other);
+    change(cluster, fault, victim, other);
     let time = Duration::from_millis(cluster.random.within(100..=6000));
     cluster.run_for(time);
-    cluster.mend();
+    cluster.heal();
     cluster.run_until_appended(5);
     cluster.complete();
 }
 
 /// Mostly changes the cluster in some way.
-fn change(cluster: &mut Cluster, trouble: Trouble, victim: &str, other: &str) {
+fn change(cluster: &mut Cluster, fault: Fault, victim: &str, other: &str) {
     let orders = [
         None,
         Some(Order::Truncate),
@@ -100,8 +100,8 @@ fn change(cluster: &mut Cluster, trouble: Trouble, victim: &str, other: &str) {
         Some(Order::Change(ClusterChange::Remove(victim.to_owned()))),
         Some(Order::Change(ClusterChange::Remove(other.to_owned()))),
     ];
-    let n_orders = match trouble {
-        Trouble::LostDisk | Trouble::OldDisk => 4,
+    let n_orders = match fault {
+        Fault::LostDisk | Fault::OldDisk => 4,
         _ => orders.len() as u64,
     };
     let number = cluster.random.within(0..=n_orders - 1) as usize;
@@ -142,16 +142,16 @@ fn clients_are_told_the_truth_whatever_fails() {
         total.iter_mut().zip(numbers).for_each(|(total, number)| *total += number);
     };
     for seed in first..first + n_clusters {
-        running.push_back(Run::start("random troubles", seed));
+        running.push_back(Run::start("random faults", seed));
         if running.len() == N_PROCESSORS {
             running.pop_front().into_iter().for_each(&mut finish);
         }
     }
     running.into_iter().for_each(&mut finish);
-    let [n_records, n_acknowledged, n_refused, n_unknown, n_reads] = total;
+    let [n_records, n_acknowledged, n_rejected, n_unknown, n_reads] = total;
     println!(
-        "PROGLOG_SEED={first}: {n_clusters} clusters with {N_ROUNDS} troubles each in {} s, {n_records} records, \
-         {n_acknowledged} batches acknowledged, {n_refused} refused, {n_unknown} unknown, {n_reads} reads: \
+        "PROGLOG_SEED={first}: {n_clusters} clusters with {N_ROUNDS} faults each in {} s, {n_records} records, \
+         {n_acknowledged} batches acknowledged, {n_rejected} rejected, {n_unknown} unknown, {n_reads} reads: \
          0 lost, 0 wrong",
         begun.elapsed().as_secs()
     );
@@ -159,7 +159,7 @@ fn clients_are_told_the_truth_whatever_fails() {
 
 #[test]
 fn the_same_seed_leads_to_the_same_history() {
-    let runs = [(); 2].map(|()| Run::start("random troubles", 1));
+    let runs = [(); 2].map(|()| Run::start("random faults", 1));
     let [first, second] = runs.map(Run::finish);
     assert_eq!(first, second);
     assert!(first.contains("batches acknowledged"), "{first}");

@@ -1,0 +1,85 @@
+//! What a person does about a cluster whose nodes were removed, fenced, or have lost their disks.
+
+use std::time::Duration;
+
+use proglog::log::LogError;
+use proglog::service::{ClusterChange, CommitLog, ServerInfo, ServerRole, ServiceError};
+
+use crate::cluster::{Cluster, TIMEOUT};
+use crate::world::Order;
+
+/// What a cluster lacks so that all its nodes vote.
+#[derive(Clone, Debug)]
+enum Repair {
+    /// The others have fenced this node, or have removed it.
+    EmptyDisk(&'static str),
+    Vote(ClusterChange),
+    /// There is no leader, or the members are being changed.
+    Wait,
+}
+
+impl Cluster {
+    /// Lets time pass until all nodes vote, as a person would see to it: those that the others have fenced get an empty
+    /// disk, and new ones get a vote.
+    pub(crate) fn complete(&mut self) {
+        let end = self.elapsed() + 2 * TIMEOUT;
+        while let Some(repair) = self.next_to_heal() {
+            assert!(self.elapsed() < end, "{repair:?}: not healed within {:?}", 2 * TIMEOUT);
+            match repair {
+                Repair::EmptyDisk(name) => self.lose_disk(name),
+                Repair::Vote(change) => {
+                    if let Some(leader) = self.leader() {
+                        self.order(leader, Order::Change(change));
+                    }
+                }
+                Repair::Wait => {}
+            }
+            self.run_for(Duration::from_secs(3));
+        }
+    }
+
+    /// Whether a node says that its cluster continues without it.
+    fn is_removed(&self, name: &str) -> bool {
+        let refusal = self.log(name).and_then(|log| log.info().refusal);
+        matches!(refusal, Some(ServiceError::Failed(LogError::Removed)))
+    }
+
+    /// Whether one of the two steps of a membership change is done, as a node sees it.
+    pub(crate) fn is_half_changed(&self, name: &str) -> bool {
+        let info = self.log(name).and_then(|log| log.cluster());
+        info.is_some_and(|info| info.problems.iter().any(|problem| problem.contains("half done")))
+    }
+
+    /// What is wrong with the cluster, as its leader sees it.
+    fn next_to_heal(&self) -> Option<Repair> {
+        if let Some(name) = self.names.iter().find(|name| self.is_removed(name)) {
+            return Some(Repair::EmptyDisk(name));
+        }
+        let leader = self.leader().and_then(|name| self.log(name));
+        let Some(info) = leader.and_then(|log| log.cluster()) else { return Some(Repair::Wait) };
+        // One that the others have fenced learns of no change any more.
+        let is_available = |name: &&&str| {
+            info.servers.iter().any(|server| server.name == ***name && server.problem.is_none())
+        };
+        if self.names.iter().filter(is_available).any(|name| self.is_half_changed(name)) {
+            return Some(Repair::Wait);
+        }
+        let repairs = self.names.iter().filter_map(|name| {
+            let all: Vec<_> = info.servers.iter().filter(|server| server.name == *name).collect();
+            let is_fenced = |server: &&ServerInfo| {
+                server.problem.as_ref().is_some_and(|problem| problem.contains("replace"))
+            };
+            let learner = all.iter().find(|server| server.role == ServerRole::Learner);
+            match (learner, all.len()) {
+                (Some(_), 1) => Some(Repair::Vote(ClusterChange::Add((*name).to_owned()))),
+                (Some(_), _) => Some(Repair::Vote(ClusterChange::Replace((*name).to_owned()))),
+                (None, 1) if !all.iter().any(is_fenced) => None,
+                (None, _) => Some(Repair::EmptyDisk(name)),
+            }
+        });
+        let mut repairs: Vec<Repair> = repairs.collect();
+        // Whoever loses its disk next may be needed until then.
+        repairs.sort_by_key(|repair| !matches!(repair, Repair::Vote(_)));
+        repairs.into_iter().next()
+    }
+}
