@@ -1,6 +1,7 @@
 //! Parsing a line of JSON into a record. The parser is strict: an unknown field, a repeated one, and one of the wrong
 //! type are errors, since ignoring them would lose what the user meant.
 
+use std::collections::HashSet;
 use std::fmt;
 
 use base64::Engine;
@@ -165,9 +166,9 @@ impl<'de> Deserialize<'de> for HeaderList {
             }
 
             fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<HeaderList, M::Error> {
-                let mut headers: Vec<Header> = Vec::new();
+                let (mut headers, mut names) = (Vec::new(), HashSet::new());
                 while let Some((name, text)) = map.next_entry::<String, String>()? {
-                    if headers.iter().any(|header| header.name == name) {
+                    if !names.insert(name.clone()) {
                         let message = "comes twice in an object; a list may repeat names";
                         return Err(M::Error::custom(format_args!("header `{name}` {message}")));
                     }
