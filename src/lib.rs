@@ -9,7 +9,7 @@
 //! # let directory = scratch.path().join("events");
 //! let log = Log::open(&directory, LogConfig::default())?;
 //!
-//! // Both records or none of them. Both are on the device when this returns.
+//! // Both records or none of them. Both are durable when this returns.
 //! let records = [NewRecord::new(b"hello"), NewRecord::new(b"world")];
 //! let appended = log.append(&Append::new(&records))?;
 //! assert_eq!(log.read(appended.first_offset)?.value, b"hello");
@@ -24,7 +24,7 @@
 //! ```
 //!
 //! One [`Log`](log::Log) writes to a directory, from any number of threads; a [`LogReader`](log::LogReader) in another
-//! process reads at the same time. The answer to an append names the [`Durability`](log::Durability) that it has.
+//! process reads at the same time. The result of an append names the [`Durability`](log::Durability) that it has.
 //!
 //! # Features
 //!

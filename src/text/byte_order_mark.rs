@@ -9,7 +9,7 @@ const MARK: &[u8] = b"\xef\xbb\xbf";
 const UTF_16: &str = "the text is in UTF-16, not in UTF-8: save it as UTF-8, or convert it with \
                       `iconv -f UTF-16 -t UTF-8`";
 
-/// Strips the mark from `line`. UTF-16 is refused, since it can't be split into lines at single bytes.
+/// Strips the mark from `line`. UTF-16 is rejected, since it can't be split into lines at single bytes.
 pub(crate) fn without_mark(line: &[u8]) -> Result<&[u8], String> {
     match line {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] => Err(UTF_16.to_owned()),

@@ -39,7 +39,7 @@ impl InputFormat {
         let bytes = match self {
             InputFormat::Line | InputFormat::Raw => max_record_bytes,
             InputFormat::Base64 => max_record_bytes.div_ceil(3).saturating_mul(4).saturating_add(1),
-            // In JSON, an escape may take six bytes for one. The names of fields need some room, too.
+            // In JSON, an escape may take six bytes for one. Field names add some more.
             InputFormat::Json => max_record_bytes.saturating_mul(6).saturating_add(64 * 1024),
         };
         usize::try_from(bytes).unwrap_or(usize::MAX)

@@ -53,7 +53,7 @@ pub(crate) struct ObjectSeed<T> {
 }
 
 impl<T> ObjectSeed<T> {
-    fn refuse<E: Error>(&self, found: &str) -> Result<T, E> {
+    fn reject<E: Error>(&self, found: &str) -> Result<T, E> {
         Err(E::custom(format_args!("found {found}, expected {}", self.what)))
     }
 }
@@ -78,31 +78,31 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ObjectSeed<T> {
     }
 
     fn visit_seq<S: SeqAccess<'de>>(self, _list: S) -> Result<T, S::Error> {
-        self.refuse("a list")
+        self.reject("a list")
     }
 
     fn visit_str<E: Error>(self, _text: &str) -> Result<T, E> {
-        self.refuse("a string")
+        self.reject("a string")
     }
 
     fn visit_bool<E: Error>(self, value: bool) -> Result<T, E> {
-        self.refuse(if value { "true" } else { "false" })
+        self.reject(if value { "true" } else { "false" })
     }
 
     fn visit_unit<E: Error>(self) -> Result<T, E> {
-        self.refuse("null")
+        self.reject("null")
     }
 
     fn visit_i64<E: Error>(self, _number: i64) -> Result<T, E> {
-        self.refuse("a number")
+        self.reject("a number")
     }
 
     fn visit_u64<E: Error>(self, _number: u64) -> Result<T, E> {
-        self.refuse("a number")
+        self.reject("a number")
     }
 
     fn visit_f64<E: Error>(self, _number: f64) -> Result<T, E> {
-        self.refuse("a number")
+        self.reject("a number")
     }
 }
 

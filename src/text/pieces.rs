@@ -71,7 +71,7 @@ impl<R: Read> BlockReader<R> {
         loop {
             match self.input.read(&mut self.scratch) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                answer => return answer,
+                result => return result,
             }
         }
     }

@@ -21,7 +21,7 @@ pub(crate) fn display_time(micros: u64) -> String {
     format_rfc3339(micros).unwrap_or_else(|| format!("{micros} µs after 1970"))
 }
 
-/// Parses a duration such as `1s`, `100ms`, `1h30m` or `2d`. A day has 24 hours. Negative durations are refused.
+/// Parses a duration such as `1s`, `100ms`, `1h30m` or `2d`. A day has 24 hours. Negative durations are rejected.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let hint = || {
         format!(

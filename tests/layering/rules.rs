@@ -1,4 +1,4 @@
-//! The rules themselves. Each answers with the violations it finds, as `file:line: what`.
+//! The rules themselves. Each returns the violations it finds, as `file:line: what`.
 
 use super::source::Source;
 

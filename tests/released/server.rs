@@ -20,12 +20,12 @@ fn get(server: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(server).expect("a connection");
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("it reads");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer");
-    answer.split_once("\r\n\r\n").expect("a body").1.to_owned()
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a response");
+    response.split_once("\r\n\r\n").expect("a body").1.to_owned()
 }
 
-/// Returns routes with their parameters and statuses, and the fields of requests and answers.
+/// Returns routes with their parameters and statuses, and the fields of requests and responses.
 fn described_by(openapi: &Value) -> BTreeSet<String> {
     let mut offered = BTreeSet::new();
     for (path, methods) in openapi["paths"].as_object().expect("paths") {
@@ -52,8 +52,8 @@ fn described_by(openapi: &Value) -> BTreeSet<String> {
 fn metrics_of_clusters_and_tls() -> String {
     let metrics = Metrics::new();
     let peer = PeerFigures { lag: Some(LagFigures::default()), ..PeerFigures::default() };
-    let figures = RaftFigures { peers: vec![peer], ..RaftFigures::default() };
-    metrics.watch_raft(move || Some(figures.clone()));
+    let raft = RaftFigures { peers: vec![peer], ..RaftFigures::default() };
+    metrics.watch_raft(move || Some(raft.clone()));
     metrics.watch_certificate(|| Some(SystemTime::now()));
     metrics.watch_peer_certificate(|| Some(SystemTime::now()));
     metrics.render(ExpositionFormat::Classic)
@@ -108,8 +108,8 @@ fn the_released_calls_are_still_understood() {
                 let stream = |is_one| if is_one { "stream of " } else { "" };
                 let name = format!("{}.{}/{}", file.package(), service.name(), method.name());
                 let asked = stream(method.client_streaming()).to_owned() + method.input_type();
-                let answer = stream(method.server_streaming()).to_owned() + method.output_type();
-                offered.insert(format!("{name}: {asked} -> {answer}"));
+                let response = stream(method.server_streaming()).to_owned() + method.output_type();
+                offered.insert(format!("{name}: {asked} -> {response}"));
             }
         }
     }

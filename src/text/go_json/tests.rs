@@ -1,4 +1,4 @@
-//! Bodies that are parsed as Go does, and those that are refused.
+//! Bodies that are parsed as Go does, and those that are rejected.
 
 use proptest::prelude::*;
 

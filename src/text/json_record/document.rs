@@ -23,7 +23,7 @@ pub(crate) fn parse_document(document: &[u8]) -> Result<Option<Vec<NewRecord>>, 
 }
 
 /// A document. Pages of records that the server returns are accepted, too: their `next_offset` is ignored. But a page
-/// with `missing` records is refused, so that nobody copies a log with a gap without noticing.
+/// with `missing` records is rejected, so that nobody copies a log with a gap without noticing.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RecordsDocument {
@@ -70,7 +70,7 @@ impl<'de> Deserialize<'de> for RecordList {
 mod tests {
     use super::*;
 
-    fn refused(document: &str) -> String {
+    fn rejected(document: &str) -> String {
         parse_document(document.as_bytes()).expect_err(document)
     }
 
@@ -107,7 +107,7 @@ mod tests {
             ("", "EOF"),
             ("{\"records\":[]} x", "trailing"),
         ] {
-            let message = refused(document);
+            let message = rejected(document);
             assert!(message.contains(said), "{document}: {message}");
         }
     }

@@ -1,4 +1,4 @@
-//! Printed lines are parsed back to equal records, and bad lines are refused with a reason.
+//! Printed lines are parsed back to equal records, and bad lines are rejected with a reason.
 
 use proptest::prelude::*;
 
@@ -24,7 +24,7 @@ fn parsed(line: &str) -> NewRecord {
     parse(line.as_bytes()).expect(line)
 }
 
-fn refused(line: &str) -> String {
+fn rejected(line: &str) -> String {
     parse(line.as_bytes()).expect_err(line)
 }
 
@@ -131,12 +131,12 @@ fn bad_lines_are_refused_with_a_reason() {
         (r#"{"text":"a","timestamp":"2026-12-19T10:00:00"}"#, "has no time zone"),
         (r#"{"text":"a","type":-1}"#, "invalid value"),
     ] {
-        let message = refused(line);
+        let message = rejected(line);
         let expected = if line == "{} x" { "trailing characters" } else { said };
         assert!(message.contains(expected), "{line}: {message}");
         assert!(!message.contains("at line"), "{line}: {message}");
     }
-    assert!(refused(&format!(r#"{{"text":"a","type":{TYPE_LOST}}}"#)).contains("reserved"));
+    assert!(rejected(&format!(r#"{{"text":"a","type":{TYPE_LOST}}}"#)).contains("reserved"));
     assert!(parse(b"{\"text\":\"\xFF\"}").expect_err("no UTF-8").contains("byte 10"));
 }
 
