@@ -2,10 +2,10 @@
 //! to itself, one place calls the file system, two places are unsafe, and nothing grows out of hand.
 //!
 //! - `rules`: the rules, and proof that each finds what breaks it
-//! - `log_files`: folders and files of the log, and that no circle ties them together
+//! - `imports`: the order of the folders in each layer, and that there is no cycle
 //! - `source`: a file of Rust as its tokens
 
-mod log_files;
+mod imports;
 mod rules;
 mod source;
 
@@ -48,15 +48,24 @@ fn arrows_between_layers_point_down() {
 }
 
 #[test]
-fn folders_of_the_log_import_only_those_below() {
-    let imports = log_files::imports(&sources("src"));
-    assert!(imports.len() > 50, "only {} modules were found", imports.len());
-    assert_none(log_files::upward(&imports));
+fn folders_import_only_those_below() {
+    let imports = imports::imports(&sources("src"));
+    assert!(imports.len() > 300, "only {} modules were found", imports.len());
+    assert_none(imports::upward(&imports));
 }
 
 #[test]
-fn no_circle_ties_files_of_the_log_together() {
-    assert_none(log_files::circles(&log_files::imports(&sources("src"))));
+fn there_is_no_import_cycle() {
+    assert_none(imports::cycles(&imports::imports(&sources("src"))));
+}
+
+#[test]
+fn large_layers_have_few_loose_files() {
+    for (layer, max) in [("cluster", 8), ("server", 12), ("cli", 12)] {
+        let files = sources(&format!("src/{layer}"));
+        let n_loose = files.iter().filter(|source| !source.path.contains('/')).count();
+        assert!(n_loose <= max, "src/{layer} has {n_loose} loose files, at most {max}");
+    }
 }
 
 #[test]
