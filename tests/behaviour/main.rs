@@ -7,7 +7,7 @@
 
 mod interfaces;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
-#[path = "../cluster/nodes.rs"]
+#[path = "../support/nodes.rs"]
 mod nodes;
 mod rules;
 

@@ -27,7 +27,7 @@ mod messages;
 mod nonblocking_streams;
 mod own_files;
 mod server;
-#[path = "../serving/mod.rs"]
+#[path = "../support/serving/mod.rs"]
 mod serving;
 mod signals;
 mod streams;

@@ -21,6 +21,7 @@ mod directories;
 mod failures;
 mod members;
 mod metrics;
+#[path = "../support/nodes.rs"]
 mod nodes;
 mod offline;
 mod processes;

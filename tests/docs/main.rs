@@ -13,7 +13,7 @@ mod failures;
 mod library_example;
 mod limits;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
-#[path = "../cluster/nodes.rs"]
+#[path = "../support/nodes.rs"]
 mod nodes;
 mod page;
 mod recording_log;

@@ -44,6 +44,7 @@ mod concurrent_readers;
 mod corruption;
 mod crash;
 mod disk;
+#[path = "../support/disk_call.rs"]
 mod disk_call;
 mod faults;
 mod for_sanitizers;
@@ -53,6 +54,7 @@ mod go_original;
 mod machines;
 mod many_segments;
 mod member;
+#[path = "../support/memory.rs"]
 mod memory;
 mod model;
 mod power_cuts;

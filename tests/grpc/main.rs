@@ -20,9 +20,9 @@ mod idle_connections;
 mod limits;
 mod misbehaving_clients;
 mod produce;
-#[path = "../serving/raw.rs"]
+#[path = "../support/serving/raw.rs"]
 mod raw;
-#[path = "../serving/mod.rs"]
+#[path = "../support/serving/mod.rs"]
 mod serving;
 mod short_messages;
 mod streams;

@@ -54,7 +54,7 @@ mod process;
 mod read;
 mod rejections;
 mod replay;
-#[path = "../serving/mod.rs"]
+#[path = "../support/serving/mod.rs"]
 mod serving;
 mod shutdown;
 mod single_record;

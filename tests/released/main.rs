@@ -10,7 +10,7 @@
 mod command_line;
 mod library;
 mod server;
-#[path = "../serving/mod.rs"]
+#[path = "../support/serving/mod.rs"]
 mod serving;
 
 use std::collections::BTreeSet;

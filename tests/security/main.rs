@@ -6,9 +6,10 @@
 //!
 //! `callers` makes certificates and tokens, good and bad; `server` is a protected one.
 
+#[path = "../support/callers.rs"]
 mod callers;
 mod matrix;
-#[path = "../serving/raw.rs"]
+#[path = "../support/serving/raw.rs"]
 mod raw;
 mod reloads;
 mod server;

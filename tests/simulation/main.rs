@@ -12,18 +12,18 @@
 mod cases;
 mod clients;
 mod cluster;
-#[path = "../engine/disk_call.rs"]
+#[path = "../support/disk_call.rs"]
 #[allow(dead_code, reason = "this disk makes only some of the calls")]
 mod disk_call;
 mod entropy;
 mod healing;
-#[path = "../history/mod.rs"]
+#[path = "../support/history/mod.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod history;
-#[path = "../engine/member/memory_disk.rs"]
+#[path = "../support/memory_disk.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod memory_disk;
-#[path = "../engine/member/random.rs"]
+#[path = "../support/random.rs"]
 mod random;
 mod random_faults;
 mod runs;

@@ -10,7 +10,7 @@
 mod call_log;
 mod collector;
 mod names;
-#[path = "../serving/mod.rs"]
+#[path = "../support/serving/mod.rs"]
 mod serving;
 mod support;
 mod traces;

@@ -22,8 +22,10 @@ mod fresh_starts;
 mod golden;
 mod histories;
 mod losses;
+#[path = "../../support/memory_disk.rs"]
 mod memory_disk;
 mod promises;
+#[path = "../../support/random.rs"]
 mod random;
 mod snapshots;
 mod truncations;

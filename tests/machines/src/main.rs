@@ -15,7 +15,7 @@ mod disk;
 mod fault;
 #[path = "../../power_cut/src/fuse.rs"]
 mod fuse;
-#[path = "../../history/mod.rs"]
+#[path = "../../support/history/mod.rs"]
 mod history;
 mod http;
 mod needs;

@@ -4,7 +4,7 @@
 //! don't show, since all accesses are sequentially consistent.
 
 mod failing;
-#[path = "../../engine/memory.rs"]
+#[path = "../../support/memory.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod memory;
 
