@@ -95,7 +95,10 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "error: {}", printable(&self.message))?;
-        self.hint.as_ref().map_or(Ok(()), |hint| write!(f, "\nhint: {}", printable(hint)))
+        let Some(hint) = &self.hint else { return Ok(()) };
+        // A hint may list commands on indented lines, which can't pass for another message.
+        let lines: Vec<_> = hint.split("\n  ").map(printable).collect();
+        write!(f, "\nhint: {}", lines.join("\n  "))
     }
 }
 

@@ -1,13 +1,13 @@
 //! How a failure of the log ends the program: the exit code, a hint that names flags and commands, and the values in
 //! the message, for programs.
 
-use std::borrow::Cow;
 use std::path::Path;
 
 use serde_json::{Map, Value};
 
 use super::exit::Exit;
 use super::failure::Failure;
+use super::output::quoted;
 use crate::log::LogError;
 
 /// What to do about a record that is over a limit which this command line can raise.
@@ -109,14 +109,8 @@ pub(crate) fn replace_node(dir: &Path) -> String {
         "don't delete the directory. If the other nodes have a quorum, replace this one: move the directory aside, start \
          the node with an empty one and --initial-nodes or --join, then run `proglog cluster replace NAME`. If their data \
          is lost for good, `proglog -d {} cluster recover` says how to save what is left",
-        shell_word(dir)
+        quoted(dir.as_os_str())
     )
-}
-
-/// A path as a word of a command that can be pasted.
-pub(crate) fn shell_word(path: &Path) -> String {
-    let text = path.display().to_string();
-    shlex::try_quote(&text).map(Cow::into_owned).unwrap_or_default()
 }
 
 fn is_without_lock_service(error: &std::io::Error) -> bool {

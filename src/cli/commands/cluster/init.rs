@@ -9,8 +9,7 @@ use super::hints::{migration_hint, start_line};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::log_failure::shell_word;
-use crate::cli::reporting::output::print_json;
+use crate::cli::reporting::output::{print_json, quoted};
 use crate::cluster::{StoppedServer, parse_name};
 use crate::log::{LogError, Offset};
 
@@ -63,7 +62,7 @@ fn explain(error: &LogError, name: &str) -> Failure {
     let hint = match error {
         LogError::HasRecords { dir } => migration_hint(dir, name),
         LogError::ClusterMember { dir } => {
-            format!("`proglog -d {} serve` starts that node", shell_word(dir))
+            format!("`proglog -d {} serve` starts that node", quoted(dir.as_os_str()))
         }
         _ => return Failure::from(error),
     };

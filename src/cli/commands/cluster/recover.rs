@@ -12,8 +12,7 @@ use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::log_failure::shell_word;
-use crate::cli::reporting::output::print_json;
+use crate::cli::reporting::output::{print_json, quoted};
 use crate::cluster::{Peer, StoppedServer, parse_name};
 use crate::log::{LogError, LogReader};
 
@@ -87,7 +86,7 @@ pub(super) fn run(
         None => context.note(&format!(
             "nothing was changed; compare all surviving nodes, and choose the one with the highest term, then the \
              highest index: `proglog -d {} cluster recover --accept-loss --yes` makes a new cluster of this one",
-            shell_word(dir)
+            quoted(dir.as_os_str())
         )),
     }
     Ok(Exit::Done)
@@ -159,6 +158,6 @@ fn salvage(dir: &Path) -> String {
   proglog -d NEW serve --max-record-bytes 8MiB
   proglog -d SAVED read --skip-corrupt --format json | proglog append --format json --expect-offset {first} \
          --server HOST:PORT",
-        shell_word(dir)
+        quoted(dir.as_os_str())
     )
 }
