@@ -46,7 +46,8 @@ impl Source {
 
     /// Whether token `at` is in a test module, in this file or as the whole of it.
     pub(crate) fn is_test(&self, at: usize) -> bool {
-        self.module().contains(&"tests") || self.tokens[at].modules.iter().any(|m| m == "tests")
+        let inline = self.tokens[at].modules.iter().map(String::as_str);
+        self.module().into_iter().chain(inline).any(|name| matches!(name, "tests" | "testing"))
     }
 
     /// Where token `at` is, for a message.
