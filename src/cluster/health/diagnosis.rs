@@ -207,6 +207,7 @@ impl<'a> Diagnosis<'a> {
                 names.entry(retention_flags(retention)).or_default().push(&node.name);
             }
         }
+        names.values_mut().for_each(|names| names.sort_unstable());
         let groups = names.iter().map(|(flags, names)| format!("{}: {flags}", names.join(", ")));
         let groups = groups.collect::<Vec<_>>().join("; ");
         (names.len() > 1).then(|| {
