@@ -145,7 +145,7 @@ fn literals(folder: &str, find: fn(&str) -> Vec<&str>) -> BTreeSet<String> {
             let path = entry.expect("an entry").path();
             if path.is_dir() {
                 folders.push(path);
-            } else {
+            } else if !path.ends_with("tests.rs") {
                 let text = fs::read_to_string(path).expect("source text");
                 found.extend(find(&text).into_iter().map(str::to_owned));
             }

@@ -223,7 +223,7 @@ fn wait_until_readyz(serving: &Serving, says: fn(&Response) -> bool) {
 }
 
 /// Fills the disk of a server, and frees space again.
-fn fill_and_free_disk(dir: &Path, options: &[&str]) {
+fn fill_and_free_disk(dir: &Path, options: &[&str], fill: fn(&Serving) -> u64) {
     let serving = serve_with_short_files(dir, options);
     let n_appended = fill(&serving);
     serving.produce("aGVsbG8=").problem(507, "disk_full");
@@ -247,7 +247,7 @@ fn fill_and_free_disk(dir: &Path, options: &[&str]) {
 #[test]
 fn appends_resume_after_a_full_disk_without_a_restart() {
     let dir = tempfile::tempdir().expect("a directory");
-    fill_and_free_disk(dir.path(), &[]);
+    fill_and_free_disk(dir.path(), &[], fill);
 }
 
 fn begin_cluster(dir: &Path) {
@@ -260,7 +260,12 @@ fn begin_cluster(dir: &Path) {
 fn the_only_node_of_a_cluster_resumes_after_a_full_disk() {
     let dir = tempfile::tempdir().expect("a directory");
     begin_cluster(dir.path());
-    fill_and_free_disk(dir.path(), &["--peer-addr", "127.0.0.1:0"]);
+    fill_and_free_disk(dir.path(), &["--peer-addr", "127.0.0.1:0"], |serving| {
+        // Raft has accepted the append that hits the full disk, and commits it once there is space.
+        let (n_appended, in_flight) = append_until_rejected(serving);
+        in_flight.problem(500, "answer_lost");
+        n_appended + 1
+    });
 }
 
 #[test]
