@@ -133,7 +133,7 @@ pub(crate) fn assert_same_files(
     }
 }
 
-/// The golden log that the first release has written. Its frames don't say where a batch ends.
+/// The golden log of format 1. Its frames don't say where a batch ends.
 const FIRST_RELEASE: &str = "format-v1";
 
 /// The golden log as it is written since then.
