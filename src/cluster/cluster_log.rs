@@ -19,7 +19,7 @@ use super::raft::Visible;
 use super::requests::append_router::{AppendRouter, LEADER_WAIT};
 use super::requests::read_index::ReadIndex;
 use super::requests::retention::LeaderLog;
-use super::requests::{change_router, remote_read};
+use super::requests::{change_router, peer_copy};
 use super::runtime::machine::spawn_blocking;
 use crate::log::member::MemberLog;
 use crate::log::{CommittedLog, DEFAULT_MAX_WAITING_BYTES, Durability, LogError, Offset};
@@ -166,7 +166,7 @@ impl ClusterLog {
             ServiceError::Io(error) => self.member.links.damage.note(error),
             _ => return None,
         }
-        remote_read::read_from_peer(&self.member, offset).await
+        peer_copy::read_from_peer(&self.member, offset).await
     }
 
     /// Waits until this node has applied the leader's read index. Fails at once if it can't catch up any more.

@@ -13,9 +13,9 @@ use super::health::gossip::run_gossip;
 use super::health::lag_monitor;
 use super::member::config::{NodeConfig, PeerTls};
 use super::member::local_member::Member;
+use super::member::membership_guard;
 use super::member::node_state::{GOSSIP_INTERVAL, NodeState};
 use super::member::proposals::MAX_RECORD_BYTES;
-use super::member::voter_changes;
 use super::peers_server;
 use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
@@ -74,7 +74,7 @@ impl Node {
         tasks.spawn(run_gossip(Arc::clone(&state)));
         tasks.spawn(lag_monitor::watch(member.clone()));
         tasks.spawn(remove_old_segments(member.clone()));
-        tasks.spawn(voter_changes::finish_changes(member.clone()));
+        tasks.spawn(membership_guard::finish_changes(member.clone()));
         if state.config.wants_vote {
             tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }

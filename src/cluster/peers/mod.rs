@@ -4,12 +4,12 @@
 //! - `channels`, `keepalive`, `protocol`: connections, and protocol versions
 //! - `peer_table`: each peer's last gossip and liveness; decides to fence it
 //! - `fencing`: incarnations, fence reasons, and the file that persists them
-//! - `damage`: local damage, for which peers supply copies
+//! - `local_damage`: local damage, for which peers supply copies
 
 pub(super) mod channels;
-pub(super) mod damage;
 pub(super) mod fencing;
 pub(super) mod keepalive;
+pub(super) mod local_damage;
 pub(super) mod peer;
 pub(super) mod peer_table;
 pub(super) mod protocol;

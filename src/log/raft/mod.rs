@@ -19,7 +19,7 @@
 mod committed;
 mod dir;
 mod durable;
-mod fresh_start;
+mod force_new_cluster;
 mod identity;
 mod item;
 mod journal;
@@ -30,10 +30,10 @@ mod vote;
 #[cfg(test)]
 mod tests;
 
+pub(in crate::log) use self::force_new_cluster::FreshStart;
 pub(in crate::log) use committed::{CommittedEnd, CommittedFile};
 pub(in crate::log) use dir::RaftDir;
 pub(in crate::log) use durable::{DurableFile, Watermark};
-pub(in crate::log) use fresh_start::FreshStart;
 pub(in crate::log) use journal::control_log::{ControlLog, Pending};
 pub(in crate::log) use journal::{Journal, Keep};
 pub(in crate::log) use types::ControlEntry;

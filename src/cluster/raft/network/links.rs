@@ -14,7 +14,7 @@ use super::check_quorum::CheckQuorum;
 use super::in_flight::SentRange;
 use super::pending_reads::PendingReads;
 use crate::cluster::peers::channels::{Channels, Lane};
-use crate::cluster::peers::damage::Damage;
+use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;

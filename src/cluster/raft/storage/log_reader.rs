@@ -10,7 +10,7 @@ use openraft::type_config::alias::{EntryOf, VoteOf};
 use openraft::{Entry, EntryPayload};
 
 use super::shared_log::{SharedLog, blocking, look_up};
-use crate::cluster::peers::damage::is_local_failure;
+use crate::cluster::peers::local_damage::is_local_failure;
 use crate::cluster::raft::network::links::Links;
 use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
 use crate::log::LogError;
