@@ -29,7 +29,7 @@ struct State {
     /// Whether syncs of stores hang.
     hangs: bool,
     n_hanging: usize,
-    /// How many changes there were on the device.
+    /// How many changes reached the disk.
     n_changes: u64,
     unsynced: BTreeMap<FileId, Unsynced>,
 }
