@@ -336,6 +336,29 @@ mod tests {
             frames.release_due();
             prop_assert_eq!(contents(&frames.output), contents(&input));
         }
+
+        #[test]
+        fn malformed_frames_cause_no_panic_and_no_growth(
+            sent in vec((0..11_u8, any::<u8>(), 0..3_u32, 0..300_usize, vec(any::<u8>(), 0..2)), 0..100),
+            n_read in 1..500_usize,
+        ) {
+            let mut input = BytesMut::new();
+            for (kind, flags, id, length, noise) in &sent {
+                input.put(frame(*kind, *flags, *id, &vec![0; *length]));
+                // Now and then a stray byte, after which the lengths are wrong.
+                input.extend(noise.iter().filter(|byte| **byte < 8));
+            }
+            let mut frames = Frames::new(0, 0);
+            for (number, read) in input.chunks(n_read).enumerate() {
+                frames.receive(read);
+                frames.set_reader(number as u32 % 3, [Reader::Busy, Reader::Waiting][number % 2]);
+                frames.release_due();
+            }
+            let n_held: usize = frames.streams.values().map(|stream| stream.held.len()).sum();
+            let n_tags = input.len() / HEAD_BYTES;
+            prop_assert!(frames.output.len() + n_held <= input.len() + n_tags * TAG_FIELD_BYTES);
+            prop_assert!(frames.partial.len() < HEAD_BYTES + SHORT_BYTES);
+        }
     }
 
     #[test]
