@@ -101,6 +101,7 @@ impl MemberLog {
     }
 
     /// This log, if a Raft node may vote with it: opening has found no damage, and its vote fits its entries.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node votes"))]
     pub(crate) fn into_intact(self) -> Result<MemberLog, LogError> {
         let has_old_vote =
             self.vote().zip(self.last()).is_some_and(|(vote, last)| vote.is_older_than(last));
