@@ -27,7 +27,9 @@ pub(crate) async fn route(
     // The leader of the first attempt whose result is unknown.
     let mut in_doubt: Option<NodeInfo> = None;
     loop {
-        let Ok(leader) = timeout_at(deadline, describe_leader(state, member)).await else {
+        // A change that may have begun gets a second wait, for its result.
+        let limit = if in_doubt.is_some() { deadline + LEADER_WAIT } else { deadline };
+        let Ok(leader) = timeout_at(limit, describe_leader(state, member)).await else {
             let result = if in_doubt.is_some() { "may still be made" } else { "wasn't made" };
             return Err(format!("the cluster has no leader, so the change {result}"));
         };
