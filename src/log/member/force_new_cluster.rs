@@ -62,7 +62,9 @@ impl MemberLog {
         if !self.has_newest_members(&members) {
             self.append_as_leader(node, Control::Membership(members))?;
         }
-        self.identity = Identity { node, cluster, n_starts: 1 };
+        // If an earlier attempt got this far, a lower count would look like an old copy of `id`.
+        let n_starts = if self.identity.node == node { self.identity.n_starts } else { 1 };
+        self.identity = Identity { node, cluster, n_starts };
         self.identity.save(&raft)?;
         let watermark = self.durable_file().watermark();
         *self.durable_file() = DurableFile::create(&raft, self.identity, watermark)?;
