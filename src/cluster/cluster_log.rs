@@ -367,6 +367,11 @@ impl CommitLog for ClusterLog {
         change_router::route(&self.state, &self.member, change.into()).await
     }
 
+    async fn info_or_refusal(&self) -> Result<LogInfo, ServiceError> {
+        let info = self.info();
+        if info.refusal.is_some() { Ok(info) } else { self.latest_info().await }
+    }
+
     async fn details(&self) -> Result<LogDetails, ServiceError> {
         let recovery = self.member.consensus.member().recovery();
         let n_damaged = recovery.damage.len() as u64 + recovery.damage_untold;
