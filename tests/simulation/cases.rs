@@ -115,6 +115,10 @@ pub(crate) fn old_disk(seed: u64) -> Outcome {
     cluster.run_until_appended(10);
     cluster.isolate(absent);
     cluster.run_until_appended(20);
+    // A leader that reaches it notices the lost entries. Otherwise only its incarnation shows the old disk.
+    if seed % 2 == 1 {
+        cluster.isolate(leader);
+    }
     cluster.bring_back_old_disk(forgetful);
     cluster.run_for(Duration::from_secs(3));
     cluster.heal();
