@@ -81,11 +81,13 @@ impl Client for Grpc {
 
     async fn stream(mut self, n_in_flight: usize, until: Instant) -> u64 {
         let permits = Arc::new(Semaphore::new(n_in_flight));
-        let requests =
-            stream::unfold((Arc::clone(&permits), self.request), move |(permits, request)| async move {
+        let requests = stream::unfold(
+            (Arc::clone(&permits), self.request),
+            move |(permits, request)| async move {
                 permits.acquire().await.expect("open").forget();
                 (Instant::now() < until).then(|| (request.clone(), (permits, request)))
-            });
+            },
+        );
         let replies = self.calls.produce_stream(requests).await.expect("a stream");
         let (mut replies, mut n_replies) = (replies.into_inner(), 0);
         while let Some(reply) = replies.next().await {
