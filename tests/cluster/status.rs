@@ -112,6 +112,9 @@ async fn a_node_of_the_old_cluster_is_not_told_to_recover() {
 async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
     let mut servers = Servers::start_with(&["--segment-bytes=16KiB"]).await;
     let value = "x".repeat(60);
+    // The commit index is saved once a second, so a node may start with an old one. The first node does.
+    let hint = servers.log_dir(0).join("raft/committed");
+    let old_hint = until("the commit index is saved", async || std::fs::read(&hint).ok()).await;
     for _ in 0..10 {
         servers.append(&[&value[..]; 100]).await;
     }
@@ -121,6 +124,7 @@ async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
     for number in 0..3 {
         servers.end(number, Signal::KILL);
     }
+    std::fs::write(&hint, old_hint).expect("written");
     // The third one has the only intact copy of this batch.
     for number in 0..2 {
         flip(&servers.log_dir(number).join("100.store"), 3000 + 3000 * number);

@@ -14,7 +14,7 @@ use crate::cluster::peers::local_damage::is_local_failure;
 use crate::cluster::raft::network::links::Links;
 use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
 use crate::log::LogError;
-use crate::log::member::{EntryId, MemberLog, Stored, StoredEntry};
+use crate::log::member::{EntryId, MemberLog, Stored};
 
 #[derive(Clone)]
 pub(crate) struct LogReader {
@@ -23,21 +23,15 @@ pub(crate) struct LogReader {
 }
 
 impl RaftLogReader<Types> for LogReader {
+    /// Reads entries for their ids and memberships, at the start from the saved commit index on. Damaged records don't
+    /// keep the node from starting: a peer may have them.
     async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<EntryOf<Types>>>
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
         let range = indexes(&range);
         let entries = blocking(&self.log.member, move |member| {
-            let range = existing(member, range);
-            match read_all(member, range.clone()) {
-                Err(error) if range.end - range.start == 1 && is_local_failure(&error) => {
-                    let id = member.id_at(range.start)?.ok_or(error)?;
-                    let payload = EntryPayload::Normal(Data::Damaged);
-                    Ok(Ok(vec![Entry { log_id: log_id(id), payload }]))
-                }
-                entries => Ok(entries?.into_iter().map(raft_entry).collect()),
-            }
+            existing(member, range).filter_map(|index| read_one(member, index).transpose()).collect()
         });
         entries.await?
     }
@@ -78,18 +72,18 @@ impl RaftLogReader<Types> for LogReader {
     }
 }
 
-/// Reads entries without a limit.
-fn read_all(member: &MemberLog, range: Range<u64>) -> Result<Vec<StoredEntry>, LogError> {
-    let mut found = member.entries(range.clone(), u64::MAX)?;
-    // The log returns what comes before damage first, and an error when it is asked again.
-    while let Some(last) = found.last().filter(|last| last.id.index + 1 < range.end) {
-        let rest = member.entries(last.id.index + 1..range.end, u64::MAX)?;
-        if rest.is_empty() {
-            break;
+/// Reads an entry, or only its id if it is damaged. `None` if it has been truncated meanwhile.
+fn read_one(
+    member: &MemberLog,
+    index: u64,
+) -> Result<Option<io::Result<EntryOf<Types>>>, LogError> {
+    match member.entries(index..index + 1, u64::MAX) {
+        Err(error) if is_local_failure(&error) => {
+            let id = member.id_at(index)?.ok_or(error)?;
+            Ok(Some(Ok(Entry { log_id: log_id(id), payload: EntryPayload::Normal(Data::Damaged) })))
         }
-        found.extend(rest);
+        entries => Ok(entries?.pop().map(raft_entry)),
     }
-    Ok(found)
 }
 
 fn indexes(range: &impl RangeBounds<u64>) -> Range<u64> {
