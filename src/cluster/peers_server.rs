@@ -293,8 +293,8 @@ impl Peers for PeersService {
         &self,
         request: Request<peers::EntriesRequest>,
     ) -> Result<Response<peers::Entries>, Status> {
-        let peers::EntriesRequest { route, start, end } = request.into_inner();
-        self.member(route)?.consensus.committed_entries(start..end).await.map(Response::new)
+        let peers::EntriesRequest { route, start, end, term } = request.into_inner();
+        self.member(route)?.consensus.copies(start..end, term).await.map(Response::new)
     }
 
     async fn get_record(

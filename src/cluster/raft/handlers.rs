@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::types::cause_of;
+use super::types::entry_id;
 use super::{Consensus, messages};
 use crate::wire::peers;
 
@@ -79,18 +80,26 @@ impl Consensus {
         installed.map(|response| messages::from_vote(&response.vote)).map_err(stopped)
     }
 
-    /// Committed entries for a peer whose own copy is damaged.
-    pub(crate) async fn committed_entries(
+    /// Entries for a peer whose own copy is damaged: committed ones, or else the first one if it has `term`.
+    pub(crate) async fn copies(
         &self,
         range: Range<u64>,
+        term: Option<u64>,
     ) -> Result<peers::Entries, Status> {
-        let end = self.member().committed().map_or(0, |committed| committed.index + 1);
-        let range = range.start..range.end.min(end);
+        let committed_end = self.member().committed().map_or(0, |committed| committed.index + 1);
+        let end = self.member().last().map_or(0, |last| last.index + 1);
+        let range =
+            range.start..range.end.min(end).min(committed_end.max(range.start.saturating_add(1)));
+        let missing = || Status::not_found("these entries aren't there yet");
         if range.is_empty() {
-            return Err(Status::not_found("these entries aren't there yet"));
+            return Err(missing());
         }
-        let read = self.log.read(range).await;
-        let entries = read.map_err(|error| Status::data_loss(error.to_string()))?;
+        let entries =
+            self.log.read(range).await.map_err(|error| Status::data_loss(error.to_string()))?;
+        let mut ids = entries.iter().map(|entry| entry_id(entry.log_id));
+        if ids.any(|id| id.index >= committed_end && Some(id.term) != term) {
+            return Err(missing());
+        }
         let entries = entries.into_iter().map(messages::from_entry).collect::<Result<_, _>>()?;
         Ok(peers::Entries { entries })
     }

@@ -1,7 +1,7 @@
 //! Fetches entries from peers when this node's copy is damaged.
 //!
 //! A leader reads old entries for followers that lag. openraft stops if such a read fails, so the read waits until a
-//! peer has supplied a copy. Committed entries are identical on all nodes.
+//! peer has supplied a copy. Entries that are committed, or have the same index and term, are identical on all nodes.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -21,11 +21,15 @@ use crate::wire::peers::EntriesRequest;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Links {
-    /// Returns a non-empty prefix of the range. Retries until a peer has it.
-    pub(crate) async fn fetch_entries(&self, range: Range<u64>) -> Vec<EntryOf<Types>> {
+    /// Returns a non-empty prefix of the range. Retries until a peer has it. `term` is that of its first entry.
+    pub(crate) async fn fetch_entries(
+        &self,
+        range: Range<u64>,
+        term: Option<u64>,
+    ) -> Vec<EntryOf<Types>> {
         loop {
             for id in self.peer_table.ids() {
-                match self.fetch_entries_from(id, &range).await {
+                match self.fetch_entries_from(id, &range, term).await {
                     Ok(entries) if !entries.is_empty() => return entries,
                     Ok(_) => {}
                     Err(error) => tracing::debug!(%error, "no copy of entry {}", range.start),
@@ -39,10 +43,15 @@ impl Links {
         &self,
         id: u64,
         range: &Range<u64>,
+        term: Option<u64>,
     ) -> Result<Vec<EntryOf<Types>>, Status> {
         let mut client = self.to(id, &Peer::default(), Lane::Entries)?;
-        let request =
-            EntriesRequest { route: Some(self.route(id)), start: range.start, end: range.end };
+        let request = EntriesRequest {
+            route: Some(self.route(id)),
+            start: range.start,
+            end: range.end,
+            term,
+        };
         let response = with_timeout(ENTRIES_TIMEOUT, client.get_entries(request)).await?;
         let entries: Vec<_> =
             response.entries.into_iter().map(messages::to_entry).collect::<Result<_, _>>()?;

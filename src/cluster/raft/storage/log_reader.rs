@@ -31,7 +31,9 @@ impl RaftLogReader<Types> for LogReader {
     {
         let range = indexes(&range);
         let entries = blocking(&self.log.member, move |member| {
-            existing(member, range).filter_map(|index| read_one(member, index).transpose()).collect()
+            existing(member, range)
+                .filter_map(|index| read_one(member, index).transpose())
+                .collect()
         });
         entries.await?
     }
@@ -49,7 +51,8 @@ impl RaftLogReader<Types> for LogReader {
         match (self.log.read(start..end).await, &self.links) {
             (Err(error), Some(links)) if is_local_failure(&error) => {
                 links.damage.note(&error);
-                Ok(links.fetch_entries(start..end).await)
+                let id = blocking(&self.log.member, move |member| member.id_at(start)).await;
+                Ok(links.fetch_entries(start..end, id.ok().flatten().map(|id| id.term)).await)
             }
             (read, _) => read.map_err(io::Error::other),
         }
