@@ -87,7 +87,14 @@ fn has_producer(frame: &[u8]) -> bool {
 fn encoded(record: &RecordRef<'_>) -> Vec<u8> {
     let (owned, mut buffer) = (record.to_record(), Vec::new());
     let &RecordRef { offset, term, timestamp_us, unsynced, .. } = record;
-    let stamp = Stamp { offset, term, timestamp_us, unsynced, batch: record.batch() };
+    let stamp = Stamp {
+        offset,
+        term,
+        timestamp_us,
+        unsynced,
+        batch: record.batch(),
+        producer: record.producer(),
+    };
     let new = as_new(&owned);
     frame::encode(&mut buffer, &new, &stamp);
     let limit = new.content_bytes() + frame::MAX_OVERHEAD_BYTES;

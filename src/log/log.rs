@@ -4,6 +4,8 @@ mod committed_log;
 mod open;
 mod removal;
 mod reset;
+#[cfg(feature = "program")]
+mod server_access;
 mod tailing_readers;
 
 use std::sync::{Arc, PoisonError};

@@ -1,7 +1,8 @@
 //! The storage engine: a log as a directory of segments. Synchronous, and without networking.
 //!
 //! A [`Log`] is the one writer of a directory; any number of threads append to it and read from it.
-//! A [`LogReader`] reads while another process writes. `docs/format.md` specifies the bytes.
+//! A [`LogReader`] reads while another process writes. A [`LogSet`] manages further, named logs in the same directory,
+//! and a [`CatalogReader`] finds them and sets cursors. `docs/format.md` specifies the bytes.
 //!
 //! Folders, each of which imports only those named before it:
 //!
@@ -15,22 +16,26 @@
 //! opening    crash recovery
 //! writing    group commit, syncs, new segments, tail truncation
 //! checking   verify, repair, dump
+//! catalog    named logs, their settings, and cursors
 //! ```
 //!
-//! `log.rs`, `reader.rs` and `member.rs` put them together.
+//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs` and `member.rs` put them together.
 //!
 //! Invariants
 //! - Offsets are dense: a log holds every offset from its lowest up to its next one.
 //! - A record is returned only if its frame is whole, its checksum holds and its offset is the one asked for.
 //! - A record is visible only once it has the durability of the log's [`SyncPolicy`].
-//! - What was acknowledged is removed by [`Log::truncate_before`], [`Log::truncate_after`] and
+//! - What was acknowledged is removed by [`Log::truncate_before`], [`Log::truncate_after`], [`LogSet::delete`] and
 //!   [`repair`] with consent, and by nothing else.
 //! - Only `system/fs` calls the file system. Only `system/mmap.rs` and `format/checksum/lanes.rs` hold unsafe code.
 
+mod catalog;
+mod catalog_reader;
 mod checking;
 mod format;
 #[allow(clippy::module_inception, reason = "the log is what this layer is named for")]
 mod log;
+mod log_set;
 pub mod member;
 mod opening;
 mod raft;
@@ -45,6 +50,19 @@ mod writing;
 #[path = "../../fuzz/properties/frame.rs"]
 pub(crate) mod fuzzing;
 
+#[cfg(feature = "directory")]
+pub(crate) use catalog::{SettingsChange, held_before};
+#[cfg(feature = "program")]
+pub(crate) use {
+    catalog::{Change, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS},
+    format::{checksum::extend as extend_checksum, producer::ProducerStamp},
+    writing::writer::WriteBuffer,
+};
+
+pub use catalog::{
+    Catalog, Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogSettings, LogSummary,
+};
+pub use catalog_reader::CatalogReader;
 pub use checking::dump::{DumpedEntry, EntryState, dump_index};
 pub use checking::finding::{Finding, FindingKind};
 pub use checking::repair::{
@@ -55,16 +73,17 @@ pub use checking::verify::{Report, Verdict, verify, verify_on};
 pub use format::headers::{Header, Headers};
 pub use format::record::{NewRecord, Record, RecordRef, TYPE_DATA, TYPE_LOST};
 pub use log::{CommittedLog, Log};
+pub use log_set::LogSet;
 pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};
 pub use reading::scan::Scan;
 pub use reading::view::SegmentInfo;
 pub use system::fs;
 pub use types::{
-    Commit, CommitPolicy, ConfigError, CorruptReason, Corruption, DEFAULT_MAX_RECORD_BYTES,
-    DEFAULT_MAX_WAITING_BYTES, DEFAULT_SEGMENT_BYTES, Durability, LogConfig, LogError,
-    MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Offset, Position, Recovery, RecoveryProgress,
-    RelativeOffset, SyncPolicy, TornTail,
+    CatalogError, Commit, CommitPolicy, ConfigError, CorruptReason, Corruption,
+    DEFAULT_MAX_RECORD_BYTES, DEFAULT_MAX_WAITING_BYTES, DEFAULT_SEGMENT_BYTES, Durability,
+    LogConfig, LogError, LogId, LogName, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Offset,
+    Position, ProducerError, Recovery, RecoveryProgress, RelativeOffset, SyncPolicy, TornTail,
 };
 pub use writing::batch::Append;
 pub use writing::writer::Appended;

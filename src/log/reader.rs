@@ -167,6 +167,20 @@ impl LogReader {
         offset_at_time(&self.view, timestamp_us)
     }
 
+    /// Makes the records before `offset` durable, whatever the writer's policy is.
+    pub(in crate::log) fn sync_before(&self, offset: Offset) -> Result<(), LogError> {
+        if offset > self.view.next() {
+            return Err(self.view.out_of_range(offset));
+        }
+        // Older segments were synced when they were sealed.
+        let segments = self.view.segments();
+        let Some(newest) = segments.last().filter(|newest| newest.base < offset) else {
+            return Ok(());
+        };
+        let synced = newest.files()?.store.sync_data();
+        synced.map_err(|error| LogError::io("sync", &newest.store_path(), error))
+    }
+
     /// Waits until the log holds `offset`, and returns `true`; `false` if the timeout ends first. Another process can't
     /// wake this thread, so it polls the directory at least every 25 ms.
     ///

@@ -2,10 +2,12 @@
 //!
 //! The codes are part of the interface: HTTP, gRPC and the command line show the same ones.
 
+mod hints;
 mod log_error;
 
 use thiserror::Error;
 
+use self::hints::{catalog_hint, producer_hint};
 use crate::log::{Corruption, LogError, Offset, RecoveryProgress};
 use crate::text::time::display_time;
 
@@ -14,6 +16,9 @@ use crate::text::time::display_time;
 pub(crate) const NO_LEADER: &str = "no_leader";
 pub(crate) const TAKES_NO_PART: &str = "takes_no_part";
 pub(crate) const ANSWER_LOST: &str = "answer_lost";
+
+/// The code of a server without named logs, cursors and producers.
+pub(crate) const UPGRADE_NEEDED: &str = "upgrade_needed";
 
 /// Any failure of a call to a [`CommitLog`](super::CommitLog).
 ///
@@ -99,7 +104,7 @@ pub enum ServiceError {
         waiting_bytes: u64,
     },
     /// An earlier write or sync failed, so appends are rejected; or the log is replicated, and there is no leader, or
-    /// this node is catching up or unavailable.
+    /// this node is catching up or unavailable; or a request about named logs, cursors or producers is rejected.
     #[error(transparent)]
     Failed(LogError),
     /// The log is closed, or is being closed.
@@ -160,6 +165,9 @@ impl ServiceError {
             ServiceError::Failed(
                 LogError::TakesNoPart { .. } | LogError::DiskHangs { .. } | LogError::Removed,
             ) => TAKES_NO_PART,
+            ServiceError::Failed(
+                error @ (LogError::Catalog(_) | LogError::Producer(_) | LogError::UpgradeNeeded),
+            ) => error.code(),
             ServiceError::Failed(_) => "failed",
             ServiceError::Closed => "closed",
             ServiceError::Damaged(_) => "damaged",
@@ -210,6 +218,11 @@ impl ServiceError {
             ServiceError::Failed(LogError::DiskHangs { .. }) => {
                 "use another node; this one resumes once its disk accepts writes again: if it is full, free some \
                  space"
+            }
+            ServiceError::Failed(LogError::Catalog(error)) => catalog_hint(error),
+            ServiceError::Failed(LogError::Producer(error)) => producer_hint(error),
+            ServiceError::Failed(LogError::UpgradeNeeded) => {
+                "named logs, cursors and producers need a standalone server; in a cluster, use an expected offset"
             }
             ServiceError::Failed(_) => {
                 "records can still be read; look at the first failure, fix its cause, and restart the server"

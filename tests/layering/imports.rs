@@ -8,7 +8,7 @@ use super::source::Source;
 const LOOSE: &str = "";
 
 /// What each folder of a layer may import from the rest of that layer.
-const FOLDERS: [(&str, &str, &[&str]); 24] = [
+const FOLDERS: [(&str, &str, &[&str]); 25] = [
     ("log", "types", &[]),
     ("log", "system", &["types"]),
     ("log", "format", &["types"]),
@@ -18,6 +18,7 @@ const FOLDERS: [(&str, &str, &[&str]); 24] = [
     ("log", "opening", &["types", "system", "format", "segments", "reading"]),
     ("log", "writing", &["types", "system", "format", "segments", "reading"]),
     ("log", "checking", &["types", "system", "format", "raft", "segments", "reading", "opening"]),
+    ("log", "catalog", &["types", "system", "format", "reading"]),
     ("cluster", "runtime", &[]),
     ("cluster", "peers", &["runtime"]),
     ("cluster", "raft", &["runtime", "peers"]),

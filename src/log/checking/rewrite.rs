@@ -199,7 +199,7 @@ impl StoreWriter {
     fn stamp(&self, offset: Offset) -> Stamp {
         let PreviousRecord { timestamp_us, term } = self.previous;
         let (timestamp_us, batch) = (Some(timestamp_us), BatchFields::default());
-        Stamp { offset, term, timestamp_us, unsynced: 0, batch }
+        Stamp { offset, term, timestamp_us, unsynced: 0, batch, producer: None }
     }
 
     fn flush_if_full(&mut self) -> io::Result<()> {

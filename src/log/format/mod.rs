@@ -7,5 +7,8 @@ pub(in crate::log) mod checksum;
 pub(in crate::log) mod frame;
 pub(in crate::log) mod frame_search;
 pub(in crate::log) mod headers;
+pub(in crate::log) mod item;
+pub(in crate::log) mod message;
+pub(in crate::log) mod producer;
 pub(in crate::log) mod protobuf;
 pub(in crate::log) mod record;

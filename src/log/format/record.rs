@@ -2,14 +2,14 @@
 
 use super::headers::{Header, Headers, encoded_len};
 use super::protobuf::bytes_field_len;
-use crate::log::types::{Offset, Position};
+use crate::log::types::{LogError, Offset, Position};
 
 /// The record type of ordinary data. The Go original's Raft log uses others.
 pub const TYPE_DATA: u32 = 0;
 
 /// The type of the tombstones that `repair` writes in place of lost records, so that offsets stay dense.
 ///
-/// A tombstone has no value. Reading it by offset returns [`LogError::Lost`](crate::log::LogError::Lost), and a scan
+/// A tombstone has no value. Reading it by offset returns [`LogError::Lost`], and a scan
 /// skips it.
 pub const TYPE_LOST: u32 = 0x4C4F_5354;
 
@@ -35,6 +35,19 @@ impl<'a> NewRecord<'a> {
     #[must_use]
     pub const fn new(value: &'a [u8]) -> Self {
         NewRecord { value, key: None, headers: &[], timestamp_us: None, record_type: TYPE_DATA }
+    }
+
+    /// Rejects a record that can't be appended. Returns its [`content_bytes`](NewRecord::content_bytes).
+    #[inline]
+    pub(crate) fn check(&self, max_record_bytes: u64) -> Result<u64, LogError> {
+        let bytes = self.content_bytes();
+        if bytes > max_record_bytes {
+            return Err(LogError::RecordTooLarge { bytes, max: max_record_bytes });
+        }
+        if self.record_type == TYPE_LOST {
+            return Err(LogError::ReservedType { record_type: self.record_type });
+        }
+        Ok(bytes)
     }
 
     /// Bytes of value, key and encoded headers together. The limit on records applies to this

@@ -19,6 +19,20 @@ enum Removal {
 }
 
 impl Log {
+    /// Like [`Log::truncate_before`], but the next offset empties the log: the active segment is sealed, and removed.
+    #[cfg(feature = "directory")]
+    pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {
+        // This comes first, since a full disk has no space for the next segment.
+        let lowest = self.truncate_before(offset)?;
+        if lowest == offset || offset < self.next_offset() {
+            return Ok(lowest);
+        }
+        match self.seal() {
+            Err(error) if error.is_full_disk() => Ok(lowest),
+            sealed => sealed.and_then(|()| self.truncate_before(offset)),
+        }
+    }
+
     /// Removes the segments that lie wholly below `offset`, but never the active one.
     pub(super) fn remove_below(
         &self,

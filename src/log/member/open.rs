@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use super::entry_index::EntryIndex;
 use super::{MemberLog, RaftFiles};
+use crate::log::catalog::LogsFolder;
 use crate::log::checking::losses;
 use crate::log::log::Log;
 use crate::log::raft::{
@@ -60,6 +61,10 @@ impl MemberLog {
             return Err(LogError::ClusterMember { dir: dir.path });
         }
         losses::check(&dir)?;
+        // A node would hide named logs and cursors.
+        if LogsFolder::of(&dir).exists()? {
+            return Err(LogError::HasRecords { dir: dir.path });
+        }
         remove_empty_segments(&dir)?;
         raft.create()?;
         CommittedFile::remove(&raft)?;

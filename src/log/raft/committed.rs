@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::dir::RaftDir;
 use super::durable::Watermark;
-use super::item::{self, FileKind};
-use super::message::DecodeError;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::DecodeError;
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::{LogError, Offset};
 

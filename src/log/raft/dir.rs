@@ -4,8 +4,8 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::item::{self, FileKind};
-use super::message::{DecodeError, MessageReader};
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MessageReader};
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::LogError;

@@ -7,9 +7,9 @@
 use std::sync::Arc;
 
 use super::dir::RaftDir;
-use super::item::{self, FileKind};
-use super::message::DecodeError;
 use super::types::Identity;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::DecodeError;
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::{EntryId, LogError, Offset};
 

@@ -2,8 +2,8 @@
 //! other files are being updated, and the next open finishes the update.
 
 use super::dir::RaftDir;
-use super::item::{self, FileKind};
-use super::message::DecodeError;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::DecodeError;
 use crate::log::system::fs::Access;
 use crate::log::types::LogError;
 

@@ -1,8 +1,8 @@
 //! The file `id`: node ID, cluster ID and incarnation. Its presence makes the log a cluster node's.
 
 use super::dir::RaftDir;
-use super::item::{self, FileKind};
 use super::types::Identity;
+use crate::log::format::item::{self, FileKind};
 use crate::log::types::LogError;
 
 impl Identity {

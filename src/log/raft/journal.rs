@@ -20,8 +20,8 @@ use self::control_item::ControlItem;
 use self::control_log::ControlLog;
 use self::replay::replay;
 use super::dir::RaftDir;
-use super::item::FileKind;
 use super::types::{Boundary, ControlEntry};
+use crate::log::format::item::FileKind;
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::LogError;
 

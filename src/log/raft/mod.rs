@@ -21,9 +21,7 @@ mod dir;
 mod durable;
 mod force_new_cluster;
 mod identity;
-mod item;
 mod journal;
-mod message;
 mod types;
 mod vote;
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
-use super::item::{self, FileKind};
-use super::message::MessageWriter;
 use super::{CommittedEnd, CommittedFile, Identity, RaftDir, Vote, Watermark};
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::MessageWriter;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::OsFileSystem;
 use crate::log::types::EntryId;

@@ -2,9 +2,9 @@
 //! is damage.
 
 use super::dir::RaftDir;
-use super::item::{self, FileKind};
-use super::message::{DecodeError, MessageReader};
 use super::types::Vote;
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MessageReader};
 use crate::log::types::{EntryId, LogError};
 
 impl Vote {

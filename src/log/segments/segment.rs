@@ -204,6 +204,16 @@ impl Segment {
         }
     }
 
+    /// Where the frame at `offset` starts; for a later offset than its records have, where they end.
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn position_of(&self, offset: Offset) -> Result<u64, LogError> {
+        let extent = self.extent();
+        if offset.since(self.base) >= extent.n_records {
+            return Ok(extent.end);
+        }
+        Ok(self.cursor_at(&*self.files()?, offset)?.position())
+    }
+
     /// Where the frame of a record starts and ends, as far as the index can tell.
     pub(super) fn frame_range(&self, files: &OpenFiles, offset: Offset) -> Option<Range<u64>> {
         let extent = self.extent();

@@ -18,6 +18,9 @@ pub(in crate::log) const RAFT_DIR: &str = "raft";
 /// The folder for a repair's copies if there is no place for them next to the log. It's no stray.
 pub(in crate::log) const QUARANTINE_DIR: &str = "quarantine";
 
+/// The folder with the catalog and the named logs. It's no stray.
+pub(in crate::log) const LOGS_DIR: &str = "logs";
+
 /// What follows the name of a file while [`LogDir::replace_file`] writes its successor.
 const UNFINISHED: &str = ".new";
 
@@ -198,7 +201,8 @@ impl LogDir {
         for entry in entries {
             match parse_name(&entry.name) {
                 Some(name) if !entry.is_dir => note(&mut segments, name),
-                _ if entry.is_dir && [RAFT_DIR, QUARANTINE_DIR].contains(&&*entry.name) => {}
+                _ if entry.is_dir
+                    && [RAFT_DIR, QUARANTINE_DIR, LOGS_DIR].contains(&&*entry.name) => {}
                 _ if is_systems(&entry.name) => {}
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);

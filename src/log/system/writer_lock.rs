@@ -108,6 +108,12 @@ impl WriterLock {
     }
 }
 
+/// Keeps writers of the log out, but not others who do the same.
+pub(in crate::log) fn exclude_writers(dir: &LogDir) -> Result<DirLock, LogError> {
+    let locked = with_retries(|| dir.try_lock(LockKind::Shared))?;
+    locked.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })
+}
+
 fn oldest_store(dir: &LogDir) -> Result<Option<Offset>, LogError> {
     let segments = dir.list()?.segments;
     Ok(segments.iter().find(|files| files.has_store).map(|files| files.base))

@@ -25,4 +25,7 @@ pub enum ConfigError {
     /// The interval of [`SyncPolicy::Interval`](crate::log::SyncPolicy::Interval) is zero.
     #[error("sync interval is zero: use a longer one, such as 1s, or sync each append")]
     ZeroInterval,
+    /// A log's retention is zero, which some systems use to keep everything.
+    #[error("a retention of zero would keep nothing: use a greater one, or none")]
+    ZeroRetention,
 }

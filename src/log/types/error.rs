@@ -11,9 +11,11 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use super::catalog_error::CatalogError;
 use super::config_error::ConfigError;
 use super::corruption::{CorruptReason, Corruption};
 use super::offset::Offset;
+use super::producer_error::ProducerError;
 
 /// Any failure of the log layer. Cheap to clone, because one failed write is reported to every thread that waits for
 /// it.
@@ -291,6 +293,15 @@ pub enum LogError {
         /// The path of the file.
         path: PathBuf,
     },
+    /// A request about named logs or cursors is rejected.
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+    /// A batch of an idempotent producer is rejected.
+    #[error(transparent)]
+    Producer(#[from] ProducerError),
+    /// The log has no named logs, cursors or producers.
+    #[error("this server has only its default log, without cursors or producers: nothing was done")]
+    UpgradeNeeded,
     /// The configuration cannot work.
     #[error(transparent)]
     Config(#[from] ConfigError),

@@ -1,16 +1,20 @@
 //! Plain data that all parts of the log use: offsets, errors, configuration. Nothing here touches a
 //! file.
 
+mod catalog_error;
 mod config;
 mod config_error;
 mod corruption;
 mod entry_id;
 mod error;
+mod log_name;
 mod observer;
 mod offset;
+mod producer_error;
 mod recovery;
 mod stopwatch;
 
+pub use catalog_error::CatalogError;
 pub use config::{
     CommitPolicy, DEFAULT_MAX_RECORD_BYTES, DEFAULT_MAX_WAITING_BYTES, DEFAULT_SEGMENT_BYTES,
     Durability, LogConfig, MAX_RECORD_BYTES_LIMIT, SyncPolicy,
@@ -19,7 +23,9 @@ pub use config_error::ConfigError;
 pub use corruption::{CorruptReason, Corruption};
 pub use entry_id::EntryId;
 pub use error::LogError;
+pub use log_name::{LogId, LogName};
 pub use observer::{Commit, Observer, ObserverHandle, RecoveryProgress};
 pub use offset::{Offset, Position, RelativeOffset};
+pub use producer_error::ProducerError;
 pub use recovery::{Recovery, TornTail};
 pub(in crate::log) use stopwatch::{SPANS, Stopwatch};

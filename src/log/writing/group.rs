@@ -6,6 +6,7 @@ use std::borrow::Borrow;
 
 use super::batch::Append;
 use super::writer::{Appended, Writer};
+use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::types::{EntryId, LogError, Offset};
 
@@ -17,33 +18,46 @@ pub(in crate::log) fn append_alone(
     let records = batch.records.iter();
     let size = writer.check(records.clone(), batch.expected_offset)?;
     writer.roll_if_full(size)?;
-    let appended = writer.stage(records, EntryId::standalone(batch.term), size)?;
+    let appended = writer.stage(records, EntryId::standalone(batch.term), size, None)?;
     writer.write_staged()?;
     Ok(appended)
 }
 
 /// Stages batches for one write, and collects their results.
-pub(in crate::log) struct Group<'w> {
+pub(crate) struct Group<'w> {
     writer: &'w mut Writer,
     results: Vec<Result<Appended, LogError>>,
     /// The number of results that are final. The others depend on the next write.
     n_settled: usize,
+    /// Why batches that were staged have not been written.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server asks"))]
+    failure: Option<LogError>,
 }
 
 impl<'w> Group<'w> {
     pub(in crate::log) fn new(writer: &'w mut Writer) -> Self {
-        Group { writer, results: Vec::new(), n_settled: 0 }
+        Group { writer, results: Vec::new(), n_settled: 0, failure: None }
     }
 
     /// Adds a batch to the group. If it doesn't fit into the active segment, the batches before it are written first.
-    pub(in crate::log) fn add<'a>(
+    /// Returns the offsets that it has if its write succeeds; `None` if it is rejected.
+    pub(crate) fn add<'a>(
         &mut self,
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
         expected_offset: Option<Offset>,
         term: u64,
-    ) {
-        let result = self.check_and_stage(records, expected_offset, term);
+        producer: Option<ProducerStamp>,
+    ) -> Option<Appended> {
+        let result = self.check_and_stage(records, expected_offset, term, producer);
+        let staged = result.as_ref().ok().copied();
         self.results.push(result);
+        staged
+    }
+
+    /// Why batches that [`Group::add`] has accepted failed, if that is known already.
+    #[cfg(feature = "program")]
+    pub(crate) const fn failure(&self) -> Option<&LogError> {
+        self.failure.as_ref()
     }
 
     fn check_and_stage<'a>(
@@ -51,18 +65,20 @@ impl<'w> Group<'w> {
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
         expected_offset: Option<Offset>,
         term: u64,
+        producer: Option<ProducerStamp>,
     ) -> Result<Appended, LogError> {
         let size = self.writer.check(records.clone(), expected_offset)?;
         if self.writer.is_full_for(size) {
             self.write_staged()?;
             self.writer.roll()?;
         }
-        self.writer.stage(records, EntryId::standalone(term), size)
+        self.writer.stage(records, EntryId::standalone(term), size, producer)
     }
 
     fn write_staged(&mut self) -> Result<(), LogError> {
         let written = self.writer.write_staged();
         if let Err(failure) = &written {
+            self.failure = Some(failure.clone());
             for result in self.results[self.n_settled..].iter_mut().filter(|result| result.is_ok())
             {
                 *result = Err(failure.clone());

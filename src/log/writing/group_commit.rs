@@ -94,7 +94,7 @@ impl GroupCommit {
         let mut writer = self.writer();
         let mut group = Group::new(&mut writer);
         for batch in batches {
-            group.add(batch.records.iter(), batch.expected_offset, batch.term);
+            group.add(batch.records.iter(), batch.expected_offset, batch.term, None);
         }
         group.finish()
     }
@@ -195,7 +195,7 @@ impl Combiner<'_> {
             let mut writer = self.of.writer();
             let mut group = Group::new(&mut writer);
             for batch in &batches {
-                group.add(batch.records(), batch.expected_offset, batch.term);
+                group.add(batch.records(), batch.expected_offset, batch.term, None);
             }
             group.finish()
         };

@@ -4,7 +4,7 @@
 
 pub(in crate::log) mod background_sync;
 pub(in crate::log) mod batch;
-mod group;
+pub(in crate::log) mod group;
 pub(in crate::log) mod group_commit;
 pub(in crate::log) mod received;
 mod waiters;

@@ -31,6 +31,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use super::batch::BatchSize;
 use super::received::ReceivedBatch;
 use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::reading::view::View;
 use crate::log::segments::index::{Index, MappedIndex};
@@ -43,9 +44,9 @@ use crate::log::types::{
 use early_sync::EarlySync;
 use preallocation::Preallocation;
 use space_needed::SpaceNeeded;
-use write_buffer::WriteBuffer;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};
+pub(crate) use write_buffer::WriteBuffer;
 
 /// The result of a successful append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -203,6 +204,7 @@ impl Writer {
         records: impl Iterator<Item: Borrow<NewRecord<'a>>>,
         entry: EntryId,
         size: BatchSize,
+        producer: Option<ProducerStamp>,
     ) -> Result<Appended, LogError> {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
@@ -215,7 +217,7 @@ impl Writer {
         let mut n_more = size.n_records;
         let batch = BatchFields { has_more: false, raft_index: entry.index };
         let (offset, term) = (self.next, entry.term);
-        let mut stamp = Stamp { offset, term, timestamp_us: None, unsynced, batch };
+        let mut stamp = Stamp { offset, term, timestamp_us: None, unsynced, batch, producer };
         for record in records {
             let record = record.borrow();
             timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
@@ -226,7 +228,7 @@ impl Writer {
             self.buffer.add(self.active.base, self.position, stamp.offset, |out| {
                 frame::encode_into(out, record, &stamp)
             });
-            stamp.offset = stamp.offset.next();
+            (stamp.offset, stamp.producer) = (stamp.offset.next(), None);
             stamp.unsynced = stamp.unsynced.saturating_add(1);
         }
         self.buffer.end_batch();
@@ -250,6 +252,7 @@ impl Writer {
                 timestamp_us: record.timestamp_us,
                 unsynced: u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX),
                 batch: BatchFields { has_more: n_more > 0, raft_index },
+                producer: None,
             };
             self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
             self.buffer.add(self.active.base, self.position, record.offset, |out| {
@@ -261,6 +264,12 @@ impl Writer {
         self.buffer.end_batch();
         let last_offset = Offset(self.next.0 - 1);
         Ok(Appended { first_offset, last_offset, durability: self.config.sync.durability() })
+    }
+
+    /// The write buffer. It is empty between two groups, so it can be exchanged then.
+    #[cfg(feature = "program")]
+    pub(in crate::log) const fn buffer_mut(&mut self) -> &mut WriteBuffer {
+        &mut self.buffer
     }
 
     fn mapped(&self) -> Result<&MappedIndex, LogError> {

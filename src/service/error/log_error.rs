@@ -35,6 +35,10 @@ impl From<LogError> for ServiceError {
             | LogError::NewerFormat { .. }
             | LogError::Removed
             | LogError::TakesNoPart { .. }
+            // The service has no variants of its own for these.
+            | LogError::Catalog(_)
+            | LogError::Producer(_)
+            | LogError::UpgradeNeeded
             // These are transient.
             | LogError::WaitsForCluster { .. }
             | LogError::NoLeader
@@ -82,6 +86,9 @@ impl ServiceError {
             ServiceError::EmptyBatch => LogError::EmptyBatch,
             ServiceError::Busy { waiting_bytes } => LogError::Busy { waiting_bytes },
             ServiceError::Closed => LogError::Closed,
+            ServiceError::Failed(ref error @ (LogError::Catalog(_) | LogError::Producer(_))) => {
+                error.clone()
+            }
             _ => return None,
         })
     }

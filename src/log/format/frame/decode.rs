@@ -24,6 +24,26 @@ impl RecordRef<'_> {
             }
         }
     }
+
+    /// Whether the next record belongs to the same batch.
+    #[cfg(feature = "program")]
+    pub(crate) fn has_more(&self) -> bool {
+        self.batch().has_more
+    }
+
+    /// The producer of the batch that begins with this record, if it has one.
+    #[cfg(any(feature = "program", feature = "fuzzing", all(test, feature = "text")))]
+    pub(crate) fn producer(&self) -> Option<crate::log::format::producer::ProducerStamp> {
+        let mut fields = Fields { rest: self.headers.split_encoded().1 };
+        for tag in [TAG_MORE, TAG_RAFT_INDEX] {
+            if fields.take_tag(tag) {
+                fields.varint().ok()?;
+            }
+        }
+        let field = fields.take_tag(TAG_PRODUCER).then(|| fields.bytes())?.ok()?;
+        let sequence = if fields.take_tag(TAG_SEQUENCE) { fields.varint().ok()? } else { 0 };
+        crate::log::format::producer::ProducerStamp::from_fields(field, sequence)
+    }
 }
 
 /// Decodes and checks one whole frame, with its length prefix. Returns the record, or the reason
@@ -178,8 +198,7 @@ fn parse_numbers(fields: &mut Fields<'_>, record: &mut RecordRef<'_>) -> Result<
     Ok(())
 }
 
-/// Decodes the fields between headers and checksum. A producer's number and sequence are accepted, but nothing uses
-/// them yet.
+/// Decodes the fields between headers and checksum. A producer's id and sequence are only checked.
 fn parse_batch_fields(fields: &mut Fields<'_>) -> Result<BatchFields, CorruptReason> {
     let mut batch = BatchFields::default();
     if fields.take_tag(TAG_MORE) {

@@ -2,10 +2,12 @@
 
 use super::layout::{
     CHECKSUM_BYTES, MAX_OVERHEAD_BYTES, PREFIX_BYTES, TAG_CRC, TAG_HEADER, TAG_KEY, TAG_MORE,
-    TAG_OFFSET, TAG_RAFT_INDEX, TAG_TERM, TAG_TIMESTAMP, TAG_TYPE, TAG_UNSYNCED, TAG_VALUE,
+    TAG_OFFSET, TAG_PRODUCER, TAG_RAFT_INDEX, TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TYPE,
+    TAG_UNSYNCED, TAG_VALUE,
 };
 use crate::log::format::checksum;
 use crate::log::format::headers;
+use crate::log::format::producer::ProducerStamp;
 use crate::log::format::protobuf::FieldWriter;
 use crate::log::format::record::{NewRecord, RecordRef};
 use crate::log::types::Offset;
@@ -24,6 +26,8 @@ pub(in crate::log) struct Stamp {
     /// The number of records right before this one that aren't known to be durable.
     pub(in crate::log) unsynced: u32,
     pub(in crate::log) batch: BatchFields,
+    /// Only in the first frame of a batch.
+    pub(in crate::log) producer: Option<ProducerStamp>,
 }
 
 /// The fields that say which batch a record belongs to.
@@ -90,6 +94,9 @@ fn put_end(out: &mut [u8], mut end: usize, stamp: &Stamp) -> usize {
         fields.number_of_cluster(TAG_RAFT_INDEX, stamp.batch.raft_index);
         end += fields.len();
     }
+    if let Some(producer) = &stamp.producer {
+        end += put_producer(&mut out[end..], producer);
+    }
     out[end] = TAG_CRC;
     end += 1;
     set_prefix(out, end + CHECKSUM_BYTES);
@@ -118,6 +125,14 @@ fn put_key_and_headers(out: &mut [u8], record: &NewRecord<'_>) -> usize {
     for header in record.headers {
         headers::encode(&mut fields, TAG_HEADER, header);
     }
+    fields.len()
+}
+
+#[inline(never)]
+fn put_producer(out: &mut [u8], producer: &ProducerStamp) -> usize {
+    let mut fields = FieldWriter::new(out);
+    fields.bytes(TAG_PRODUCER, &producer.to_field());
+    fields.number(TAG_SEQUENCE, producer.sequence.into());
     fields.len()
 }
 

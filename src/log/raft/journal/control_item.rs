@@ -1,7 +1,7 @@
 //! The items of the journal, and their fields.
 
-use crate::log::raft::item::{self, FileKind};
-use crate::log::raft::message::{DecodeError, MessageReader, MessageWriter};
+use crate::log::format::item::{self, FileKind};
+use crate::log::format::message::{DecodeError, MessageReader, MessageWriter};
 use crate::log::raft::types::{Boundary, Control, ControlEntry};
 use crate::log::types::{EntryId, LogError, Offset};
 

@@ -4,8 +4,8 @@ use std::fs;
 
 use super::control_log::Pending;
 use super::*;
-use crate::log::raft::item;
-use crate::log::raft::message::DecodeError;
+use crate::log::format::item;
+use crate::log::format::message::DecodeError;
 use crate::log::raft::tests::{flipped, id, raft_dir};
 use crate::log::raft::types::Control;
 use crate::log::types::Offset;

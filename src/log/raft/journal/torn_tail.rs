@@ -3,7 +3,7 @@
 //! A power cut leaves any of the sectors that were being written. Those that it has lost are missing at the end of the
 //! file, or hold zeros.
 
-use crate::log::raft::item;
+use crate::log::format::item;
 
 const SECTOR_BYTES: usize = 512;
 

@@ -126,6 +126,14 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// # Errors
     /// Those of `unlink`.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
+    /// Removes an empty directory. Only deleting a named log needs it.
+    ///
+    /// # Errors
+    /// Those of `rmdir`.
+    fn remove_dir(&self, dir: &Path) -> io::Result<()> {
+        let _ = dir;
+        Err(ErrorKind::Unsupported.into())
+    }
     /// Renames a file. A file with the new name is replaced.
     ///
     /// # Errors

@@ -77,6 +77,11 @@ impl FileSystem for OsFileSystem {
         Ok(unlinkat(&place.dir, place.name, AtFlags::empty())?)
     }
 
+    fn remove_dir(&self, dir: &Path) -> io::Result<()> {
+        let place = Place::of(dir)?;
+        Ok(unlinkat(&place.dir, place.name, AtFlags::REMOVEDIR)?)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let (from, to) = (Place::of(from)?, Place::of(to)?);
         Ok(renameat(&from.dir, from.name, &to.dir, to.name)?)

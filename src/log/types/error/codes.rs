@@ -45,6 +45,9 @@ impl LogError {
             LogError::DanglingLink { .. } => "dangling_link",
             LogError::NoSuchSegment { .. } => "no_such_segment",
             LogError::NotADirectory { .. } => "not_a_directory",
+            LogError::Catalog(error) => error.code(),
+            LogError::Producer(error) => error.code(),
+            LogError::UpgradeNeeded => "upgrade_needed",
             LogError::Config(_) => "config",
             LogError::DiskFull { .. } => "disk_full",
             LogError::Io { .. } => "io",
@@ -88,7 +91,10 @@ impl LogError {
             LogError::EntryMissing { index, offset } => {
                 vec![("index", *index), ("offset", offset.0)]
             }
+            LogError::Catalog(error) => error.numbers(),
+            LogError::Producer(error) => error.numbers(),
             LogError::InUse { .. }
+            | LogError::UpgradeNeeded
             | LogError::EmptyBatch
             | LogError::Failed { .. }
             | LogError::Panicked

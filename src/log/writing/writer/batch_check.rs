@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 
 use super::Writer;
 use super::active_segment::MAX_BATCH_BYTES;
-use crate::log::format::record::{NewRecord, TYPE_LOST};
+use crate::log::format::record::NewRecord;
 use crate::log::segments::index::Index;
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::batch::BatchSize;
@@ -26,14 +26,7 @@ impl Writer {
         let n_records = records.len() as u64;
         let mut size = BatchSize { n_records, content_bytes: 0, max_content_bytes: 0 };
         for record in records {
-            let record = record.borrow();
-            let (bytes, max) = (record.content_bytes(), self.config.max_record_bytes);
-            if bytes > max {
-                return Err(LogError::RecordTooLarge { bytes, max });
-            }
-            if record.record_type == TYPE_LOST {
-                return Err(LogError::ReservedType { record_type: record.record_type });
-            }
+            let bytes = record.borrow().check(self.config.max_record_bytes)?;
             size.content_bytes += bytes;
             size.max_content_bytes = size.max_content_bytes.max(bytes);
         }

@@ -11,7 +11,7 @@ const GROWTH_BYTES: usize = 64 << 10;
 
 /// The batches that the next write takes to the store.
 #[derive(Debug, Default)]
-pub(super) struct WriteBuffer {
+pub(crate) struct WriteBuffer {
     /// The frames, and spare capacity after them. New capacity is filled with zeros once, not for each frame.
     frames: Vec<u8>,
     /// Bytes of the frames.

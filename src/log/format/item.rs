@@ -1,4 +1,4 @@
-//! An item: a message between its length and its checksum. All files in `raft/` consist of items.
+//! An item: a message between its length and its checksum. The catalog and all files in `raft/` consist of items.
 //!
 //! Invariant: an item's length is a multiple of 4. So neither its length prefix nor its checksum ever lies in two
 //! sectors of a disk, and a sector that a power cut has lost shows as zeros where there can't be any.
@@ -13,21 +13,22 @@ const MAX_MESSAGE_BYTES: usize = 64 << 20;
 const FORMAT: u64 = 1;
 
 /// The most bytes that an item takes.
-pub(super) const MAX_BYTES: usize = item_bytes(MAX_MESSAGE_BYTES);
+pub(in crate::log) const MAX_BYTES: usize = item_bytes(MAX_MESSAGE_BYTES);
 
-/// The files in `raft/`, with the number that says in each item which one it belongs to.
+/// The files, with the number that says in each item which one it belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FileKind {
+pub(in crate::log) enum FileKind {
     Id = 1,
     Vote = 2,
     Control = 3,
     Committed = 4,
     FreshStart = 5,
     Durable = 6,
+    Catalog = 7,
 }
 
 impl FileKind {
-    pub(super) const fn name(self) -> &'static str {
+    pub(in crate::log) const fn name(self) -> &'static str {
         match self {
             FileKind::Id => "id",
             FileKind::Vote => "vote",
@@ -35,12 +36,13 @@ impl FileKind {
             FileKind::Committed => "committed",
             FileKind::FreshStart => "fresh-start",
             FileKind::Durable => "durable",
+            FileKind::Catalog => "catalog",
         }
     }
 }
 
 /// Encodes an item. `write` adds the fields from number 3 on.
-pub(super) fn encode(
+pub(in crate::log) fn encode(
     kind: FileKind,
     write: impl FnOnce(&mut MessageWriter),
 ) -> Result<Vec<u8>, LogError> {
@@ -61,7 +63,7 @@ pub(super) fn encode(
 }
 
 /// Decodes the message of an item. `read` has to ask for all fields from number 3 on.
-pub(super) fn decode<'a, T>(
+pub(in crate::log) fn decode<'a, T>(
     kind: FileKind,
     message: &'a [u8],
     read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
@@ -82,13 +84,13 @@ const fn item_bytes(message_bytes: usize) -> usize {
 }
 
 /// The length of the item that starts here, as its prefix says; `None` if the prefix isn't whole or is impossible.
-pub(super) fn claimed_bytes(bytes: &[u8]) -> Option<usize> {
+pub(in crate::log) fn claimed_bytes(bytes: &[u8]) -> Option<usize> {
     let message_bytes = u32::from_be_bytes(*bytes.first_chunk()?) as usize;
     (message_bytes <= MAX_MESSAGE_BYTES).then(|| item_bytes(message_bytes))
 }
 
 /// Splits the item off that starts here, if its checksum holds: its message and the bytes after it.
-pub(super) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+pub(in crate::log) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (item, rest) = bytes.split_at_checked(claimed_bytes(bytes)?)?;
     let (covered, stored) = item.split_last_chunk()?;
     if checksum::of(covered) != u32::from_le_bytes(*stored) {
@@ -99,7 +101,7 @@ pub(super) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// Whether these bytes are an item of which only the length prefix is damaged.
-pub(super) fn is_intact_but_for_its_length(bytes: &[u8]) -> bool {
+pub(in crate::log) fn is_intact_but_for_its_length(bytes: &[u8]) -> bool {
     let Some((covered, stored)) = bytes.split_last_chunk() else { return false };
     let Some(message) = covered.get(PREFIX_BYTES..) else { return false };
     let possible = message.len().saturating_sub(3)..=message.len();

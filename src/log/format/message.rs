@@ -1,4 +1,4 @@
-//! The protobuf messages in the files of `raft/`: canonical when written, strict when read.
+//! The protobuf messages in items: canonical when written, strict when read.
 //!
 //! A field that this version doesn't know means that a newer one wrote the message. Newer versions may only add fields
 //! with greater numbers, also in messages within messages.
@@ -8,14 +8,14 @@ use crate::log::types::CorruptReason;
 
 /// Why a file can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum DecodeError {
+pub(in crate::log) enum DecodeError {
     /// A newer version of proglog has written it.
     Newer,
     /// The reason, as a clause.
     Damage(&'static str),
 }
 
-const MALFORMED: DecodeError =
+pub(in crate::log) const MALFORMED: DecodeError =
     DecodeError::Damage("its checksum holds, but its content is malformed");
 
 impl From<CorruptReason> for DecodeError {
@@ -35,22 +35,22 @@ const fn tag(field: u8, wire_type: u8) -> u8 {
 
 /// Writes a message. Fields have to come in ascending order.
 #[derive(Debug, Default)]
-pub(super) struct MessageWriter {
+pub(in crate::log) struct MessageWriter {
     bytes: Vec<u8>,
 }
 
 impl MessageWriter {
-    pub(super) fn into_bytes(self) -> Vec<u8> {
+    pub(in crate::log) fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }
 
     /// Writes a number, unless it is 0.
-    pub(super) fn number(&mut self, field: u8, number: u64) {
+    pub(in crate::log) fn number(&mut self, field: u8, number: u64) {
         self.optional_number(field, Some(number).filter(|number| *number != 0));
     }
 
     /// Writes a number, also if it is 0, or nothing.
-    pub(super) fn optional_number(&mut self, field: u8, number: Option<u64>) {
+    pub(in crate::log) fn optional_number(&mut self, field: u8, number: Option<u64>) {
         if let Some(number) = number {
             self.bytes.push(tag(field, VARINT));
             put_varint(&mut self.bytes, number);
@@ -58,20 +58,20 @@ impl MessageWriter {
     }
 
     /// Writes a number of 8 bytes, also if it is 0.
-    pub(super) fn fixed_64(&mut self, field: u8, number: u64) {
+    pub(in crate::log) fn fixed_64(&mut self, field: u8, number: u64) {
         self.bytes.push(tag(field, FIXED_64));
         self.bytes.extend_from_slice(&number.to_le_bytes());
     }
 
     /// Writes bytes, also if there are none.
-    pub(super) fn bytes(&mut self, field: u8, bytes: &[u8]) {
+    pub(in crate::log) fn bytes(&mut self, field: u8, bytes: &[u8]) {
         self.bytes.push(tag(field, BYTES));
         put_varint(&mut self.bytes, bytes.len() as u64);
         self.bytes.extend_from_slice(bytes);
     }
 
     /// Writes a message within this one, also if it has no fields.
-    pub(super) fn message(&mut self, field: u8, write: impl FnOnce(&mut MessageWriter)) {
+    pub(in crate::log) fn message(&mut self, field: u8, write: impl FnOnce(&mut MessageWriter)) {
         let mut inner = MessageWriter::default();
         write(&mut inner);
         self.bytes(field, &inner.bytes);
@@ -79,14 +79,14 @@ impl MessageWriter {
 }
 
 /// Reads a message field by field, in ascending order.
-pub(super) struct MessageReader<'a> {
+pub(in crate::log) struct MessageReader<'a> {
     fields: Fields<'a>,
     /// The last field that was asked for.
     last_field: u8,
 }
 
 impl<'a> MessageReader<'a> {
-    pub(super) fn new(message: &'a [u8]) -> Self {
+    pub(in crate::log) fn new(message: &'a [u8]) -> Self {
         MessageReader { fields: Fields { rest: message }, last_field: 0 }
     }
 
@@ -96,11 +96,11 @@ impl<'a> MessageReader<'a> {
     }
 
     /// Reads a number, which is 0 if it is left out.
-    pub(super) fn number(&mut self, field: u8) -> Result<u64, DecodeError> {
+    pub(in crate::log) fn number(&mut self, field: u8) -> Result<u64, DecodeError> {
         Ok(if self.take(field, VARINT) { self.fields.number_not_zero()? } else { 0 })
     }
 
-    pub(super) fn flag(&mut self, field: u8) -> Result<bool, DecodeError> {
+    pub(in crate::log) fn flag(&mut self, field: u8) -> Result<bool, DecodeError> {
         match self.number(field)? {
             0 => Ok(false),
             1 => Ok(true),
@@ -108,23 +108,26 @@ impl<'a> MessageReader<'a> {
         }
     }
 
-    pub(super) fn optional_number(&mut self, field: u8) -> Result<Option<u64>, DecodeError> {
+    pub(in crate::log) fn optional_number(
+        &mut self,
+        field: u8,
+    ) -> Result<Option<u64>, DecodeError> {
         Ok(if self.take(field, VARINT) { Some(self.fields.varint()?) } else { None })
     }
 
-    pub(super) fn fixed_64(&mut self, field: u8) -> Result<u64, DecodeError> {
+    pub(in crate::log) fn fixed_64(&mut self, field: u8) -> Result<u64, DecodeError> {
         if !self.take(field, FIXED_64) {
             return Err(MALFORMED);
         }
         Ok(u64::from_le_bytes(self.fields.fixed()?))
     }
 
-    pub(super) fn bytes(&mut self, field: u8) -> Result<Option<&'a [u8]>, DecodeError> {
+    pub(in crate::log) fn bytes(&mut self, field: u8) -> Result<Option<&'a [u8]>, DecodeError> {
         Ok(if self.take(field, BYTES) { Some(self.fields.bytes()?) } else { None })
     }
 
     /// Reads a message within this one, if it is there. `read` has to ask for all of its fields.
-    pub(super) fn message<T>(
+    pub(in crate::log) fn message<T>(
         &mut self,
         field: u8,
         read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
@@ -133,7 +136,7 @@ impl<'a> MessageReader<'a> {
     }
 
     /// Reads the rest of the message, of which nothing may be left over.
-    pub(super) fn read_all<T>(
+    pub(in crate::log) fn read_all<T>(
         mut self,
         read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
     ) -> Result<T, DecodeError> {

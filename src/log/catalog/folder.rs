@@ -1,0 +1,90 @@
+//! The folder `logs/`, which has the catalog and a directory `NAME@ID` for each named log.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use crate::log::system::dir::{LOGS_DIR, LogDir};
+use crate::log::types::{LogError, LogId, LogName};
+
+/// How much of a log's name its directory has, so that suffixes fit into the 255 bytes of a file name.
+const MAX_PREFIX_BYTES: usize = 200;
+
+/// The folder `logs/` of a directory. It need not exist.
+#[derive(Clone, Debug)]
+pub(in crate::log) struct LogsFolder {
+    /// The directory of the default log.
+    pub(in crate::log) root: LogDir,
+    pub(in crate::log) dir: LogDir,
+}
+
+impl LogsFolder {
+    pub(in crate::log) fn of(root: &LogDir) -> LogsFolder {
+        let dir = LogDir { path: root.path.join(LOGS_DIR), ..root.clone() };
+        LogsFolder { root: root.clone(), dir }
+    }
+
+    pub(in crate::log) fn exists(&self) -> Result<bool, LogError> {
+        match LogDir::open(self.dir.fs.clone(), &self.dir.path) {
+            // A file of this name is a stray, as it was before there were named logs.
+            Err(LogError::NoSuchLog { .. } | LogError::NotADirectory { .. }) => Ok(false),
+            opened => opened.map(|_| true),
+        }
+    }
+
+    /// The directory with the segments of a log.
+    pub(in crate::log) fn log_dir(&self, name: &LogName, id: LogId) -> LogDir {
+        if name.is_default() {
+            return self.root.clone();
+        }
+        let prefix = &name.as_str()[..name.as_str().len().min(MAX_PREFIX_BYTES)];
+        LogDir { path: self.dir.path.join(format!("{prefix}@{id}")), ..self.dir.clone() }
+    }
+
+    /// Creates this folder or a directory in it, for the owner of the default log, and syncs its name.
+    pub(in crate::log) fn create(&self, dir: &LogDir) -> Result<(), LogError> {
+        match dir.fs.create_dir_for(&self.root.path, &dir.path, false) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => {
+                Err(LogError::io("create the directory", &dir.path, error))
+            }
+            _ => dir.sync_parent(),
+        }
+    }
+
+    /// Everything that has the name of a log's directory, with the id in that name.
+    pub(in crate::log) fn list(&self) -> Result<Vec<(LogId, PathBuf)>, LogError> {
+        if !self.exists()? {
+            return Ok(Vec::new());
+        }
+        let LogDir { fs, path } = &self.dir;
+        let entries = fs.list(path).map_err(|error| LogError::io("list", path, error))?;
+        let with_id = |name: &str| Some((LogId::parse(name.rsplit_once('@')?.1)?, path.join(name)));
+        let mut found: Vec<_> = entries.iter().filter_map(|entry| with_id(&entry.name)).collect();
+        found.sort_by(|(_, one), (_, other)| one.cmp(other));
+        Ok(found)
+    }
+
+    /// Removes the directory of a log with all in it, durably. A link is removed, but not its target.
+    pub(in crate::log) fn remove(&self, path: &Path) -> Result<(), LogError> {
+        match self.dir.fs.read_link(path) {
+            Ok(_) => self.dir.remove_if_there(path)?,
+            Err(_) => self.remove_tree(path)?,
+        }
+        self.dir.sync()
+    }
+
+    fn remove_tree(&self, path: &Path) -> Result<(), LogError> {
+        let fs = &self.dir.fs;
+        let entries = match fs.list(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            listed => listed.map_err(|error| LogError::io("list", path, error))?,
+        };
+        for entry in entries {
+            let path = path.join(&entry.name);
+            if entry.is_dir { self.remove_tree(&path) } else { self.dir.remove_if_there(&path) }?;
+        }
+        match fs.remove_dir(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(|error| LogError::io("remove", path, error)),
+        }
+    }
+}

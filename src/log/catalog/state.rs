@@ -1,0 +1,257 @@
+//! The catalog in memory, and the rules for its changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use super::cursor::{Cursor, CursorUpdate, Expected};
+use super::entry::LogEntry;
+use super::settings::{LogSettings, SettingsChange};
+use crate::log::types::{CatalogError, LogId, LogName};
+
+/// The default limit on the number of named logs.
+pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;
+
+/// The limit on the size of the catalog, which each change rewrites.
+const MAX_BYTES: u64 = 32 << 20;
+
+/// Upper bounds on the encoding of a log and of a cursor, without their text.
+const BYTES_PER_LOG: u64 = 64;
+const BYTES_PER_CURSOR: u64 = 32;
+
+/// The logs of a directory at one moment, with their settings and cursors.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Catalog {
+    /// With the default log. Entries are shared, since each change copies the catalog.
+    logs: BTreeMap<LogName, Arc<LogEntry>>,
+    /// Deleted logs whose directories may still exist.
+    pub(super) deleted: BTreeSet<LogId>,
+    /// An upper bound on the size of the encoded logs.
+    n_bytes: u64,
+}
+
+/// A change of the catalog. It names a log by name and id, so that it never reaches a re-created one.
+#[derive(Clone, Debug)]
+pub(crate) enum Change {
+    Create {
+        name: LogName,
+        id: LogId,
+        settings: LogSettings,
+        max_logs: u64,
+    },
+    Configure {
+        name: LogName,
+        id: LogId,
+        change: SettingsChange,
+    },
+    Delete {
+        name: LogName,
+        id: LogId,
+    },
+    /// Drops the mark of a deleted log whose directory is gone.
+    Forget(LogId),
+    /// All or none.
+    SetCursors(Vec<(LogName, LogId, CursorUpdate)>),
+    DeleteCursor {
+        name: LogName,
+        id: LogId,
+        cursor: String,
+        expected: Expected,
+    },
+}
+
+impl Default for Catalog {
+    fn default() -> Catalog {
+        Catalog::of([], BTreeSet::new())
+    }
+}
+
+impl Catalog {
+    pub(super) fn of(
+        logs: impl IntoIterator<Item = LogEntry>,
+        deleted: BTreeSet<LogId>,
+    ) -> Catalog {
+        let logs = [LogEntry::default()].into_iter().chain(logs);
+        let logs: BTreeMap<_, _> = logs.map(|log| (log.name.clone(), Arc::new(log))).collect();
+        Catalog { n_bytes: logs.values().map(|log| log_bytes(log)).sum(), logs, deleted }
+    }
+
+    /// All logs, the default one too, sorted by name.
+    pub fn logs(&self) -> impl Iterator<Item = &LogEntry> {
+        self.logs_after(None)
+    }
+
+    pub(crate) fn logs_after(&self, name: Option<&LogName>) -> impl Iterator<Item = &LogEntry> {
+        let start = name.map_or(Bound::Unbounded, Bound::Excluded);
+        self.logs.range((start, Bound::Unbounded)).map(|(_, log)| &**log)
+    }
+
+    /// The number of logs besides the default one.
+    #[must_use]
+    pub fn n_named(&self) -> u64 {
+        self.logs.len() as u64 - 1
+    }
+
+    /// The log of this name.
+    ///
+    /// # Errors
+    /// `NoSuchLog`.
+    pub fn get(&self, name: &LogName) -> Result<&LogEntry, CatalogError> {
+        self.find(name, None)
+    }
+
+    /// The log of this name, which has to have `id` if one is given.
+    pub(crate) fn find(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<&LogEntry, CatalogError> {
+        match self.logs.get(name) {
+            Some(log) if id.is_none_or(|id| id == log.id) => Ok(log),
+            Some(_) => Err(CatalogError::LogReplaced { name: name.to_string() }),
+            None => Err(CatalogError::NoSuchLog { name: name.to_string() }),
+        }
+    }
+
+    pub(in crate::log) fn deleted(&self) -> impl Iterator<Item = LogId> {
+        self.deleted.iter().copied()
+    }
+
+    /// Applies a change, or nothing of it. Returns the cursors that it has set.
+    pub(in crate::log) fn apply(&mut self, change: &Change) -> Result<Vec<Cursor>, CatalogError> {
+        match change {
+            Change::Create { name, id, settings, max_logs } => {
+                self.check_create(name, settings, *max_logs)?;
+                let (name, id, settings) = (name.clone(), *id, *settings);
+                let log = LogEntry { name: name.clone(), id, settings, ..LogEntry::default() };
+                self.resize(log_bytes(&log), 0)?;
+                self.logs.insert(name, Arc::new(log));
+            }
+            Change::Configure { name, id, change } => {
+                reject_default(name, "the default log has the settings of its writer's flags")?;
+                let settings = self.find(name, Some(*id))?.settings.changed(*change);
+                settings.validate()?;
+                self.update(name, |log| log.settings = settings);
+            }
+            Change::Delete { name, id } => {
+                reject_default(name, "the default log can't be deleted, only truncated")?;
+                self.resize(0, log_bytes(self.find(name, Some(*id))?))?;
+                self.logs.remove(name);
+                self.deleted.insert(*id);
+            }
+            Change::Forget(id) => drop(self.deleted.remove(id)),
+            Change::SetCursors(updates) => return self.set_cursors(updates),
+            Change::DeleteCursor { name, id, cursor, expected } => {
+                let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
+                expected.check(cursor, Some(found))?;
+                self.resize(0, cursor_bytes(found))?;
+                self.update(name, |log| drop(log.cursors.remove(cursor)));
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Rejects a log that can't be created, before its directory is.
+    pub(in crate::log) fn check_create(
+        &self,
+        name: &LogName,
+        settings: &LogSettings,
+        max_logs: u64,
+    ) -> Result<(), CatalogError> {
+        settings.validate()?;
+        if self.logs.contains_key(name) {
+            return Err(CatalogError::LogExists { name: name.to_string() });
+        }
+        if self.n_named() >= max_logs {
+            return Err(CatalogError::TooManyLogs { max: max_logs });
+        }
+        Ok(())
+    }
+
+    fn set_cursors(
+        &mut self,
+        updates: &[(LogName, LogId, CursorUpdate)],
+    ) -> Result<Vec<Cursor>, CatalogError> {
+        let (mut cursors, mut seen, mut removed_bytes) = (Vec::new(), BTreeSet::new(), 0);
+        for (name, id, update) in updates {
+            let old = self.find(name, Some(*id))?.cursor(&update.name);
+            cursors.push(update.apply(old)?);
+            if !seen.insert((id, &update.name)) {
+                return Err(CatalogError::bad_cursor(&update.name, "the request sets it twice"));
+            }
+            removed_bytes += old.map_or(0, cursor_bytes);
+        }
+        self.resize(cursors.iter().map(cursor_bytes).sum(), removed_bytes)?;
+        for ((name, ..), cursor) in updates.iter().zip(&cursors) {
+            self.update(name, |log| drop(log.cursors.insert(cursor.name.clone(), cursor.clone())));
+        }
+        Ok(cursors)
+    }
+
+    fn update(&mut self, name: &LogName, change: impl FnOnce(&mut LogEntry)) {
+        if let Some(log) = self.logs.get_mut(name) {
+            change(Arc::make_mut(log));
+        }
+    }
+
+    /// Accounts for a change. One that doesn't grow the catalog always passes.
+    fn resize(&mut self, added_bytes: u64, removed_bytes: u64) -> Result<(), CatalogError> {
+        let n_bytes = self.n_bytes + added_bytes - removed_bytes;
+        if n_bytes > MAX_BYTES.max(self.n_bytes) {
+            return Err(CatalogError::Full { max: MAX_BYTES });
+        }
+        self.n_bytes = n_bytes;
+        Ok(())
+    }
+}
+
+fn reject_default(name: &LogName, reason: &'static str) -> Result<(), CatalogError> {
+    if name.is_default() { Err(CatalogError::bad_log_name(name.as_str(), reason)) } else { Ok(()) }
+}
+
+fn log_bytes(log: &LogEntry) -> u64 {
+    BYTES_PER_LOG + log.name.as_str().len() as u64 + log.cursors().map(cursor_bytes).sum::<u64>()
+}
+
+fn cursor_bytes(cursor: &Cursor) -> u64 {
+    BYTES_PER_CURSOR + (cursor.name.len() + cursor.note.len()) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::catalog::codec::{decode, encode};
+    use crate::log::types::Offset;
+
+    fn set(updates: impl IntoIterator<Item = CursorUpdate>) -> Change {
+        let of_default = |update| (LogName::default(), LogId::default(), update);
+        Change::SetCursors(updates.into_iter().map(of_default).collect())
+    }
+
+    #[test]
+    fn cursors_are_set_all_or_none() {
+        let mut catalog = Catalog::default();
+        let (a, b) = (CursorUpdate::new("a", Offset(1)), CursorUpdate::new("b", Offset(2)));
+        for bad in [b.clone().expecting(Expected::At(Offset(0))), a.clone()] {
+            catalog.apply(&set([a.clone(), bad])).expect_err("the second one fails");
+            assert_eq!(catalog, Catalog::default());
+        }
+        assert_eq!(catalog.apply(&set([a, b.expecting(Expected::Absent)])).expect("both").len(), 2);
+    }
+
+    #[test]
+    fn a_full_catalog_fits_its_limit_and_still_moves_cursors() {
+        let mut catalog = Catalog::default();
+        let long = |n: u64| CursorUpdate {
+            note: Some("x".repeat(4096)),
+            hold: Some(true),
+            ..CursorUpdate::new(format!("{n:0255}"), Offset(u64::MAX))
+        };
+        let full = (0..).find_map(|n| catalog.apply(&set([long(n)])).err());
+        assert_eq!(full, Some(CatalogError::Full { max: MAX_BYTES }));
+        catalog.apply(&set([long(0)])).expect("the same size");
+        let bytes = encode(&catalog).expect("bytes");
+        assert!((MAX_BYTES - 8192..=MAX_BYTES).contains(&(bytes.len() as u64)), "{}", bytes.len());
+        assert!(decode(&bytes).is_ok_and(|decoded| decoded == catalog));
+    }
+}

@@ -1,0 +1,73 @@
+//! Logs and cursors as they are listed, from a directory and from a server alike.
+
+use super::cursor::Cursor;
+#[cfg(feature = "directory")]
+use super::entry::LogEntry;
+use super::settings::LogSettings;
+#[cfg(feature = "directory")]
+use crate::log::reading::view::SegmentInfo;
+use crate::log::types::{LogId, LogName, Offset};
+
+/// A log in a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LogSummary {
+    /// Its name.
+    pub name: LogName,
+    /// Its id.
+    pub id: LogId,
+    /// Its own settings.
+    pub settings: LogSettings,
+    /// The first offset still kept.
+    pub lowest: Offset,
+    /// The offset that the next append gets.
+    pub next: Offset,
+    /// The number of segments; 0 if the log can't be read, and its offsets are unknown.
+    pub n_segments: u64,
+    /// Bytes of all frames and index entries.
+    pub size_bytes: u64,
+    /// Why it can't be read, or rejects appends, for people.
+    pub problem: Option<String>,
+}
+
+/// A cursor in a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CursorStatus {
+    /// The cursor.
+    pub cursor: Cursor,
+    /// The number of records from the cursor to the end of its log.
+    pub lag: u64,
+}
+
+#[cfg(feature = "directory")]
+impl LogSummary {
+    pub(crate) fn of(
+        entry: &LogEntry,
+        segments: &[SegmentInfo],
+        problem: Option<String>,
+    ) -> LogSummary {
+        LogSummary {
+            lowest: segments.first().map_or(Offset(0), |first| first.base_offset),
+            next: segments.last().map_or(Offset(0), |last| last.next_offset),
+            n_segments: segments.len() as u64,
+            size_bytes: segments
+                .iter()
+                .map(|segment| segment.store_bytes + segment.index_bytes)
+                .sum(),
+            problem,
+            ..LogSummary::of_new(entry.name.clone(), entry.id, entry.settings)
+        }
+    }
+
+    pub(crate) fn of_new(name: LogName, id: LogId, settings: LogSettings) -> LogSummary {
+        LogSummary { name, id, settings, n_segments: 1, ..LogSummary::default() }
+    }
+}
+
+#[cfg(feature = "directory")]
+impl CursorStatus {
+    pub(crate) const fn of(cursor: Cursor, next: Offset) -> CursorStatus {
+        CursorStatus { lag: next.0.saturating_sub(cursor.offset.0), cursor }
+    }
+}

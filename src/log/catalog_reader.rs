@@ -1,0 +1,153 @@
+//! `CatalogReader`: what a consumer needs of a directory, also beside a writer: its logs, and their cursors.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::log::catalog::{
+    Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
+};
+use crate::log::raft::RaftDir;
+use crate::log::reader::LogReader;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::types::{CatalogError, LogError, LogId};
+
+/// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
+///
+/// ```
+/// use proglog::log::{Append, CatalogReader, CursorUpdate, Expected, Log, LogConfig, LogName, NewRecord, Offset};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// # Log::open(dir.path(), LogConfig::default())?.append(&Append::new(&[NewRecord::new(b"hello")]))?;
+/// let reader = CatalogReader::open(dir.path())?;
+/// let catalog = reader.load()?;
+/// let log = catalog.get(&LogName::default())?;
+/// let cursor = log.cursor("mailer").map(|cursor| cursor.offset);
+/// let record = reader.read(log)?.read(cursor.unwrap_or(Offset(0)))?;
+/// // Process the record, then move the cursor, unless another consumer has.
+/// let update = CursorUpdate::new("mailer", record.offset.next()).expecting(Expected::unchanged(cursor));
+/// reader.set_cursor(log, update)?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug)]
+pub struct CatalogReader {
+    pub(crate) file: CatalogFile,
+}
+
+impl CatalogReader {
+    /// Opens a directory that exists.
+    ///
+    /// # Errors
+    /// `NoSuchLog`, `NotADirectory`, or an I/O error.
+    pub fn open(dir: &Path) -> Result<CatalogReader, LogError> {
+        CatalogReader::open_on(Arc::new(OsFileSystem), dir)
+    }
+
+    /// Like [`CatalogReader::open`], on a file system that the caller provides.
+    ///
+    /// # Errors
+    /// Those of [`CatalogReader::open`].
+    pub fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<CatalogReader, LogError> {
+        Ok(CatalogReader::of(LogsFolder::of(&LogDir::open(fs, dir)?)))
+    }
+
+    pub(in crate::log) fn of(folder: LogsFolder) -> CatalogReader {
+        CatalogReader { file: CatalogFile::new(folder) }
+    }
+
+    /// Reads the catalog as it is now.
+    ///
+    /// # Errors
+    /// [`CatalogError::Damaged`], `NewerFormat`, or an I/O error.
+    pub fn load(&self) -> Result<Arc<Catalog>, LogError> {
+        self.file.load()
+    }
+
+    /// The directory with the segments of a log.
+    #[must_use]
+    pub fn path_of(&self, log: &LogEntry) -> PathBuf {
+        self.file.folder.log_dir(&log.name, log.id).path
+    }
+
+    /// Like [`CatalogReader::path_of`], but checks that a named log's segments are there.
+    ///
+    /// # Errors
+    /// [`CatalogError::LogMissing`], or an I/O error.
+    pub fn locate(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
+        Ok(existing_dir(&self.file.folder, log)?.path)
+    }
+
+    /// Opens a log for reading.
+    ///
+    /// # Errors
+    /// Those of [`CatalogReader::locate`] and [`LogReader::open`].
+    pub fn read(&self, log: &LogEntry) -> Result<LogReader, LogError> {
+        let dir = existing_dir(&self.file.folder, log)?;
+        LogReader::open_on(dir.fs, &dir.path)
+    }
+
+    /// The directories that look like those of logs, but aren't in the catalog. A crash while a log is created leaves
+    /// one, and so does restoring an older catalog. They are never removed.
+    ///
+    /// # Errors
+    /// Those of [`CatalogReader::load`].
+    pub fn unlisted(&self) -> Result<Vec<PathBuf>, LogError> {
+        let (found, catalog) = (self.file.folder.list()?, self.load()?);
+        let known: BTreeSet<LogId> =
+            catalog.logs().map(|log| log.id).chain(catalog.deleted()).collect();
+        Ok(found.into_iter().filter(|(id, _)| !known.contains(id)).map(|(_, path)| path).collect())
+    }
+
+    /// Creates or moves a cursor, durably. The records before it are synced first, so that no power cut leaves it
+    /// beyond the end of its log.
+    ///
+    /// # Errors
+    /// `OutOfRange` beyond the next offset, `ClusterMember`, a [`CatalogError`] such as `CursorMismatch`, or an I/O
+    /// error, after which it may have been set.
+    pub fn set_cursor(&self, log: &LogEntry, update: CursorUpdate) -> Result<Cursor, LogError> {
+        self.check_standalone()?;
+        self.read(log)?.sync_before(update.offset)?;
+        let change = Change::SetCursors(vec![(log.name.clone(), log.id, update)]);
+        Ok(self.file.change(change)?.pop().unwrap_or_default())
+    }
+
+    /// Rejects the directory of a cluster's node, where a cursor would be known to one node only.
+    pub(crate) fn check_standalone(&self) -> Result<(), LogError> {
+        RaftDir::reject_member(&self.file.folder.root)
+    }
+
+    /// Deletes a cursor, durably.
+    ///
+    /// # Errors
+    /// A [`CatalogError`] such as `NoSuchCursor` or `CursorMismatch`, or an I/O error.
+    pub fn delete_cursor(
+        &self,
+        log: &LogEntry,
+        cursor: &str,
+        expected: Expected,
+    ) -> Result<(), LogError> {
+        let (name, id, cursor) = (log.name.clone(), log.id, cursor.to_owned());
+        self.file.change(Change::DeleteCursor { name, id, cursor, expected }).map(drop)
+    }
+}
+
+/// The directory of a log. That of a named one has to have a segment.
+pub(in crate::log) fn existing_dir(
+    folder: &LogsFolder,
+    log: &LogEntry,
+) -> Result<LogDir, LogError> {
+    let dir = folder.log_dir(&log.name, log.id);
+    if log.name.is_default() {
+        return Ok(dir);
+    }
+    match dir.list() {
+        Ok(listing) if !listing.segments.is_empty() => Ok(dir),
+        Ok(_) | Err(LogError::NoSuchLog { .. } | LogError::DanglingLink { .. }) => {
+            Err(CatalogError::LogMissing { name: log.name.to_string(), dir: dir.path }.into())
+        }
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,232 @@
+//! `LogSet`: creates, opens and deletes the named logs of a directory.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::log::catalog::{
+    Catalog, CatalogFile, Change, DEFAULT_MAX_LOGS, LogEntry, LogSettings, LogsFolder,
+    SettingsChange,
+};
+use crate::log::catalog_reader::{CatalogReader, existing_dir};
+use crate::log::log::Log;
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{DirLock, FileSystem, OsFileSystem};
+use crate::log::system::writer_lock::{self, WriterLock};
+use crate::log::types::{CatalogError, LogConfig, LogError, LogId, LogName, Offset};
+
+/// The named logs of a directory. Each is a plain log directory below `logs/`, with a writer of its own.
+///
+/// ```
+/// use proglog::log::{Append, LogConfig, LogName, LogSet, LogSettings, NewRecord};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// let logs = LogSet::open(dir.path(), LogConfig::default())?;
+/// let name = LogName::new("orders")?;
+/// logs.create(&name, LogSettings::default())?;
+/// let orders = logs.get(&name)?;
+/// orders.append(&Append::new(&[NewRecord::new(b"hello")]))?;
+/// assert_eq!(logs.list()?.n_named(), 1);
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug)]
+pub struct LogSet {
+    reader: CatalogReader,
+    config: LogConfig,
+    max_logs: u64,
+    /// Keeps a server out, which has to be the only one that writes its logs.
+    _lock: DirLock,
+}
+
+impl LogSet {
+    /// Opens the named logs in `dir`, and creates that with an empty default log if it has none. Other programs may do
+    /// the same meanwhile, but nobody may write the default log: see [`LogSet::beside`].
+    ///
+    /// # Errors
+    /// `InUse` if a server or another writer has the default log open; the others of [`Log::open`].
+    pub fn open(dir: &Path, config: LogConfig) -> Result<LogSet, LogError> {
+        LogSet::open_on(Arc::new(OsFileSystem), dir, config)
+    }
+
+    /// Like [`LogSet::open`], on a file system that the caller provides.
+    ///
+    /// # Errors
+    /// Those of [`LogSet::open`].
+    pub fn open_on(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+        config: LogConfig,
+    ) -> Result<LogSet, LogError> {
+        config.validate()?;
+        let root = LogDir::open_or_create(Arc::clone(&fs), dir)?;
+        RaftDir::reject_member(&root)?;
+        if root.list()?.segments.is_empty() {
+            Log::open_on(fs, dir, new_log(&config))?.close()?;
+        }
+        let lock = writer_lock::exclude_writers(&root)?;
+        LogSet::locked(&root, config, lock)
+    }
+
+    /// Opens the named logs beside a default log that this program writes. They get its configuration.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub fn beside(default: &Arc<Log>) -> Result<LogSet, LogError> {
+        LogSet::locked(default.dir(), default.config().clone(), DirLock::new(Arc::clone(default)))
+    }
+
+    fn locked(root: &LogDir, config: LogConfig, lock: DirLock) -> Result<LogSet, LogError> {
+        let folder = LogsFolder::of(root);
+        if folder.exists()? {
+            // A killed process may have replaced the catalog without syncing its name.
+            folder.dir.sync()?;
+        }
+        let (reader, max_logs) = (CatalogReader::of(folder), DEFAULT_MAX_LOGS);
+        let logs = LogSet { reader, config, max_logs, _lock: lock };
+        match logs.remove_deleted() {
+            // Each call that needs the catalog reports these.
+            Ok(()) | Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => {}
+            Err(error) => tracing::warn!(%error, "the files of a deleted log are still there"),
+        }
+        Ok(logs)
+    }
+
+    /// Sets the limit on the number of named logs. Default 10,000.
+    #[must_use]
+    pub fn with_max_logs(self, max_logs: u64) -> LogSet {
+        LogSet { max_logs, ..self }
+    }
+
+    /// The catalog, with the cursors of all logs.
+    #[must_use]
+    pub const fn catalog(&self) -> &CatalogReader {
+        &self.reader
+    }
+
+    fn file(&self) -> &CatalogFile {
+        &self.reader.file
+    }
+
+    /// All logs, as they are now.
+    ///
+    /// # Errors
+    /// Those of [`CatalogReader::load`].
+    pub fn list(&self) -> Result<Arc<Catalog>, LogError> {
+        self.reader.load()
+    }
+
+    /// Creates an empty log durably, and returns its id.
+    ///
+    /// # Errors
+    /// A [`CatalogError`] such as `LogExists` or `TooManyLogs`, or an I/O error.
+    pub fn create(&self, name: &LogName, settings: LogSettings) -> Result<LogId, LogError> {
+        self.create_by(name, settings, |change| self.file().change(change).map(drop))
+    }
+
+    /// Like [`LogSet::create`]. `commit` applies the change to the catalog.
+    pub(crate) fn create_by(
+        &self,
+        name: &LogName,
+        settings: LogSettings,
+        commit: impl FnOnce(Change) -> Result<(), LogError>,
+    ) -> Result<LogId, LogError> {
+        let catalog = self.list()?;
+        catalog.check_create(name, &settings, self.max_logs)?;
+        if catalog.n_named() == 0 {
+            // With a catalog from the start, a directory without one means damage.
+            self.file().change_all(&[])?;
+        }
+        let (folder, id) = (&self.file().folder, LogId::random());
+        let dir = folder.log_dir(name, id);
+        let created = folder.create(&dir).and_then(|()| {
+            Log::open_on(Arc::clone(&dir.fs), &dir.path, new_log(&self.config))?.close()?;
+            commit(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
+        });
+        // After an I/O error the catalog may list it all the same.
+        if created.is_err() && self.list().is_ok_and(|now| now.find(name, Some(id)).is_err()) {
+            let _ = folder.remove(&dir.path);
+        }
+        created.map(|()| id)
+    }
+
+    /// Replaces the settings of a log. They apply when it is next opened.
+    ///
+    /// # Errors
+    /// A [`CatalogError`] such as `NoSuchLog` or `BadLogSettings`, or an I/O error.
+    pub fn configure(&self, name: &LogName, settings: LogSettings) -> Result<(), LogError> {
+        self.change_settings(name, SettingsChange::to(settings))
+    }
+
+    pub(crate) fn change_settings(
+        &self,
+        name: &LogName,
+        change: SettingsChange,
+    ) -> Result<(), LogError> {
+        let id = self.list()?.get(name)?.id;
+        self.file().change(Change::Configure { name: name.clone(), id, change }).map(drop)
+    }
+
+    /// Deletes a log with its records and cursors, durably.
+    ///
+    /// # Errors
+    /// `InUse` if it is open for writing, a [`CatalogError`] such as `NoSuchLog`, or an I/O error.
+    pub fn delete(&self, name: &LogName) -> Result<(), LogError> {
+        let id = self.list()?.get(name)?.id;
+        let lock = match self.file().folder.log_dir(name, id) {
+            _ if name.is_default() => None,
+            dir => match WriterLock::take(&dir) {
+                Err(LogError::NoSuchLog { .. } | LogError::DanglingLink { .. }) => None,
+                lock => Some(lock?),
+            },
+        };
+        self.file().change(Change::Delete { name: name.clone(), id })?;
+        // On NFS a locked file can't be removed for good.
+        drop(lock);
+        self.remove_deleted()
+    }
+
+    /// Removes the directories of the logs that the catalog marks as deleted, and then the marks.
+    pub(crate) fn remove_deleted(&self) -> Result<(), LogError> {
+        let (folder, deleted) = (&self.file().folder, Vec::from_iter(self.list()?.deleted()));
+        if deleted.is_empty() {
+            return Ok(());
+        }
+        // First the marks have to be durable, whoever has written them. Then an earlier removal, too.
+        folder.dir.sync()?;
+        for (_, path) in folder.list()?.iter().filter(|(id, _)| deleted.contains(id)) {
+            folder.remove(path)?;
+        }
+        folder.dir.sync()?;
+        self.file().change_all(&Vec::from_iter(deleted.into_iter().map(Change::Forget))).map(drop)
+    }
+
+    /// Opens a named log for writing, with its settings.
+    ///
+    /// # Errors
+    /// A [`CatalogError`] such as `NoSuchLog` or `LogMissing`; those of [`Log::open`].
+    pub fn get(&self, name: &LogName) -> Result<Log, LogError> {
+        if name.is_default() {
+            let reason = "the default log is the directory itself";
+            return Err(CatalogError::bad_log_name(name.as_str(), reason).into());
+        }
+        let catalog = self.list()?;
+        let entry = catalog.get(name)?;
+        let log = self.open_entry(entry, entry.settings.apply_to(&self.config))?;
+        // Another process may have deleted it before the lock was taken.
+        self.list()?.find(name, Some(entry.id))?;
+        Ok(log)
+    }
+
+    /// Opens a listed log. It is never created: that would hand out its offsets again.
+    pub(crate) fn open_entry(&self, entry: &LogEntry, config: LogConfig) -> Result<Log, LogError> {
+        let dir = existing_dir(&self.file().folder, entry)?;
+        Log::open_on(dir.fs, &dir.path, config)
+    }
+}
+
+/// The configuration for creating an empty log, which nobody observes.
+fn new_log(config: &LogConfig) -> LogConfig {
+    LogConfig { initial_offset: Offset(0), observer: None, ..config.clone() }
+}

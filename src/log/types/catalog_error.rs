@@ -1,0 +1,157 @@
+//! Why a request about named logs or cursors is rejected.
+
+use std::path::PathBuf;
+
+use thiserror::Error;
+
+use super::config_error::ConfigError;
+use super::offset::Offset;
+
+/// How much of an invalid name a message quotes.
+const MAX_QUOTED_CHARS: usize = 64;
+
+/// Why a request about named logs or cursors is rejected. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum CatalogError {
+    /// The name isn't valid, or not for this request.
+    #[error("{name:?} can't be used as the name of a log: {reason}")]
+    #[non_exhaustive]
+    BadLogName {
+        /// The start of the name.
+        name: String,
+        /// What is wrong, as a clause.
+        reason: &'static str,
+    },
+    /// A setting of a log is out of range.
+    #[error(transparent)]
+    BadLogSettings(ConfigError),
+    /// The name or the note of a cursor isn't valid.
+    #[error("cursor {name:?} isn't valid: {reason}")]
+    #[non_exhaustive]
+    BadCursor {
+        /// The start of the name.
+        name: String,
+        /// What is wrong, as a clause.
+        reason: &'static str,
+    },
+    /// The log was never created, or has been deleted.
+    #[error("there is no log `{name}`")]
+    #[non_exhaustive]
+    NoSuchLog {
+        /// The name that was requested.
+        name: String,
+    },
+    /// The name is taken.
+    #[error("log `{name}` exists already")]
+    #[non_exhaustive]
+    LogExists {
+        /// The name that was requested.
+        name: String,
+    },
+    /// The log with this name has another id than the request names.
+    #[error("log `{name}` has another id: it was deleted and created again")]
+    #[non_exhaustive]
+    LogReplaced {
+        /// The name that was requested.
+        name: String,
+    },
+    /// The limit on the number of logs is reached.
+    #[error("there are {max} named logs already, which is the limit")]
+    #[non_exhaustive]
+    TooManyLogs {
+        /// The limit in force.
+        max: u64,
+    },
+    /// The catalog has no space for the change.
+    #[error("the catalog of logs and cursors would exceed its limit of {max} bytes")]
+    #[non_exhaustive]
+    Full {
+        /// The limit in force.
+        max: u64,
+    },
+    /// The catalog can't be read, so named logs, cursors and holds are unknown.
+    #[error("the catalog {} is damaged: {reason}", path.display())]
+    #[non_exhaustive]
+    Damaged {
+        /// The path of the file.
+        path: PathBuf,
+        /// What is wrong, as a clause.
+        reason: &'static str,
+    },
+    /// The catalog lists a log whose segments are gone.
+    #[error("the segments of log `{name}` are missing from {}", dir.display())]
+    #[non_exhaustive]
+    LogMissing {
+        /// The log's name.
+        name: String,
+        /// The directory that should have them.
+        dir: PathBuf,
+    },
+    /// The log has no cursor of this name.
+    #[error("there is no cursor {name:?}")]
+    #[non_exhaustive]
+    NoSuchCursor {
+        /// The name that was requested.
+        name: String,
+    },
+    /// Compare-and-set failed: the cursor isn't where the request expects it.
+    #[error("cursor {name:?} {}, but was expected {}", is_at(*actual), to_be_at(*expected))]
+    #[non_exhaustive]
+    CursorMismatch {
+        /// The cursor's name.
+        name: String,
+        /// The expected offset; `None` if no cursor was expected.
+        expected: Option<Offset>,
+        /// The cursor's offset; `None` if it doesn't exist.
+        actual: Option<Offset>,
+    },
+}
+
+fn is_at(offset: Option<Offset>) -> String {
+    offset.map_or("doesn't exist".to_owned(), |offset| format!("is at {offset}"))
+}
+
+fn to_be_at(offset: Option<Offset>) -> String {
+    offset.map_or("not to exist".to_owned(), |offset| format!("at {offset}"))
+}
+
+impl CatalogError {
+    pub(crate) fn bad_log_name(name: &str, reason: &'static str) -> CatalogError {
+        CatalogError::BadLogName { name: name.chars().take(MAX_QUOTED_CHARS).collect(), reason }
+    }
+
+    pub(in crate::log) fn bad_cursor(name: &str, reason: &'static str) -> CatalogError {
+        CatalogError::BadCursor { name: name.chars().take(MAX_QUOTED_CHARS).collect(), reason }
+    }
+
+    /// The stable name of this kind of failure, for programs.
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        match self {
+            CatalogError::BadLogName { .. } => "bad_log_name",
+            CatalogError::BadLogSettings(_) => "bad_log_settings",
+            CatalogError::BadCursor { .. } => "bad_cursor",
+            CatalogError::NoSuchLog { .. } => "no_such_log",
+            CatalogError::LogExists { .. } => "log_exists",
+            CatalogError::LogReplaced { .. } => "log_replaced",
+            CatalogError::TooManyLogs { .. } => "too_many_logs",
+            CatalogError::Full { .. } => "catalog_full",
+            CatalogError::Damaged { .. } => "catalog_damaged",
+            CatalogError::LogMissing { .. } => "log_missing",
+            CatalogError::NoSuchCursor { .. } => "no_such_cursor",
+            CatalogError::CursorMismatch { .. } => "cursor_mismatch",
+        }
+    }
+
+    pub(super) fn numbers(&self) -> Vec<(&'static str, u64)> {
+        match self {
+            CatalogError::TooManyLogs { max } | CatalogError::Full { max } => vec![("max", *max)],
+            CatalogError::CursorMismatch { expected, actual, .. } => {
+                let offsets = [("expected", expected), ("actual", actual)].into_iter();
+                offsets.filter_map(|(name, offset)| Some((name, offset.as_ref()?.0))).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! How a log of a directory is identified: by a name for people, and by an id that is never reused.
+
+use std::fmt;
+use std::hash::{BuildHasher, RandomState};
+use std::str::FromStr;
+use std::sync::{Arc, LazyLock};
+use std::time::SystemTime;
+
+use super::catalog_error::CatalogError;
+
+const DEFAULT: &str = "@default";
+
+/// The longest name, as for Kafka's topics.
+const MAX_NAME_BYTES: usize = 249;
+
+/// The name of a log: 1 to 249 of `A-Z a-z 0-9 . _ -`, or `@default`, which is the default value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LogName(Arc<str>);
+
+impl LogName {
+    /// Checks a name.
+    ///
+    /// # Errors
+    /// `BadLogName`.
+    pub fn new(name: &str) -> Result<LogName, CatalogError> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+        let reason = match name {
+            DEFAULT => return Ok(LogName::default()),
+            "" => "it is empty",
+            "." | ".." => "it stands for a directory",
+            _ if !name.bytes().all(is_allowed) => "only A-Z a-z 0-9 . _ - are allowed",
+            _ if name.len() > MAX_NAME_BYTES => "it is longer than 249 characters",
+            _ => return Ok(LogName(name.into())),
+        };
+        Err(CatalogError::bad_log_name(name, reason))
+    }
+
+    /// The name as text.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Whether this names the default log, whose segments lie in the directory itself.
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        self.as_str() == DEFAULT
+    }
+}
+
+impl Default for LogName {
+    fn default() -> LogName {
+        static NAME: LazyLock<Arc<str>> = LazyLock::new(|| DEFAULT.into());
+        LogName(Arc::clone(&NAME))
+    }
+}
+
+impl FromStr for LogName {
+    type Err = CatalogError;
+
+    fn from_str(name: &str) -> Result<LogName, CatalogError> {
+        LogName::new(name)
+    }
+}
+
+impl fmt::Display for LogName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+/// The id of a log, written as 16 hex digits. A log that is deleted and created again gets another one. That of the
+/// default log is 0.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LogId(pub(crate) u64);
+
+impl LogId {
+    pub(in crate::log) fn random() -> LogId {
+        // The operating system seeds the hasher.
+        LogId(RandomState::new().hash_one(SystemTime::now()).max(1))
+    }
+
+    /// Parses 16 hex digits.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<LogId> {
+        let is_hex = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        u64::from_str_radix(text, 16).ok().filter(|_| is_hex).map(LogId)
+    }
+}
+
+impl fmt::Display for LogId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_name_leaves_its_directory() {
+        for name in ["a", "A", "...", "-", "orders.v2_eu-west", &"x".repeat(249), "@default"] {
+            assert_eq!(LogName::new(name).expect(name).as_str(), name);
+        }
+        for name in
+            ["", ".", "..", "a/b", "../a", "a\\b", "a b", "a\0", "ä", "a@1", "*", "@Default"]
+        {
+            assert_eq!(LogName::new(name).expect_err(name).code(), "bad_log_name");
+        }
+        let long = LogName::new(&"x".repeat(1 << 20)).expect_err("too long");
+        assert!(long.to_string().len() < 200, "{long}");
+    }
+
+    #[test]
+    fn an_id_has_one_length() {
+        assert_eq!(LogId::parse(&LogId(0xAB).to_string()), Some(LogId(0xAB)));
+        for bad in ["", "ab", "+00000000000000a", "000000000000000g", "00000000000000000"] {
+            assert_eq!(LogId::parse(bad), None, "{bad}");
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Why a batch of an idempotent producer is rejected.
+
+use thiserror::Error;
+
+use super::offset::Offset;
+
+/// Why a batch of an idempotent producer is rejected. This attempt appended nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum ProducerError {
+    /// The id, the epoch or the sequence isn't valid.
+    #[error("the producer or idempotency key isn't valid: {0}")]
+    Invalid(&'static str),
+    /// The same key, or the same producer and sequence, was used for other records.
+    #[error(
+        "this key or sequence was used for other records, which begin at offset {first_offset}"
+    )]
+    #[non_exhaustive]
+    SequenceReused {
+        /// Where those records begin.
+        first_offset: Offset,
+    },
+    /// The log doesn't know the producer, so it can't tell whether it has the batch.
+    #[error("the log doesn't know this producer, so it can't rule out a duplicate")]
+    #[non_exhaustive]
+    Unknown {
+        /// The offset that the next append gets.
+        next: Offset,
+    },
+    /// Fencing: the producer has appended with a higher epoch.
+    #[error("the producer is fenced: it has appended with the higher epoch {epoch}")]
+    #[non_exhaustive]
+    Fenced {
+        /// Its current epoch.
+        epoch: u16,
+    },
+    /// The sequence is neither the next one nor that of a recent batch.
+    #[error("sequence {sequence} is out of order: the producer's next one is {expected}")]
+    #[non_exhaustive]
+    OutOfOrder {
+        /// The sequence of the batch.
+        sequence: u32,
+        /// The sequence that would be appended.
+        expected: u32,
+    },
+}
+
+impl ProducerError {
+    /// The stable name of this kind of failure, for programs.
+    #[must_use]
+    pub const fn code(&self) -> &'static str {
+        match self {
+            ProducerError::Invalid(_) => "bad_producer",
+            ProducerError::SequenceReused { .. } => "sequence_reused",
+            ProducerError::Unknown { .. } => "producer_unknown",
+            ProducerError::Fenced { .. } => "producer_fenced",
+            ProducerError::OutOfOrder { .. } => "sequence_out_of_order",
+        }
+    }
+
+    pub(super) fn numbers(&self) -> Vec<(&'static str, u64)> {
+        match *self {
+            ProducerError::Invalid(_) => Vec::new(),
+            ProducerError::SequenceReused { first_offset } => {
+                vec![("first_offset", first_offset.0)]
+            }
+            ProducerError::Unknown { next } => vec![("next", next.0)],
+            ProducerError::Fenced { epoch } => vec![("epoch", epoch.into())],
+            ProducerError::OutOfOrder { sequence, expected } => {
+                vec![("sequence", sequence.into()), ("expected", expected.into())]
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! What to do about rejections that concern named logs, cursors and producers.
+
+use crate::log::{CatalogError, ProducerError};
+
+pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
+    match error {
+        CatalogError::BadLogName { .. } => {
+            "a name has 1 to 249 of A-Z a-z 0-9 . _ -, and @default is the default log"
+        }
+        CatalogError::BadLogSettings(_) => {
+            "correct the setting; no log takes larger records than the server's --max-record-bytes"
+        }
+        CatalogError::BadCursor { .. } => {
+            "a name has 1 to 255 bytes without control characters, and a note up to 4096 bytes"
+        }
+        CatalogError::NoSuchLog { .. } => "list the logs, or create it: an append never does",
+        CatalogError::LogExists { .. } => "use it, or choose another name",
+        CatalogError::LogReplaced { .. } => {
+            "offsets of the deleted log don't apply: start anew with this one"
+        }
+        CatalogError::TooManyLogs { .. } => {
+            "delete a log, or start the server with a greater --max-logs"
+        }
+        CatalogError::Full { .. } => "delete cursors or logs, or shorten the notes of cursors",
+        CatalogError::Damaged { .. } => {
+            "no record is lost; restore the file from a backup, or stop the server and run `proglog verify`, which says what to do"
+        }
+        CatalogError::LogMissing { .. } => {
+            "restore that directory from a backup, or delete the log"
+        }
+        CatalogError::NoSuchCursor { .. } => "list the cursors of the log, or set it",
+        CatalogError::CursorMismatch { .. } => {
+            "another consumer has changed it: read the cursor, and continue there"
+        }
+    }
+}
+
+pub(super) const fn producer_hint(error: &ProducerError) -> &'static str {
+    match error {
+        ProducerError::Invalid(_) => "correct it, or leave it out",
+        ProducerError::SequenceReused { .. } => {
+            "use a new key or the next sequence for new records"
+        }
+        ProducerError::Unknown { .. } => {
+            "for a first attempt, start at sequence 0 and send `next` as not-before; for a retry, look at the log first"
+        }
+        ProducerError::Fenced { .. } => {
+            "stop this instance of the producer: a newer one has taken over"
+        }
+        ProducerError::OutOfOrder { .. } => {
+            "send the batches in order, or start at sequence 0 with a higher epoch"
+        }
+    }
+}
