@@ -1,22 +1,31 @@
 //! Appends, and their idempotent retries.
 //!
-//! If the response is lost, the server may have appended the batch. A batch with an expected offset is still safe to
-//! retry: if the first attempt succeeded, the server rejects the second with `offset_mismatch`, and reading the
-//! expected offsets shows whether they hold this batch.
+//! If the response is lost, the server may have appended the batch. A batch names its producer, so the server
+//! recognizes the retry.
+//!
+//! Without producers, as in a cluster, only a batch with an expected offset is safe to retry: if the first attempt
+//! succeeded, the server rejects the second with `offset_mismatch`, and reading the expected offsets shows whether they
+//! hold this batch.
 
 use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
-use super::dialer::Connection;
+use super::binding::Producers;
+use super::connection::Connection;
 use super::{Client, ClientError, RecordsOptions};
-use crate::service::{Appended, Batch, NewRecord, Offset, Record};
+use crate::service::{Appended, Batch, NewRecord, Offset, Record, UPGRADE_NEEDED};
 use crate::wire::v1;
+
+/// How often a batch starts over with another producer. Once is enough, unless the server is broken.
+const MAX_RESTARTS: u32 = 3;
 
 impl Client {
     /// Appends a batch atomically. Returns once the batch has the durability that the result reports.
     ///
-    /// A batch without [`Batch::expected_offset`] is retried only if the server certainly didn't append it. With an
-    /// expected offset the append is idempotent, so it is retried after any transient failure. (If another writer
-    /// appends equal records at the same offsets, they count as this batch.)
+    /// The append is idempotent: it is retried after any transient failure, and stored once.
+    ///
+    /// A cluster, and a server of version 0.1, have no idempotent producers. There a batch without
+    /// [`Batch::expected_offset`] is retried only if the server certainly didn't append it. (If another writer appends
+    /// equal records at the expected offsets, they count as this batch.)
     ///
     /// Dropping the future early doesn't cancel the append: it may still happen.
     ///
@@ -26,12 +35,21 @@ impl Client {
     /// `disk_full`), the first records may be in the log after the server restarts.
     pub async fn append(&self, batch: Batch) -> Result<Appended, ClientError> {
         let mut send = BatchSend::new(self, &batch);
-        let request = request(batch);
-        let call = |mut connection: Connection| {
-            let request = request.clone();
-            async move { connection.calls.produce_batch(request).await }
+        // Cloning it for a retry is cheap, since it shares the bytes of values and keys.
+        let request = v1::ProduceBatchRequest {
+            records: batch.records.into_iter().map(v1::Record::from).collect(),
+            expected_offset: batch.expected_offset.map(|offset| offset.0),
+            producer: None,
         };
         loop {
+            send.choose_producer().await?;
+            let producer = &send.producer;
+            let call = |connection: Connection| {
+                connection.produce_batch(v1::ProduceBatchRequest {
+                    producer: producer.clone(),
+                    ..request.clone()
+                })
+            };
             match self.attempt(call).await {
                 Ok(response) => return send.acknowledged(&response),
                 Err(failed) => {
@@ -42,13 +60,29 @@ impl Client {
             }
         }
     }
-}
 
-/// Converts a batch to a request. Cloning it for a retry is cheap, since it shares the bytes of values and keys.
-fn request(batch: Batch) -> v1::ProduceBatchRequest {
-    v1::ProduceBatchRequest {
-        records: batch.records.into_iter().map(v1::Record::from).collect(),
-        expected_offset: batch.expected_offset.map(|offset| offset.0),
+    /// Whether the server has idempotent producers. Asks it, unless that is known.
+    async fn has_producers(&self) -> Result<bool, AttemptFailure> {
+        let log = &self.shared.log;
+        if log.producers() == Producers::Supported {
+            return Ok(true);
+        }
+        let mut connection = self.connection().await?;
+        if log.producers() == Producers::Unsupported(connection.id) {
+            return Ok(false);
+        }
+        let mut found = self.look_up(&connection).await;
+        if found.as_ref().is_err_and(AttemptFailure::needs_another_connection) {
+            connection = self.connection().await?;
+            found = self.look_up(&connection).await;
+        }
+        match found {
+            Err(failed) if failed.code() == Some(UPGRADE_NEEDED) && log.name.is_default() => {
+                log.set_producers(Producers::Unsupported(connection.id));
+                Ok(false)
+            }
+            found => found.map(|()| true),
+        }
     }
 }
 
@@ -57,6 +91,8 @@ struct BatchSend<'a> {
     client: &'a Client,
     records: Vec<NewRecord>,
     expected: Option<Offset>,
+    producer: Option<v1::Producer>,
+    n_restarts: u32,
     backoff: Backoff,
     /// The error of an attempt that may have appended the batch.
     indeterminate: Option<String>,
@@ -66,16 +102,72 @@ impl<'a> BatchSend<'a> {
     fn new(client: &'a Client, batch: &Batch) -> BatchSend<'a> {
         let (records, expected) = (batch.records.clone(), batch.expected_offset);
         let backoff = Backoff::new(&client.shared.config.retry);
-        BatchSend { client, records, expected, backoff, indeterminate: None }
+        BatchSend {
+            client,
+            records,
+            expected,
+            producer: None,
+            n_restarts: 0,
+            backoff,
+            indeterminate: None,
+        }
     }
 
-    fn acknowledged(&self, response: &v1::ProduceBatchResponse) -> Result<Appended, ClientError> {
+    /// Takes a producer, unless the batch has one, or the server has none.
+    async fn choose_producer(&mut self) -> Result<(), ClientError> {
+        while self.producer.is_none() {
+            match self.client.has_producers().await {
+                Ok(false) => break,
+                Ok(true) => self.producer = Some(self.client.shared.log.take_producer()),
+                Err(failed) => self.back_off(failed).await?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts over if the server has rejected the producer and not the batch, and if that can't append it twice.
+    fn restarts(&mut self, failed: &AttemptFailure) -> bool {
+        let (AttemptFailure::Rejected(rejection), log) = (failed, &self.client.shared.log) else {
+            return false;
+        };
+        let is_safe = self.indeterminate.is_none() || self.expected.is_some();
+        if self.producer.is_none() || !is_safe || self.n_restarts == MAX_RESTARTS {
+            return false;
+        }
+        self.producer = match &*rejection.code {
+            // A log that is restored, or loses unsynced records, expects an earlier sequence.
+            "producer_unknown" | "sequence_out_of_order" => {
+                Some(log.new_producer(rejection.number("next").map(Offset)))
+            }
+            UPGRADE_NEEDED => {
+                log.set_producers(Producers::Unknown);
+                None
+            }
+            _ => return false,
+        };
+        self.n_restarts += 1;
+        true
+    }
+
+    async fn back_off(&mut self, failed: AttemptFailure) -> Result<(), ClientError> {
+        let paused = self.client.back_off(&mut self.backoff, failed.clone()).await;
+        paused.map_err(|_| self.final_error(failed))
+    }
+
+    fn acknowledged(
+        &mut self,
+        response: &v1::ProduceBatchResponse,
+    ) -> Result<Appended, ClientError> {
         let (first, last) = (Offset(response.first_offset), Offset(response.last_offset));
         if last.next().since(first) != self.records.len() as u64 {
             return Err(self.unknown(format!("the server acknowledged offsets {first} to {last}")));
         }
         let durability = response.durability().into();
-        Ok(Appended { first_offset: first, last_offset: last, durability })
+        let appended = Appended { first_offset: first, last_offset: last, durability };
+        if let Some(producer) = self.producer.take() {
+            self.client.shared.log.acknowledged(producer, &appended);
+        }
+        Ok(appended)
     }
 
     /// Returns the result if the batch is in the log despite the failure, or `None` to retry.
@@ -83,24 +175,20 @@ impl<'a> BatchSend<'a> {
         &mut self,
         failed: AttemptFailure,
     ) -> Result<Option<Appended>, ClientError> {
-        let is_mismatch = matches!(
-            &failed,
-            AttemptFailure::Rejected(rejection) if rejection.code == "offset_mismatch"
-        );
-        if is_mismatch && self.indeterminate.is_some() {
+        if self.restarts(&failed) {
+            return Ok(None);
+        }
+        if failed.code() == Some("offset_mismatch") && self.indeterminate.is_some() {
             return self.reconcile(failed).await;
         }
         if failed.is_indeterminate() {
             let reason = self.client.error(failed.clone()).to_string();
             self.indeterminate = Some(reason);
-            if self.expected.is_none() {
+            if self.expected.is_none() && self.producer.is_none() {
                 return Err(self.final_error(failed));
             }
         }
-        match self.client.back_off(&mut self.backoff, failed.clone()).await {
-            Ok(()) => Ok(None),
-            Err(_) => Err(self.final_error(failed)),
-        }
+        self.back_off(failed).await.map(|()| None)
     }
 
     /// Returns the error to report when retries end: the last failure, unless an earlier attempt may have appended the

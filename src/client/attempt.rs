@@ -50,6 +50,11 @@ impl AttemptFailure {
         }
     }
 
+    /// The server's code of the error, if it has responded.
+    pub(super) fn code(&self) -> Option<&str> {
+        if let AttemptFailure::Rejected(rejection) = self { Some(&rejection.code) } else { None }
+    }
+
     /// Whether the call may have taken effect.
     pub(super) fn is_indeterminate(&self) -> bool {
         match self {

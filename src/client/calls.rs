@@ -10,9 +10,11 @@ use tonic::{Response, Status};
 
 use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
-use super::dialer::Connection;
+use super::binding::Binding;
+use super::connection::Connection;
 use super::servers::Servers;
-use super::{ClientConfig, ClientError, LogStatus, RetryConfig};
+use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
+use crate::log::LogName;
 use crate::service::{Offset, Record};
 use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
@@ -33,6 +35,7 @@ pub struct Client {
 pub(super) struct Shared {
     pub(super) address: String,
     pub(super) config: ClientConfig,
+    pub(super) log: Arc<Binding>,
     servers: Arc<Servers>,
 }
 
@@ -57,7 +60,22 @@ impl Client {
     pub fn lazy(address: &str, config: ClientConfig) -> Result<Client, ClientError> {
         let servers = Arc::new(Servers::new(address, &config)?);
         let address = address.to_owned();
-        Ok(Client { shared: Arc::new(Shared { address, config, servers }) })
+        Ok(Client { shared: Arc::new(Shared { address, config, log: Arc::default(), servers }) })
+    }
+
+    /// Returns a client of another log that shares this connection.
+    ///
+    /// It is bound to the log that has the name at its first call. If that is deleted and created again, calls fail
+    /// with `log_replaced`; call this again for the new one.
+    #[must_use]
+    pub fn log(&self, name: &LogName) -> Client {
+        let log = Arc::new(Binding::new(name.clone()));
+        Client { shared: Arc::new(Shared { log, ..Shared::clone(&self.shared) }) }
+    }
+
+    /// Returns a client for calls that don't depend on this one's log.
+    pub(super) fn unbound(&self) -> Client {
+        self.log(&LogName::default())
     }
 
     /// Returns a client that shares this connection, with another retry policy.
@@ -85,8 +103,7 @@ impl Client {
     /// [`ClientError::Refused`] with the code `offset_out_of_range`, `corrupt` or `lost`; or a timeout.
     pub async fn read(&self, offset: Offset) -> Result<Record, ClientError> {
         let request = v1::ConsumeRequest { offset: offset.0 };
-        let call =
-            |mut connection: Connection| async move { connection.calls.consume(request).await };
+        let call = |connection: Connection| connection.consume(request);
         let response = self.call_with_retries(call).await?;
         let no_record = || self.error(AttemptFailure::Protocol("it has no record".to_owned()));
         Ok(Record::from(response.record.ok_or_else(no_record)?))
@@ -99,10 +116,7 @@ impl Client {
     /// No response in time, a cluster without a leader, or the server failed to read its log.
     pub async fn info(&self, timestamps_us: &[u64]) -> Result<LogStatus, ClientError> {
         let request = v1::GetLogRequest { timestamps_us: timestamps_us.to_vec() };
-        let call = |mut connection: Connection| {
-            let request = request.clone();
-            async move { connection.calls.get_log(request).await }
-        };
+        let call = |connection: Connection| connection.get_log(request.clone());
         let response = self.call_with_retries(call).await?;
         if response.offsets_at.len() != timestamps_us.len() {
             let reason = "it doesn't have an offset for each time".to_owned();
@@ -117,10 +131,10 @@ impl Client {
     /// # Errors
     /// No response in time, or the server failed to read its log.
     pub async fn unconfirmed_info(&self) -> Result<LogStatus, ClientError> {
-        let call = |mut connection: Connection| async move {
+        let call = |connection: Connection| {
             let mut request = tonic::Request::new(v1::GetLogRequest::default());
             request.metadata_mut().insert(ALLOW_UNCONFIRMED, MetadataValue::from_static("true"));
-            connection.calls.get_log(request).await
+            connection.get_log(request)
         };
         self.call_with_retries(call).await.map(LogStatus::from)
     }
@@ -136,6 +150,28 @@ impl Client {
                 Ok(response) => return Ok(response),
                 Err(failed) => failed,
             };
+            self.back_off(&mut backoff, failed).await?;
+        }
+    }
+
+    /// Like [`Client::call_with_retries`], for a change. `None` if a response was lost, and a retry gets a rejection
+    /// which shows that the change `is_done`.
+    pub(super) async fn change<T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        call: impl Fn(Connection) -> F,
+        is_done: impl Fn(&Refusal) -> bool,
+    ) -> Result<Option<T>, ClientError> {
+        let (mut backoff, mut may_be_done) = (Backoff::new(&self.shared.config.retry), false);
+        loop {
+            let failed = match self.attempt(&call).await {
+                Ok(response) => return Ok(Some(response)),
+                Err(AttemptFailure::Rejected(refusal)) if may_be_done && is_done(&refusal) => {
+                    return Ok(None);
+                }
+                Err(failed) => failed,
+            };
+            may_be_done |= failed.is_indeterminate()
+                && (self.shared.log.id.get().is_some() || self.shared.log.name.is_default());
             self.back_off(&mut backoff, failed).await?;
         }
     }
@@ -176,9 +212,29 @@ impl Client {
         connection: &Connection,
         call: impl Fn(Connection) -> F,
     ) -> Result<T, AttemptFailure> {
-        let response =
-            self.await_response(connection, self.call_timeout(), call(connection.clone()));
-        response.await.map(Response::into_inner)
+        let Binding { name, id, .. } = &*self.shared.log;
+        if !name.is_default() && id.get().is_none() {
+            Box::pin(self.look_up(connection)).await?;
+        }
+        let named = id.get().filter(|_| !name.is_default()).map(|id| (name.clone(), *id));
+        let response = call(Connection { named, ..connection.clone() });
+        self.await_response(connection, self.call_timeout(), response)
+            .await
+            .map(Response::into_inner)
+    }
+
+    /// Asks for the id and the next offset of the log. Any permission on it will do.
+    pub(super) async fn look_up(&self, connection: &Connection) -> Result<(), AttemptFailure> {
+        let request =
+            v1::ListLogsRequest { only: self.shared.log.name.to_string(), ..Default::default() };
+        let listed =
+            async { connection.logs.clone().list_logs(request).await.map_err(Connection::explain) };
+        let listed = self.await_response(connection, self.call_timeout(), listed).await?;
+        let log = listed.into_inner().logs.pop().and_then(v1::LogSummary::parse);
+        self.shared
+            .log
+            .bind(&log.ok_or_else(|| AttemptFailure::Protocol("it has no log".to_owned()))?);
+        Ok(())
     }
 
     /// Waits for a response on this connection. After a failure, the next call may fail over.

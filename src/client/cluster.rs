@@ -1,7 +1,7 @@
 //! Cluster status and administration calls.
 
 use super::backoff::Backoff;
-use super::dialer::Connection;
+use super::connection::Connection;
 use super::{Client, ClientError};
 use crate::service::{ClusterChange, ClusterInfo};
 use crate::wire::v1;

@@ -87,7 +87,7 @@ pub struct AppenderConfig {
     /// 16 MiB.
     pub max_in_flight_bytes: u32,
     /// The expected offset of the first record. Each batch must then directly follow the previous one, which makes
-    /// retries idempotent. The appender has to be the only writer of the log. Default none.
+    /// retries idempotent also on a server without producers. The appender has to be the only writer of the log. Default none.
     pub expected_offset: Option<Offset>,
 }
 

@@ -8,11 +8,11 @@ use hyper::Uri;
 use hyper_util::rt::TokioIo;
 use tokio::time::{Instant, timeout};
 use tonic::codec::CompressionEncoding;
-use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Endpoint;
 use tower::service_fn;
 
 use super::attempt::AttemptFailure;
+use super::connection::Connection;
 use super::token::CallHeaders;
 use super::{ClientConfig, innermost};
 use crate::net;
@@ -22,6 +22,8 @@ use crate::wire::coalesce::Coalescer;
 use crate::wire::shared_write::SharedWrite;
 use crate::wire::v1::cluster_client::ClusterClient;
 use crate::wire::v1::log_client::LogClient;
+use crate::wire::v1::logs_client::LogsClient;
+
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
 /// The connect timeout for a discovered node. It may be unroutable from here, and a listed one may be back meanwhile.
@@ -30,20 +32,6 @@ const DISCOVERED_TIMEOUT: Duration = Duration::from_secs(2);
 /// The HTTP/2 flow-control windows: per stream, and per connection.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
-
-type CallChannel = InterceptedService<Channel, CallHeaders>;
-
-/// The methods of the log, over one connection.
-pub(crate) type LogCalls = LogClient<CallChannel>;
-
-/// A connection to one server, with its methods. Each call carries the token and the caller's trace.
-#[derive(Clone, Debug)]
-pub(super) struct Connection {
-    pub(super) calls: LogCalls,
-    pub(super) cluster_calls: ClusterClient<CallChannel>,
-    pub(super) server: Uri,
-    pub(super) id: u64,
-}
 
 /// A new connection, and its `GetServers` response, if there was one.
 pub(super) type Connected = (Connection, Option<GetServersResponse>);
@@ -153,15 +141,21 @@ impl Dialer {
     fn connection(&self, channel: Channel, server: Uri, id: u64) -> Connection {
         let headers = CallHeaders(self.0.token.clone());
         let cluster_calls = ClusterClient::with_interceptor(channel.clone(), headers.clone());
+        let mut logs = LogsClient::with_interceptor(channel.clone(), headers.clone())
+            .max_decoding_message_size(self.0.max_message_bytes)
+            .max_encoding_message_size(self.0.max_message_bytes);
         let mut calls = LogClient::with_interceptor(channel, headers)
             .max_decoding_message_size(self.0.max_message_bytes)
             .max_encoding_message_size(self.0.max_message_bytes);
         if self.0.gzip {
+            logs = logs
+                .send_compressed(CompressionEncoding::Gzip)
+                .accept_compressed(CompressionEncoding::Gzip);
             calls = calls
                 .send_compressed(CompressionEncoding::Gzip)
                 .accept_compressed(CompressionEncoding::Gzip);
         }
-        Connection { calls, cluster_calls, server, id }
+        Connection { calls, logs, named: None, cluster_calls, server, id }
     }
 }
 

@@ -18,9 +18,12 @@
 //! # }
 //! ```
 //!
+//! [`Client::log`] chooses a named log, and [`Client::set_cursor`] stores how far a consumer has come.
+//!
 //! Invariants
-//! - Reads are retried until the retry deadline. An append is retried only if the server certainly didn't append it, or
-//!   if it has an expected offset, which makes it idempotent.
+//! - Reads are retried until the retry deadline. So are appends, which are idempotent. On a server without producers,
+//!   an append is retried only if the server certainly didn't append it, or if it has an expected offset.
+//! - A client of a named log is bound to the log's id, so no retry reaches a log that was deleted and created again.
 //! - If it can't be known whether a batch was appended, the error is [`ClientError::OutcomeUnknown`]. All other errors
 //!   mean that it wasn't, with one exception: the server's disk failed.
 //! - Records of two logs are never mixed. After reconnecting, a stream rereads the last record that it returned, and
@@ -32,11 +35,15 @@ mod append;
 mod appender;
 mod attempt;
 mod backoff;
+mod binding;
 mod calls;
 mod cluster;
 mod config;
+mod connection;
+mod cursors;
 mod dialer;
 mod error;
+mod logs;
 mod mixed_clusters;
 mod record_fingerprint;
 mod records;
@@ -48,7 +55,7 @@ pub(crate) use address::authority;
 pub use appender::{Appender, PendingOffset};
 pub use calls::Client;
 pub use config::{AppenderConfig, ClientConfig, RetryConfig};
-pub(crate) use dialer::LogCalls;
+pub(crate) use connection::LogCalls;
 pub(crate) use error::innermost;
 pub use error::{ClientError, Refusal};
 pub use records::{Records, RecordsOptions};

@@ -8,7 +8,7 @@ use tonic::Streaming;
 
 use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
-use super::dialer::Connection;
+use super::connection::Connection;
 use super::record_fingerprint::{RecordFingerprint, log_replaced};
 use super::{Client, ClientError};
 use crate::service::{Chunk, Missing, Offset, Record};
@@ -152,8 +152,8 @@ impl Records {
     /// Opens a new stream at the current position, and checks that the server still has the same log.
     async fn open(&mut self) -> Result<OpenStream, AttemptFailure> {
         let request = request(self.position, &self.options);
-        let open = |mut connection: Connection| async move {
-            let opened = connection.calls.consume_batch(request).await?;
+        let open = |connection: Connection| async move {
+            let opened = connection.clone().consume_batch(request).await?;
             Ok(opened.map(|messages| (connection, messages)))
         };
         let opened = self.client.attempt(open).await;
@@ -192,8 +192,7 @@ impl Records {
         offset: Offset,
     ) -> Result<Option<RecordFingerprint>, AttemptFailure> {
         let request = v1::ConsumeRequest { offset: offset.0 };
-        let call =
-            |mut connection: Connection| async move { connection.calls.consume(request).await };
+        let call = |connection: Connection| connection.consume(request);
         match self.client.attempt_on(connection, call).await {
             Ok(response) => Ok(response.record.map(|record| RecordFingerprint::of(&record.into()))),
             Err(AttemptFailure::Rejected(rejection)) if rejection.retry_after.is_none() => Ok(None),

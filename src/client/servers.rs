@@ -13,7 +13,8 @@ use hyper::Uri;
 use tokio::time::{Instant, timeout};
 
 use super::attempt::AttemptFailure;
-use super::dialer::{Candidate, Connection, Dialer, LogCalls, cluster_of};
+use super::connection::{Connection, LogCalls};
+use super::dialer::{Candidate, Dialer, cluster_of};
 use super::{ClientConfig, ClientError, authority, mixed_clusters};
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 

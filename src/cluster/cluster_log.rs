@@ -1,8 +1,8 @@
 //! The replicated log, as a `CommitLog` for the clients of this node.
 
-use std::sync::{Arc, PoisonError};
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
-use std::{io, mem};
 
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, watch};
@@ -22,10 +22,10 @@ use super::requests::retention::LeaderLog;
 use super::requests::{change_router, peer_copy};
 use super::runtime::machine::spawn_blocking;
 use crate::log::member::MemberLog;
-use crate::log::{CommittedLog, DEFAULT_MAX_WAITING_BYTES, Durability, LogError, Offset};
+use crate::log::{CommittedLog, Durability, LogError, Offset};
 use crate::service::{
-    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
-    PendingAppend, PeriodicThread, Queue, QueueLimits, RETENTION_TICK, Record, Retention,
+    Background, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LocalLogConfig,
+    LogDetails, LogInfo, Meter, PendingAppend, Queue, RETENTION_TICK, Record, Retention,
     RetentionEnforcer, ScanLimits, ServiceError, read_chunk,
 };
 use crate::telemetry::Metrics;
@@ -48,7 +48,7 @@ pub struct ClusterLog {
     router: Mutex<Option<JoinHandle<()>>>,
     tasks: [JoinHandle<()>; 3],
     /// The threads for retention and for the disk monitor.
-    threads: std::sync::Mutex<Vec<PeriodicThread>>,
+    threads: Background,
 }
 
 impl ClusterLog {
@@ -58,13 +58,8 @@ impl ClusterLog {
         max_record_bytes: u64,
         metrics: Option<&Arc<Metrics>>,
     ) -> ClusterLog {
-        let (queue, waiting) = Queue::new(QueueLimits {
-            max_waiting_bytes: u32::try_from(DEFAULT_MAX_WAITING_BYTES).unwrap_or(u32::MAX),
-            max_waiting_batches: 4096,
-            enqueue_timeout: Duration::from_secs(5),
-            append_timeout: Some(LEADER_WAIT),
-        });
-        let meter = Meter::new(metrics.cloned());
+        let (queue, waiting) = Queue::new(&LocalLogConfig::default(), LEADER_WAIT);
+        let meter = Meter::new(metrics);
         let router = AppendRouter::new(member.clone(), meter.clone()).run(waiting);
         let router = member.consensus.spawn(router);
         let health = watch::Sender::new(Health::unavailable(no_leader()));
@@ -89,7 +84,7 @@ impl ClusterLog {
             health,
             router,
             tasks,
-            threads: std::sync::Mutex::default(),
+            threads: Background::default(),
         }
     }
 
@@ -106,12 +101,7 @@ impl ClusterLog {
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
         let (member, runtime, pause) = (self.member.clone(), Handle::current(), watch.pause);
         let work = move || disk_monitor::check(&member, &watch, &runtime);
-        self.add_thread(PeriodicThread::start("proglog-disk", pause, work)?);
-        Ok(())
-    }
-
-    fn add_thread(&self, thread: PeriodicThread) {
-        self.threads.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
+        self.threads.start("proglog-disk", pause, work)
     }
 
     /// Starts to remove old segments according to `retention` whenever this node is the leader; the removal is
@@ -130,10 +120,8 @@ impl ClusterLog {
             return Ok(());
         }
         let log = LeaderLog { member: self.member.clone(), runtime: Handle::current() };
-        let mut enforcer = RetentionEnforcer::new(retention, log);
-        let work = move || enforcer.tick();
-        self.add_thread(PeriodicThread::start("proglog-retain", RETENTION_TICK, work)?);
-        Ok(())
+        let mut enforcer = RetentionEnforcer::default();
+        self.threads.start("proglog-retain", RETENTION_TICK, move || enforcer.tick(&log, retention))
     }
 
     /// This node's committed records.
@@ -218,7 +206,7 @@ impl ClusterLog {
     pub async fn close(&self) -> Result<(), ServiceError> {
         let Some(router) = self.router.lock().await.take() else { return Ok(()) };
         self.queue.close();
-        let threads = mem::take(&mut *self.threads.lock().unwrap_or_else(PoisonError::into_inner));
+        let threads = self.threads.take();
         // Dropping a thread waits for its work.
         let _ = spawn_blocking(move || drop(threads)).await;
         // It fails only if it panicked, which has been reported.
@@ -373,11 +361,9 @@ impl CommitLog for ClusterLog {
     }
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {
-        let recovery = self.member.consensus.member().recovery();
-        let n_damaged = recovery.damage.len() as u64 + recovery.damage_untold;
+        let member = Arc::clone(self.member.consensus.member());
         self.blocking(move |log| {
-            let (n_segments, size_bytes) = (log.segments().len() as u64, log.size_bytes());
-            Ok(LogDetails { ends: log.ends()?, n_segments, size_bytes, n_damaged })
+            Ok(LogDetails::of(log.ends()?, &log.segments(), member.recovery()))
         })
         .await
     }

@@ -82,11 +82,6 @@ impl Node {
         Ok(Node { log: Arc::new(log), _tasks: tasks })
     }
 
-    /// Lends the log of the cluster.
-    pub(crate) fn log_ref(&self) -> &ClusterLog {
-        &self.log
-    }
-
     /// The log of the cluster.
     #[must_use]
     pub fn log(&self) -> Arc<ClusterLog> {

@@ -29,7 +29,7 @@ pub struct GuardConfig {
     pub verifier: Option<Verifier>,
     /// The ACL. Without one, every authenticated caller may do everything.
     pub access_list: Option<AccessList>,
-    /// The name of the log in the ACL.
+    /// The name of the default log in the ACL.
     pub log_name: String,
     /// Whether mutual TLS is on.
     pub has_client_ca: bool,
@@ -107,11 +107,23 @@ impl Guard {
         credentials: &Credentials<'_>,
         action: Action,
     ) -> Result<Subject, Refusal> {
-        let subject = self
-            .authenticate(credentials)
-            .map_err(|error| self.unauthenticated(error, Some(action)))?;
-        self.require_allowed(&subject, action)?;
+        let subject = self.require_known_for(credentials, Some(action))?;
+        self.require_allowed(&subject, &self.log_name, action)?;
         Ok(subject)
+    }
+
+    /// Authenticates the caller. The action is for the log of rejections.
+    pub(crate) fn require_known_for(
+        &self,
+        credentials: &Credentials<'_>,
+        action: Option<Action>,
+    ) -> Result<Subject, Refusal> {
+        self.authenticate(credentials).map_err(|error| self.unauthenticated(error, action))
+    }
+
+    /// The name of the default log in the ACL.
+    pub(crate) fn log_name(&self) -> &str {
+        &self.log_name
     }
 
     /// Authenticates the caller, without authorizing an action. Rejections are counted and logged.
@@ -121,7 +133,7 @@ impl Guard {
     /// The caller isn't authenticated.
     #[doc(hidden)]
     pub fn require_known(&self, credentials: &Credentials<'_>) -> Result<Subject, Refusal> {
-        self.authenticate(credentials).map_err(|error| self.unauthenticated(error, None))
+        self.require_known_for(credentials, None)
     }
 
     /// Checks again, during a stream, that the subject's credentials are valid and the action is authorized.
@@ -131,13 +143,23 @@ impl Guard {
     /// The subject's certificate or token has expired, or the ACL has changed.
     #[doc(hidden)]
     pub fn require_still(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
+        self.require_still_for(subject, &self.log_name, action)
+    }
+
+    /// Like [`Guard::require_still`], for the log of this name in the ACL.
+    pub(crate) fn require_still_for(
+        &self,
+        subject: &Subject,
+        log: &str,
+        action: Action,
+    ) -> Result<(), Refusal> {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
             && now_s() >= *expires_at_s
         {
             let expired = Unauthenticated { reason: TokenError::Expired.into() };
             return Err(self.unauthenticated(expired, Some(action)));
         }
-        self.require_allowed(subject, action)
+        self.require_allowed(subject, log, action)
     }
 
     /// Authenticates the caller. If it has a certificate and a token, both have to be for the same subject.
@@ -181,22 +203,31 @@ impl Guard {
     /// The subject may not do this.
     #[doc(hidden)]
     pub fn authorize(&self, subject: &Subject, action: Action) -> Result<(), Denied> {
-        let allowed = match (&self.access_list, subject) {
-            (None, _) => true,
-            (Some(_), Subject::Anonymous) => false,
-            (Some(list), Subject::Named { name, .. }) => {
-                list.decide(name, &self.log_name, action).allowed
-            }
-        };
-        if allowed { Ok(()) } else { Err(Denied) }
+        if self.allows(subject, &self.log_name, action) { Ok(()) } else { Err(Denied) }
     }
 
-    fn require_allowed(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
-        self.authorize(subject, action).map_err(|denied| {
-            self.n_denied.fetch_add(1, Ordering::Relaxed);
-            tracing::warn!(%subject, %action, "permission denied");
-            denied.into()
-        })
+    /// Whether the subject may do this with the log of this name in the ACL.
+    pub(crate) fn allows(&self, subject: &Subject, log: &str, action: Action) -> bool {
+        match (&self.access_list, subject) {
+            (None, _) => true,
+            (Some(_), Subject::Anonymous) => false,
+            (Some(list), Subject::Named { name, .. }) => list.decide(name, log, action).allowed,
+        }
+    }
+
+    /// Like [`Guard::allows`]. A denial is counted and logged.
+    pub(crate) fn require_allowed(
+        &self,
+        subject: &Subject,
+        log: &str,
+        action: Action,
+    ) -> Result<(), Refusal> {
+        if self.allows(subject, log, action) {
+            return Ok(());
+        }
+        self.n_denied.fetch_add(1, Ordering::Relaxed);
+        tracing::warn!(%subject, %action, log = (log != self.log_name).then_some(log), "permission denied");
+        Err(Denied.into())
     }
 
     fn unauthenticated(&self, error: Unauthenticated, action: Option<Action>) -> Refusal {

@@ -14,7 +14,9 @@ use hyper::Request;
 use hyper::body::{Frame, SizeHint};
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
+use crate::log::{CatalogError, LogError, LogName};
 use crate::security::{Credentials, Guard, Refusal, Subject, bearer_token};
+use crate::service::ServiceError;
 
 pub(super) use crate::security::Action;
 
@@ -28,6 +30,8 @@ pub(super) enum Access {
     Open,
     /// Any authenticated caller.
     Known,
+    /// Any authenticated caller, whose permissions the handler checks for each log that the request names.
+    PerLog,
     /// Those with the permission for this action.
     Needs(Action),
 }
@@ -47,44 +51,81 @@ pub(super) struct Certificate {
     pub(super) expires_at_s: u64,
 }
 
+/// Why a request isn't admitted.
+#[derive(Debug)]
+pub(super) enum Denial {
+    Refused(Refusal),
+    /// The log that it names can't exist.
+    BadName(ServiceError),
+}
+
+impl From<Refusal> for Denial {
+    fn from(refusal: Refusal) -> Denial {
+        Denial::Refused(refusal)
+    }
+}
+
 /// Allows or rejects requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Admission {
-    /// `None` if everybody is allowed everything.
     guard: Option<Arc<Guard>>,
 }
 
 impl Admission {
-    pub(super) fn by(guard: Option<Arc<Guard>>) -> Admission {
-        Admission { guard: guard.filter(|guard| guard.demands_identity()) }
+    pub(super) const fn by(guard: Option<Arc<Guard>>) -> Admission {
+        Admission { guard }
+    }
+
+    /// `None` if everybody is allowed everything.
+    fn active_guard(&self) -> Option<&Arc<Guard>> {
+        self.guard.as_ref().filter(|guard| guard.demands_identity())
     }
 
     /// Whether callers have to authenticate.
-    pub(super) const fn is_guarded(&self) -> bool {
-        self.guard.is_some()
+    pub(super) fn is_guarded(&self) -> bool {
+        self.active_guard().is_some()
     }
 
-    /// Checks the credentials of a request, and its caller's permission.
-    pub(super) fn admit<B>(&self, access: Access, request: &Request<B>) -> Result<Caller, Refusal> {
-        let Some(guard) = &self.guard else { return Ok(Caller::default()) };
-        let certificate = request.extensions().get::<Certificate>();
-        let credentials = Credentials {
-            certificate: certificate.map(|certificate| &*certificate.subject),
-            certificate_expires_at_s: certificate.map(|certificate| certificate.expires_at_s),
-            bearer: bearer(request.headers()),
+    /// Checks the credentials of a request, and its caller's permission on the log that it names; `None` names the
+    /// default log. Whether that log exists is for those with the permission to find out.
+    pub(super) fn admit<B>(
+        &self,
+        access: Access,
+        log: Option<&str>,
+        request: &Request<B>,
+    ) -> Result<Caller, Denial> {
+        let action = if let Access::Needs(action) = access { Some(action) } else { None };
+        let mut caller = Caller::default();
+        if let Some(guard) = self.active_guard().filter(|_| access != Access::Open) {
+            let certificate = request.extensions().get::<Certificate>();
+            let credentials = Credentials {
+                certificate: certificate.map(|certificate| &*certificate.subject),
+                certificate_expires_at_s: certificate.map(|certificate| certificate.expires_at_s),
+                bearer: bearer(request.headers()),
+            };
+            caller.identity =
+                Some((Arc::clone(guard), guard.require_known_for(&credentials, action)?));
+        }
+        if let Some(log) = log {
+            caller.log = self.log_name(log).map_err(Denial::BadName)?;
+        }
+        if let Some(action) = action {
+            caller.require(&caller.log, action)?;
+            caller.action = Some(action);
+        }
+        Ok(caller)
+    }
+
+    /// Checks the name of a log. The ACL couldn't tell a named log from the default one if both had the same name.
+    pub(super) fn log_name(&self, name: &str) -> Result<LogName, ServiceError> {
+        let checked = match &self.guard {
+            Some(guard) if guard.log_name() == name => Err(CatalogError::bad_log_name(
+                name,
+                "the server's --log-name reserves it for the default log in the ACL",
+            )),
+            _ => LogName::new(name),
         };
-        let action = match access {
-            Access::Open => return Ok(Caller::default()),
-            Access::Known => {
-                let subject = guard.require_known(&credentials)?;
-                return Ok(Caller { subject: Some(subject), lease: None });
-            }
-            Access::Needs(action) => action,
-        };
-        let subject = guard.require(&credentials, action)?;
-        let (named, guard) = (Some(subject.clone()), Arc::clone(guard));
-        let lease = Some(Lease { guard, subject, action, checked: Instant::now() });
-        Ok(Caller { subject: named, lease })
+        Ok(checked.map_err(LogError::from)?)
     }
 }
 
@@ -97,50 +138,83 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
     Some(token.unwrap_or_default())
 }
 
-/// The caller of an admitted request.
-#[derive(Debug, Default)]
+/// The caller of an admitted request, and the log that it names.
+#[derive(Clone, Debug, Default)]
 pub(super) struct Caller {
     /// `None` if the request needs no credentials.
-    subject: Option<Subject>,
+    identity: Option<(Arc<Guard>, Subject)>,
+    pub(super) log: LogName,
     /// `None` if the request needs no permission.
-    lease: Option<Lease>,
+    action: Option<Action>,
 }
 
 /// A permission that has to be renewed while a request is in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Lease {
-    guard: Arc<Guard>,
-    subject: Subject,
-    action: Action,
+    caller: Caller,
     checked: Instant,
 }
 
 impl Lease {
     /// Checks the permission again, unless the last check was within [`RECHECK_INTERVAL`].
     pub(super) fn renew(&mut self) -> Result<(), Refusal> {
+        let Caller { identity: Some((guard, subject)), log, action: Some(action) } = &self.caller
+        else {
+            return Ok(());
+        };
         if self.checked.elapsed() < RECHECK_INTERVAL {
             return Ok(());
         }
         self.checked = Instant::now();
-        self.guard.require_still(&self.subject, self.action)
+        guard.require_still_for(subject, object(guard, log), *action)
     }
 }
 
+/// The name of a log in the ACL.
+fn object<'a>(guard: &'a Guard, log: &'a LogName) -> &'a str {
+    if log.is_default() { guard.log_name() } else { log.as_str() }
+}
+
 impl Caller {
+    /// Whether it has no credentials and names no log.
+    pub(super) fn is_plain(&self) -> bool {
+        self.identity.is_none() && self.log.is_default()
+    }
+
+    /// The name that the ids of its producers belong to; empty without credentials.
+    pub(super) fn name(&self) -> &str {
+        self.identity.as_ref().and_then(|(_, subject)| subject.name()).unwrap_or_default()
+    }
+
+    /// Checks a permission on any log.
+    pub(super) fn require(&self, log: &LogName, action: Action) -> Result<(), Refusal> {
+        let Some((guard, subject)) = &self.identity else { return Ok(()) };
+        guard.require_allowed(subject, object(guard, log), action)
+    }
+
+    /// Whether the caller has any permission on a log, and so may know of it.
+    pub(super) fn may_see(&self, log: &LogName) -> bool {
+        let Some((guard, subject)) = &self.identity else { return true };
+        let actions = [Action::Produce, Action::Consume, Action::Admin];
+        actions.into_iter().any(|action| guard.allows(subject, object(guard, log), action))
+    }
+
     /// The permission to renew while the caller sends.
     pub(super) fn lease(&self) -> Option<Lease> {
-        self.lease.clone()
+        let needs_one = self.identity.is_some() && self.action.is_some();
+        needs_one.then(|| Lease { caller: self.clone(), checked: Instant::now() })
     }
 
     /// Attaches the caller's name to the response. While records are being streamed, checks the permission again each
     /// second, and ends the body with `end(refusal)` when it is revoked. Responses to appends and to admin requests
     /// are never aborted: their callers must learn the outcome.
     pub(super) fn guard_response(self, mut response: Response, end: RejectionTrailers) -> Response {
-        if let Some(subject) = self.subject {
+        let is_read = !matches!(self.action, Some(Action::Produce | Action::Admin));
+        let lease = is_read.then(|| self.lease()).flatten();
+        if let Some((_, subject)) = self.identity {
             response.extensions_mut().insert(subject);
         }
-        let is_read = |lease: &Lease| !matches!(lease.action, Action::Produce | Action::Admin);
-        let Some(lease) = self.lease.filter(is_read) else { return response };
+        let Some(lease) = lease else { return response };
         response.map(|body| Body::new(LeasedBody { body, lease, end, is_over: false }))
     }
 }

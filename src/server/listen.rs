@@ -1,5 +1,6 @@
 //! Runs a server: one accept loop for each interface that has a listener, and one for probes.
 
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use super::addresses::{Addresses, GrpcEndpoint, public_address};
 use super::connection::accept_loop::AcceptLoop;
 use super::limits::warnings::LimitWarnings;
 use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
-use crate::service::CommitLog;
+use crate::service::{CommitLog, LocalLog, LocalLogSet, LogRegistry};
 use crate::telemetry::{Metrics, Protocol};
 
 /// Concurrent connections for probes, in total and per address. A kubelet, a load balancer and Prometheus need one
@@ -54,7 +55,14 @@ pub async fn run_metered<L: CommitLog>(
 /// A log with everything that is needed to serve it.
 #[derive(Debug)]
 pub struct Server<L> {
-    log: Arc<L>,
+    service: Service,
+    kind: PhantomData<Arc<L>>,
+}
+
+/// A server without the type of its log, so that it is compiled once.
+#[derive(Debug)]
+struct Service {
+    logs: Arc<LogRegistry>,
     config: Arc<ServerConfig>,
     metrics: Arc<Metrics>,
     advertised: Addresses,
@@ -62,31 +70,50 @@ pub struct Server<L> {
     external_grpc: Option<(TcpListener, String)>,
 }
 
+impl Server<LocalLog> {
+    /// Like [`Server::new`], for all logs of a directory, with their cursors.
+    #[must_use]
+    pub fn for_logs(logs: Arc<LocalLogSet>, config: ServerConfig) -> Server<LocalLog> {
+        let registry = LogRegistry::default();
+        registry.open_set(logs);
+        Server::of_registry(Arc::new(registry), config)
+    }
+}
+
 impl<L: CommitLog> Server<L> {
     /// Creates a server with metrics of its own. It advertises the addresses that it listens on.
     #[must_use]
     pub fn new(log: Arc<L>, config: ServerConfig) -> Server<L> {
-        let (config, metrics) = (Arc::new(config), Arc::default());
-        Server { log, config, metrics, advertised: Addresses::default(), external_grpc: None }
+        let registry = LogRegistry::default();
+        registry.open_log(log);
+        Server::of_registry(Arc::new(registry), config)
+    }
+
+    pub(crate) fn of_registry(logs: Arc<LogRegistry>, config: ServerConfig) -> Server<L> {
+        let (config, (metrics, advertised, external_grpc)) = (Arc::new(config), Default::default());
+        Server {
+            service: Service { logs, config, metrics, advertised, external_grpc },
+            kind: PhantomData,
+        }
     }
 
     /// Counts in `metrics`, which others may add to. `GET /metrics` shows them all.
     #[must_use]
     pub fn with_metrics(self, metrics: Arc<Metrics>) -> Server<L> {
-        Server { metrics, ..self }
+        Server { service: Service { metrics, ..self.service }, ..self }
     }
 
     /// Advertises this HTTP address, as `HOST:PORT`, instead of the one that the server listens on.
     #[must_use]
     pub fn advertise_http(mut self, address: impl Into<String>) -> Server<L> {
-        self.advertised.http = Some(address.into());
+        self.service.advertised.http = Some(address.into());
         self
     }
 
     /// Advertises this gRPC address, as `HOST:PORT`, instead of the one that the server listens on.
     #[must_use]
     pub fn advertise_grpc(mut self, address: impl Into<String>) -> Server<L> {
-        self.advertised.grpc = Some(address.into());
+        self.service.advertised.grpc = Some(address.into());
         self
     }
 
@@ -98,14 +125,29 @@ impl<L: CommitLog> Server<L> {
         listener: TcpListener,
         address: impl Into<String>,
     ) -> Server<L> {
-        self.external_grpc = Some((listener, address.into()));
+        self.service.external_grpc = Some((listener, address.into()));
         self
     }
 
     /// Serves until a shutdown is requested and all requests have ended or the grace period is over. The log stays
     /// open: the caller closes it afterwards.
     pub async fn run(self, listeners: Listeners, shutdown: Shutdown) {
-        let Server { log, config, metrics, advertised, external_grpc } = self;
+        self.service.run(listeners, shutdown).await;
+    }
+
+    /// Serves only health checks and metrics, without TLS and authentication, whatever the configuration says. For a
+    /// kubelet, load balancers and Prometheus, which have no certificate.
+    ///
+    /// `/readyz` fails once `shutdown` is requested. The listener stays until `end` is, so that probes are served while
+    /// the server stops. Neither the connections nor the requests are counted, and they have a limit of their own.
+    pub async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
+        self.service.run_probes(listener, shutdown, end).await;
+    }
+}
+
+impl Service {
+    async fn run(self, listeners: Listeners, shutdown: Shutdown) {
+        let Service { logs, config, metrics, advertised, external_grpc } = self;
         let addresses = Addresses {
             http: public_address(advertised.http.as_ref(), listeners.http.as_ref()),
             grpc: public_address(advertised.grpc.as_ref(), listeners.grpc.as_ref()),
@@ -120,7 +162,7 @@ impl<L: CommitLog> Server<L> {
             let Some(listener) = listeners.http else { return };
             let address = listener.local_addr().ok();
             let parts = http::Parts {
-                log: Arc::clone(&log),
+                logs: Arc::clone(&logs),
                 config: &config,
                 address,
                 metrics: &metrics,
@@ -137,7 +179,7 @@ impl<L: CommitLog> Server<L> {
         let grpc = async |endpoint: Option<(TcpListener, GrpcEndpoint)>| {
             let Some((listener, endpoint)) = endpoint else { return };
             let calls =
-                grpc::calls(Arc::clone(&log), &config, endpoint, &metrics, shutdown.clone());
+                grpc::calls(Arc::clone(&logs), &config, endpoint, &metrics, shutdown.clone());
             let (calls, config, shutdown) =
                 (Arc::new(calls), Arc::clone(&config), shutdown.clone());
             let serve = move |stream, slots| {
@@ -153,12 +195,7 @@ impl<L: CommitLog> Server<L> {
         tokio::join!(http, grpc(internal), grpc(external));
     }
 
-    /// Serves only health checks and metrics, without TLS and authentication, whatever the configuration says. For a
-    /// kubelet, load balancers and Prometheus, which have no certificate.
-    ///
-    /// `/readyz` fails once `shutdown` is requested. The listener stays until `end` is, so that probes are served while
-    /// the server stops. Neither the connections nor the requests are counted, and they have a limit of their own.
-    pub async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
+    async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
         let config = Arc::new(ServerConfig {
             protection: Protection::default(),
             max_connections: MAX_PROBE_CONNECTIONS,
@@ -167,7 +204,7 @@ impl<L: CommitLog> Server<L> {
             ..(*self.config).clone()
         });
         let parts = http::Parts {
-            log: self.log,
+            logs: self.logs,
             config: &config,
             address: listener.local_addr().ok(),
             metrics: &self.metrics,

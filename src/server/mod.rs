@@ -1,4 +1,4 @@
-//! Serves a [`CommitLog`](crate::service::CommitLog) over HTTP and gRPC, and limits what clients may cost.
+//! Serves a [`CommitLog`](crate::service::CommitLog), or all logs of a directory, over HTTP and gRPC, and limits what clients may cost.
 //!
 //! `listen` runs the server, and `serve_connection` passes each connection to `http` or `grpc`. Those two import
 //! `connection`, which imports `limits`. The other files are shared by the folders, and import none of them.

@@ -17,9 +17,10 @@ const INTERVAL: Duration = Duration::from_secs(60);
 /// A reason may quote the request, which may be megabytes long.
 const MAX_REASON_CHARS: usize = 300;
 
-/// Errors that aren't worth a warning: the regular outcome of a conditional append, the end of a stream when the server
+/// Errors that aren't worth a warning: the regular outcome of a conditional append and of a new producer, the end of a stream when the server
 /// stops, and those after which the batch may have been appended.
-const IGNORED_CODES: [&str; 4] = ["offset_mismatch", "closed", "answer_lost", "deadline_exceeded"];
+const IGNORED_CODES: [&str; 5] =
+    ["offset_mismatch", "producer_unknown", "closed", "answer_lost", "deadline_exceeded"];
 
 /// The address that a request comes from.
 #[derive(Clone, Copy, Debug)]

@@ -35,7 +35,6 @@ use super::grpc::{Calls, LongCalls, N_SHORT_CALLS};
 use super::rejection_log::ClientAddress;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn};
-use crate::service::CommitLog;
 use crate::wire::coalesce::{Coalescer, TAG_LIST_BYTES};
 use crate::wire::preface_deadline::PrefaceDeadline;
 use crate::wire::read_deadline::ReadDeadline;
@@ -175,9 +174,9 @@ async fn handshake(
 
 /// Serves gRPC until the client closes the connection, a timeout expires, or the server stops. In the last case, the
 /// calls in flight are completed.
-pub(super) async fn serve_grpc<L: CommitLog>(
+pub(super) async fn serve_grpc(
     stream: TcpStream,
-    calls: Arc<Calls<L>>,
+    calls: Arc<Calls>,
     slots: Arc<SlotHolder>,
     config: Arc<ServerConfig>,
     shutdown: Shutdown,
@@ -190,11 +189,11 @@ pub(super) async fn serve_grpc<L: CommitLog>(
     grpc(stream, address, certificate, calls, slots, config, shutdown).await;
 }
 
-async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static, L: CommitLog>(
+async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream: S,
     address: Option<ClientAddress>,
     certificate: Option<Certificate>,
-    calls: Arc<Calls<L>>,
+    calls: Arc<Calls>,
     slots: Arc<SlotHolder>,
     config: Arc<ServerConfig>,
     shutdown: Shutdown,

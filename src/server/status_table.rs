@@ -3,7 +3,7 @@
 use hyper::StatusCode;
 use tonic::Code;
 
-use crate::log::LogError;
+use crate::log::{CatalogError, LogError, ProducerError};
 use crate::service::ServiceError;
 
 /// How an error is reported to a client.
@@ -59,6 +59,16 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
         ServiceError::Failed(LogError::TakesNoPart { .. } | LogError::Removed) => {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable)
         }
+        ServiceError::Failed(LogError::Catalog(error)) => catalog_row(error),
+        ServiceError::Failed(LogError::Producer(ProducerError::Invalid(_))) => {
+            row(StatusCode::BAD_REQUEST, Code::InvalidArgument)
+        }
+        ServiceError::Failed(LogError::Producer(ProducerError::SequenceReused { .. })) => {
+            row(StatusCode::UNPROCESSABLE_ENTITY, Code::FailedPrecondition)
+        }
+        ServiceError::Failed(LogError::Producer(_) | LogError::UpgradeNeeded) => {
+            row(StatusCode::CONFLICT, Code::FailedPrecondition)
+        }
         ServiceError::Failed(_) | ServiceError::Damaged(_) => {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::FailedPrecondition)
         }
@@ -70,5 +80,26 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
             row(StatusCode::INTERNAL_SERVER_ERROR, Code::Internal)
         }
         ServiceError::AnswerLost => row(StatusCode::INTERNAL_SERVER_ERROR, Code::Unknown),
+    }
+}
+
+const fn catalog_row(error: &CatalogError) -> StatusRow {
+    match error {
+        CatalogError::BadLogName { .. }
+        | CatalogError::BadLogSettings(_)
+        | CatalogError::BadCursor { .. } => row(StatusCode::BAD_REQUEST, Code::InvalidArgument),
+        CatalogError::NoSuchLog { .. } | CatalogError::NoSuchCursor { .. } => {
+            row(StatusCode::NOT_FOUND, Code::NotFound)
+        }
+        CatalogError::LogExists { .. } => row(StatusCode::CONFLICT, Code::AlreadyExists),
+        CatalogError::CursorMismatch { .. } => {
+            row(StatusCode::PRECONDITION_FAILED, Code::FailedPrecondition)
+        }
+        CatalogError::LogReplaced { .. }
+        | CatalogError::TooManyLogs { .. }
+        | CatalogError::Full { .. } => row(StatusCode::CONFLICT, Code::FailedPrecondition),
+        CatalogError::Damaged { .. } | CatalogError::LogMissing { .. } => {
+            row(StatusCode::SERVICE_UNAVAILABLE, Code::FailedPrecondition)
+        }
     }
 }

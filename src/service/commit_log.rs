@@ -3,16 +3,14 @@
 use std::future::Future;
 
 use super::{
-    Batch, Chunk, ClusterChange, ClusterInfo, LogDetails, LogInfo, PendingAppend, Record,
+    Batch, Chunk, ClusterChange, ClusterInfo, LogDetails, LogInfo, PendingAppend, Producer, Record,
     ScanLimits, ServiceError,
 };
-use crate::log::{Appended, Offset};
+use crate::log::{Appended, LogError, Offset};
 
 /// A commit log for async callers, wherever its records are stored.
 ///
-/// The servers are generic over it instead of holding a `dyn CommitLog`: a process serves one kind of log, so the
-/// choice is made once, where it starts, and no call has to box its future. Tests pass logs of their own in the
-/// same way. The futures are `Send`, since the servers run on many threads.
+/// The futures are `Send`, since the servers run on many threads.
 pub trait CommitLog: Send + Sync + 'static {
     /// Submits a batch, and returns once it is accepted. The [`PendingAppend`] resolves to the outcome.
     ///
@@ -26,6 +24,19 @@ pub trait CommitLog: Send + Sync + 'static {
         &self,
         batch: Batch,
     ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send;
+
+    /// Like [`submit`](CommitLog::submit), but idempotent: if the log has this producer's batch already, the outcome is
+    /// that of the first attempt, and its [`receipt`](PendingAppend::receipt) says so.
+    ///
+    /// # Errors
+    /// Those of `submit`, and `upgrade_needed` from a log that has no producers.
+    fn submit_as(
+        &self,
+        _batch: Batch,
+        _producer: Producer,
+    ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send {
+        async { Err(LogError::UpgradeNeeded.into()) }
+    }
 
     /// Appends a batch, and returns once it has the durability that the result names.
     ///
@@ -73,7 +84,8 @@ pub trait CommitLog: Send + Sync + 'static {
         timestamp_us: u64,
     ) -> impl Future<Output = Result<Offset, ServiceError>> + Send;
 
-    /// Removes the segments that lie wholly below `offset`, and returns the new lowest offset.
+    /// Removes the segments that lie wholly below `offset`, and returns the new lowest offset. On a standalone server,
+    /// the next offset empties the log, and holding cursors keep their records.
     ///
     /// # Errors
     /// [`ServiceError::OutOfRange`] if `offset` is past the end; otherwise the error of the log.

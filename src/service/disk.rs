@@ -3,8 +3,6 @@
 //! On a full disk nothing works that has to write there. Rejecting appends earlier leaves headroom for what frees
 //! space: retention, and operators.
 
-pub(super) mod monitor;
-
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -93,7 +91,7 @@ impl Watermarks {
     }
 
     /// Whether appends are to be rejected. Between the watermarks, that stays as it was.
-    pub(crate) fn is_over(self, was_over: bool, disk: DiskUse) -> bool {
+    fn is_over(self, was_over: bool, disk: DiskUse) -> bool {
         disk.used_percent() >= if was_over { self.low } else { self.high }
     }
 
@@ -105,8 +103,38 @@ impl Watermarks {
         disk.available_bytes.saturating_sub(u64::try_from(kept_bytes).unwrap_or(u64::MAX))
     }
 
-    pub(crate) fn refusal(self, disk: DiskUse) -> ServiceError {
+    fn refusal(self, disk: DiskUse) -> ServiceError {
         ServiceError::DiskNearlyFull { used_percent: disk.used_percent(), low_percent: self.low }
+    }
+}
+
+/// The last measurement of a disk, and what follows from it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DiskLevel {
+    pub(crate) usage: Option<DiskUse>,
+    /// Why appends are rejected before they reach a log, if they are: the disk is nearly full.
+    pub(crate) rejection: Option<ServiceError>,
+}
+
+impl DiskLevel {
+    /// Applies the watermarks to a measurement. Returns whether appends have stopped or resumed, and logs that.
+    pub(crate) fn note(&mut self, usage: DiskUse, watermarks: Option<Watermarks>) -> bool {
+        let was_over = self.rejection.is_some();
+        let over = watermarks.filter(|watermarks| watermarks.is_over(was_over, usage));
+        *self = DiskLevel { usage: Some(usage), rejection: over.map(|marks| marks.refusal(usage)) };
+        let used_percent = usage.used_percent();
+        match (was_over, over) {
+            (false, Some(Watermarks { low, .. })) => tracing::warn!(
+                used_percent,
+                "READ-ONLY: the disk is {used_percent} % full; appends are accepted again below {low} %"
+            ),
+            (true, None) => tracing::info!(
+                used_percent,
+                "the disk is {used_percent} % full: appends are accepted again"
+            ),
+            _ => return false,
+        }
+        true
     }
 }
 

@@ -1,7 +1,7 @@
 //! Facts about a log: its offsets, its limits, its size.
 
 use super::{DiskUse, ServiceError};
-use crate::log::{Durability, Ends, Offset};
+use crate::log::{Durability, Ends, Offset, Recovery, SegmentInfo};
 
 /// The offsets and limits of a log at one moment. They are in memory, so asking costs nothing.
 #[derive(Clone, Debug)]
@@ -34,4 +34,18 @@ pub struct LogDetails {
     pub size_bytes: u64,
     /// The number of places where the log was found damaged when it was opened.
     pub n_damaged: u64,
+}
+
+impl LogDetails {
+    pub(crate) fn of(ends: Ends, segments: &[SegmentInfo], recovery: &Recovery) -> LogDetails {
+        LogDetails {
+            ends,
+            n_segments: segments.len() as u64,
+            size_bytes: segments
+                .iter()
+                .map(|segment| segment.store_bytes + segment.index_bytes)
+                .sum(),
+            n_damaged: recovery.damage.len() as u64 + recovery.damage_untold,
+        }
+    }
 }

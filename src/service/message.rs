@@ -1,5 +1,7 @@
 //! Conversions between the service's types and the messages of gRPC, for servers and clients.
 
+mod catalog;
+
 use std::time::Duration;
 
 use bytes::Bytes;

@@ -1,52 +1,61 @@
 //! The metrics of a log: an observer counts what the log does by itself, a [`Meter`] the calls of async code.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::{Chunk, ProgressNote, Record, ServiceError};
-use crate::log::{Commit, Log, Observer, ObserverHandle, Recovery, RecoveryProgress};
-use crate::telemetry::{Appends, LogFigures, Metrics};
+use crate::log::{
+    Commit, Observer, ObserverHandle, Offset, Recovery, RecoveryProgress, SegmentInfo,
+};
+use crate::telemetry::{Appends, LogFigures, LogMetrics, Metrics};
 
 /// Creates an observer for [`LogConfig::observer`](crate::log::LogConfig::observer). It counts what a log does by
 /// itself, such as syncs, and keeps `progress` up to date while the log is recovered.
 /// [`LocalLog::start_metered`](super::LocalLog::start_metered) counts appends and reads.
 #[must_use]
 pub fn observer(metrics: &Arc<Metrics>, progress: ProgressNote) -> ObserverHandle {
-    ObserverHandle::new(Arc::new(MetricsObserver { metrics: Arc::clone(metrics), progress }))
+    ObserverHandle::new(Arc::new(MetricsObserver {
+        log: metrics.log.clone(),
+        progress: Some(progress),
+    }))
 }
 
 struct MetricsObserver {
-    metrics: Arc<Metrics>,
-    progress: ProgressNote,
+    log: LogMetrics,
+    /// `None` for a named log, whose recovery is no part of the server's start.
+    progress: Option<ProgressNote>,
 }
 
 impl Observer for MetricsObserver {
     fn recovering(&self, progress: &RecoveryProgress) {
-        self.progress.set(*progress);
+        self.progress.iter().for_each(|note| note.set(*progress));
     }
 
     fn opened(&self, recovery: &Recovery, took: Duration) {
-        let log = &self.metrics.log;
+        let log = &self.log;
         let cut_bytes = recovery.torn_tails.iter().map(|tail| tail.bytes).sum();
-        log.recovered(took, cut_bytes, recovery.rebuilt_indexes.len() as u64);
+        if self.progress.is_some() {
+            log.recovered(took, cut_bytes, recovery.rebuilt_indexes.len() as u64);
+        }
         log.corrupt(recovery.damage.len() as u64 + recovery.damage_untold);
     }
 
     fn committed(&self, commit: &Commit) {
-        self.metrics.log.committed(commit.n_records);
+        self.log.committed(commit.n_records);
         if let Some(took) = commit.sync {
-            self.metrics.log.synced(took);
+            self.log.synced(took);
         }
     }
 
     fn synced(&self, took: Duration) {
-        self.metrics.log.synced(took);
+        self.log.synced(took);
     }
 }
 
 /// Counts and times appends and reads. The default meter does neither, and never reads a clock.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Meter(Option<Arc<Metrics>>);
+pub(crate) struct Meter(Option<Arc<LogMetrics>>);
 
 /// An acknowledged batch, as it is counted.
 pub(crate) struct AppendStats {
@@ -57,11 +66,22 @@ pub(crate) struct AppendStats {
 }
 
 impl Meter {
-    pub(crate) fn new(metrics: Option<Arc<Metrics>>) -> Meter {
-        Meter(metrics)
+    pub(crate) fn new(metrics: Option<&Arc<Metrics>>) -> Meter {
+        Meter(metrics.map(|metrics| Arc::new(metrics.log.clone())))
     }
 
-    fn metrics(&self) -> Option<&Arc<Metrics>> {
+    /// A meter for another log of the same server.
+    pub(super) fn for_named_log(&self) -> Meter {
+        Meter(self.0.as_ref().map(|metrics| Arc::new(metrics.for_named_log())))
+    }
+
+    /// The observer of a named log.
+    pub(super) fn observer(&self) -> Option<ObserverHandle> {
+        let log = LogMetrics::clone(self.0.as_ref()?);
+        Some(ObserverHandle::new(Arc::new(MetricsObserver { log, progress: None })))
+    }
+
+    pub(super) fn metrics(&self) -> Option<&Arc<LogMetrics>> {
         self.0.as_ref()
     }
 
@@ -79,7 +99,7 @@ impl Meter {
             let took_ns = started.map_or(0, |started| (now - started).as_nanos() as u64);
             appends.note(n_records, content_bytes, took_ns);
         }
-        metrics.log.appended(&appends);
+        metrics.appended(&appends);
     }
 
     /// Counts a read of one record, or the damage that it met.
@@ -99,7 +119,7 @@ impl Meter {
                 self.count_read(started, chunk.records.len() as u64, bytes.sum());
                 let damaged = chunk.missing.iter().filter(|missing| !missing.is_lost);
                 let n_damaged = damaged.map(|gap| gap.offsets.end.since(gap.offsets.start)).sum();
-                metrics.log.corrupt(n_damaged);
+                metrics.corrupt(n_damaged);
             }
             Err(error) => self.count_damage(error),
         }
@@ -107,36 +127,29 @@ impl Meter {
 
     fn count_read(&self, started: Option<Instant>, n_records: u64, n_bytes: u64) {
         if let (Some(metrics), Some(started)) = (self.metrics(), started) {
-            metrics.log.read(n_records, n_bytes, started.elapsed());
+            metrics.read(n_records, n_bytes, started.elapsed());
         }
     }
 
     fn count_damage(&self, error: &ServiceError) {
         if let (Some(metrics), ServiceError::Corrupt(_)) = (self.metrics(), error) {
-            metrics.log.corrupt(1);
+            metrics.corrupt(1);
         }
     }
+}
 
-    /// Exports the log's offsets and size as metrics, until the log is dropped. `is_writable` must not wait for a write
-    /// in flight.
-    pub(crate) fn watch(
-        &self,
-        log: &Arc<Log>,
-        is_writable: impl Fn() -> bool + Send + Sync + 'static,
-    ) {
-        let Some(metrics) = self.metrics() else { return };
-        let log = Arc::downgrade(log);
-        metrics.watch_log(move || {
-            let log = log.upgrade()?;
-            let segments = log.segments();
-            Some(LogFigures {
-                lowest_offset: log.lowest_offset().0,
-                next_offset: log.next_offset().0,
-                n_segments: segments.len() as u64,
-                store_bytes: segments.iter().map(|segment| segment.store_bytes).sum(),
-                is_writable: is_writable(),
-            })
-        });
+/// The offsets and the size of a log, as metrics.
+pub(crate) fn figures(
+    offsets: Range<Offset>,
+    segments: &[SegmentInfo],
+    is_writable: bool,
+) -> LogFigures {
+    LogFigures {
+        lowest_offset: offsets.start.0,
+        next_offset: offsets.end.0,
+        n_segments: segments.len() as u64,
+        store_bytes: segments.iter().map(|segment| segment.store_bytes).sum(),
+        is_writable,
     }
 }
 

@@ -9,13 +9,23 @@ use tokio::sync::oneshot;
 use super::ServiceError;
 use crate::log::Appended;
 
+/// The outcome of a batch that is in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Receipt {
+    /// Where the batch is.
+    pub appended: Appended,
+    /// Whether an earlier attempt has appended it.
+    pub is_duplicate: bool,
+}
+
 /// A future that resolves to the outcome of a submitted batch. Dropping it doesn't cancel the append.
 #[derive(Debug)]
-pub struct PendingAppend(oneshot::Receiver<Result<Appended, ServiceError>>);
+pub struct PendingAppend(oneshot::Receiver<Result<Receipt, ServiceError>>);
 
 /// Sends the result of a [`PendingAppend`]. If it is dropped without one, the caller gets [`ServiceError::AnswerLost`].
 #[derive(Debug)]
-pub struct AppendAnswer(oneshot::Sender<Result<Appended, ServiceError>>);
+pub struct AppendAnswer(oneshot::Sender<Result<Receipt, ServiceError>>);
 
 impl PendingAppend {
     /// Creates both ends.
@@ -24,11 +34,23 @@ impl PendingAppend {
         let (sender, pending) = oneshot::channel();
         (AppendAnswer(sender), PendingAppend(pending))
     }
+
+    /// Waits for the outcome, and tells also whether the batch was a duplicate.
+    ///
+    /// # Errors
+    /// Why the batch wasn't appended, or [`ServiceError::AnswerLost`].
+    pub async fn receipt(self) -> Result<Receipt, ServiceError> {
+        self.0.await.unwrap_or(Err(ServiceError::AnswerLost))
+    }
 }
 
 impl AppendAnswer {
     /// Sends the outcome to the caller, who may have stopped waiting for it.
     pub fn give(self, result: Result<Appended, ServiceError>) {
+        self.give_receipt(result.map(|appended| Receipt { appended, is_duplicate: false }));
+    }
+
+    pub(super) fn give_receipt(self, result: Result<Receipt, ServiceError>) {
         let _ = self.0.send(result);
     }
 }
@@ -38,6 +60,6 @@ impl Future for PendingAppend {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let result = ready!(Pin::new(&mut self.0).poll(context));
-        Poll::Ready(result.unwrap_or(Err(ServiceError::AnswerLost)))
+        Poll::Ready(result.unwrap_or(Err(ServiceError::AnswerLost)).map(|receipt| receipt.appended))
     }
 }

@@ -1,24 +1,46 @@
 //! Work that is repeated on a thread of its own. It is a thread and no task, since the work waits for disks.
 
-use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
+use std::{io, mem};
+
+/// The periodic threads of a log. Dropping this ends them.
+#[derive(Debug, Default)]
+pub(crate) struct Background(Mutex<Vec<PeriodicThread>>);
+
+impl Background {
+    /// Does the work at once, and again after each `pause`.
+    pub(crate) fn start(
+        &self,
+        name: &str,
+        pause: Duration,
+        work: impl FnMut() + Send + 'static,
+    ) -> io::Result<()> {
+        let thread = PeriodicThread::start(name, pause, work)?;
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
+        Ok(())
+    }
+
+    /// Takes the threads, for dropping them where waiting for their work may block.
+    pub(crate) fn take(&self) -> Background {
+        Background(Mutex::new(mem::take(
+            &mut self.0.lock().unwrap_or_else(PoisonError::into_inner),
+        )))
+    }
+}
 
 /// A thread that repeats some work until this is dropped.
 #[derive(Debug)]
-pub(crate) struct PeriodicThread {
+struct PeriodicThread {
     /// Dropping the sender asks the thread to stop.
     stop: Option<mpsc::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl PeriodicThread {
-    /// Does the work at once, and again after each `pause`.
-    ///
-    /// # Errors
-    /// A thread can't be spawned.
-    pub(crate) fn start(
+    fn start(
         name: &str,
         pause: Duration,
         mut work: impl FnMut() + Send + 'static,

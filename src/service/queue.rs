@@ -1,6 +1,6 @@
-//! The queue of batches that wait to be appended: bounded in bytes by a semaphore, and in number by its channel.
+//! The budget for batches that wait to be appended, and a queue within it.
 //!
-//! A batch reserves its capacity before it enters the queue, and keeps it until it has a result. So a caller that gets
+//! A batch reserves its share before it is queued, and keeps it until it has a result. So a caller that gets
 //! [`ServiceError::Busy`] knows that nothing of its batch was appended.
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,53 +10,128 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, timeout};
 
 use super::append_span::AppendSpan;
+use super::producer::Content;
 use super::record::BatchSize;
-use super::{AppendAnswer, Batch, PendingAppend, ServiceError};
+use super::{AppendAnswer, Batch, PendingAppend, Producer, ServiceError};
+use crate::log::DEFAULT_MAX_WAITING_BYTES;
 
-/// A batch in the queue, and the channel for its result.
+/// The limits of the appends that wait for the storage thread of a [`LocalLog`](super::LocalLog).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LocalLogConfig {
+    /// Bytes of batches that may wait. Default 8 MiB, at most 4 GiB. A larger batch waits until it is alone.
+    pub max_waiting_bytes: u64,
+    /// The number of batches that may wait: each counts as at least that share of the bytes. Default 4,096, at least 1.
+    pub max_waiting_batches: usize,
+    /// The size at which a group takes no further batch. Default 1 MiB.
+    pub max_group_bytes: u64,
+    /// The enqueue timeout: how long an append waits for queue capacity before it fails with [`ServiceError::Busy`].
+    /// Default 5 s.
+    pub room_wait: Duration,
+}
+
+impl Default for LocalLogConfig {
+    fn default() -> Self {
+        LocalLogConfig {
+            max_waiting_bytes: DEFAULT_MAX_WAITING_BYTES,
+            max_waiting_batches: 4096,
+            max_group_bytes: 1 << 20,
+            room_wait: Duration::from_secs(5),
+        }
+    }
+}
+
+/// A batch that waits, and the channel for its result.
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(crate) batch: Batch,
     pub(crate) size: BatchSize,
+    pub(super) producer: Option<(Producer, Content)>,
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
-    /// When the append times out, if the queue has an append timeout.
+    /// When the append times out, if it is in a [`Queue`].
     pub(crate) deadline: Option<Instant>,
     pub(crate) span: AppendSpan,
-    /// The batch's share of the queue's capacity. Dropping the job releases it.
+    /// The batch's share of the budget. Dropping the job releases it.
     _permit: OwnedSemaphorePermit,
 }
 
-/// The limits of a queue.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct QueueLimits {
-    pub(crate) max_waiting_bytes: u32,
-    pub(crate) max_waiting_batches: usize,
-    /// How long a caller waits for capacity before it gets [`ServiceError::Busy`].
-    pub(crate) enqueue_timeout: Duration,
-    /// Sets [`Job::deadline`]. The consumer enforces that, not the queue.
-    pub(crate) append_timeout: Option<Duration>,
+/// Bounds the batches that wait, in bytes and in number.
+#[derive(Debug)]
+pub(super) struct QueueBudget {
+    capacity: Arc<Semaphore>,
+    max_bytes: u32,
+    min_batch_bytes: u32,
+    enqueue_timeout: Duration,
 }
 
-/// The capacity for one batch: a slot of the channel, and bytes of the semaphore.
-type Permits = (mpsc::OwnedPermit<Job>, OwnedSemaphorePermit);
+impl QueueBudget {
+    pub(super) fn new(config: &LocalLogConfig) -> QueueBudget {
+        let max_bytes = u32::try_from(config.max_waiting_bytes).unwrap_or(u32::MAX);
+        let max_batches = u32::try_from(config.max_waiting_batches).unwrap_or(u32::MAX).max(1);
+        QueueBudget {
+            capacity: Arc::new(Semaphore::new(max_bytes as usize)),
+            max_bytes,
+            min_batch_bytes: max_bytes / max_batches,
+            enqueue_timeout: config.room_wait,
+        }
+    }
 
-/// The callers' end of the queue.
+    /// Makes a job of a batch as soon as there is capacity.
+    pub(super) async fn admit(
+        &self,
+        batch: Batch,
+        started: Option<std::time::Instant>,
+    ) -> Result<(Job, PendingAppend), ServiceError> {
+        let (span, size) = (AppendSpan::begin(), batch.size());
+        // A batch larger than the whole budget takes all of it, since it would wait forever for more.
+        let bytes =
+            size.memory_bytes.clamp(self.min_batch_bytes.into(), self.max_bytes.into()) as u32;
+        // Usually there is capacity, and then no timer has to be set.
+        let permit = match Arc::clone(&self.capacity).try_acquire_many_owned(bytes) {
+            Ok(permit) => permit,
+            Err(_) => {
+                let permit = Arc::clone(&self.capacity).acquire_many_owned(bytes);
+                let permit = Box::pin(timeout(self.enqueue_timeout, permit)).await;
+                permit.map_err(|_| self.busy())?.map_err(|_| ServiceError::Closed)?
+            }
+        };
+        let (answer, pending) = PendingAppend::new();
+        let (producer, deadline) = (None, None);
+        Ok((
+            Job { batch, size, producer, answer, started, deadline, span, _permit: permit },
+            pending,
+        ))
+    }
+
+    /// Rejects further batches, including those that wait for capacity.
+    pub(super) fn close(&self) {
+        self.capacity.close();
+    }
+
+    fn busy(&self) -> ServiceError {
+        let free = self.capacity.available_permits() as u64;
+        ServiceError::Busy { waiting_bytes: u64::from(self.max_bytes).saturating_sub(free) }
+    }
+}
+
+/// The callers' end of a queue that one task takes jobs from.
 #[derive(Debug)]
 pub(crate) struct Queue {
     /// `None` once the queue is closed. The mutex is a plain one, since nothing awaits while it is locked.
-    jobs: Mutex<Option<mpsc::Sender<Job>>>,
-    capacity: Arc<Semaphore>,
-    limits: QueueLimits,
+    jobs: Mutex<Option<mpsc::UnboundedSender<Job>>>,
+    budget: QueueBudget,
+    /// Sets [`Job::deadline`]. The consumer enforces that, not the queue.
+    append_timeout: Duration,
 }
 
 impl Queue {
-    /// Creates a queue and the end that the storage thread takes jobs from.
-    pub(crate) fn new(limits: QueueLimits) -> (Queue, mpsc::Receiver<Job>) {
-        let (jobs, waiting) = mpsc::channel(limits.max_waiting_batches);
-        let capacity = Arc::new(Semaphore::new(limits.max_waiting_bytes as usize));
-        (Queue { jobs: Mutex::new(Some(jobs)), capacity, limits }, waiting)
+    pub(crate) fn new(
+        config: &LocalLogConfig,
+        append_timeout: Duration,
+    ) -> (Queue, mpsc::UnboundedReceiver<Job>) {
+        let ((jobs, waiting), budget) = (mpsc::unbounded_channel(), QueueBudget::new(config));
+        (Queue { jobs: Mutex::new(Some(jobs)), budget, append_timeout }, waiting)
     }
 
     /// Enqueues a batch as soon as there is capacity.
@@ -65,57 +140,17 @@ impl Queue {
         batch: Batch,
         started: Option<std::time::Instant>,
     ) -> Result<PendingAppend, ServiceError> {
-        let span = AppendSpan::begin();
-        let deadline = self.limits.append_timeout.map(|wait| Instant::now() + wait);
-        // The storage thread runs until the last sender is dropped, so a job sent through this one is written.
-        let jobs = self.jobs.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let jobs = jobs.ok_or(ServiceError::Closed)?;
-        let size = batch.size();
-        let bytes = self.permits_for(&size);
-        let (slot, permit) = match self.try_reserve(&jobs, bytes) {
-            Some(taken) => taken,
-            None => {
-                let wait = timeout(self.limits.enqueue_timeout, self.reserve(jobs, bytes));
-                wait.await.map_err(|_| self.busy())??
-            }
-        };
-        let (answer, pending) = PendingAppend::new();
-        slot.send(Job { batch, size, answer, started, deadline, span, _permit: permit });
-        Ok(pending)
+        let deadline = Some(Instant::now() + self.append_timeout);
+        let (job, pending) = self.budget.admit(batch, started).await?;
+        let jobs = self.jobs.lock().unwrap_or_else(PoisonError::into_inner);
+        let sent = jobs.as_ref().and_then(|jobs| jobs.send(Job { deadline, ..job }).ok());
+        sent.map(|()| pending).ok_or(ServiceError::Closed)
     }
 
     /// Rejects further batches, including those that wait for capacity. Batches in the queue stay.
     pub(crate) fn close(&self) {
-        self.capacity.close();
+        self.budget.close();
         self.jobs.lock().unwrap_or_else(PoisonError::into_inner).take();
-    }
-
-    /// The bytes of capacity that a batch takes. One larger than the whole queue takes all of it, since it would wait
-    /// forever for more.
-    fn permits_for(&self, size: &BatchSize) -> u32 {
-        let bytes = u32::try_from(size.memory_bytes).unwrap_or(u32::MAX);
-        bytes.min(self.limits.max_waiting_bytes)
-    }
-
-    /// Reserves capacity without waiting. Usually there is some, and then no timer has to be set.
-    fn try_reserve(&self, jobs: &mpsc::Sender<Job>, bytes: u32) -> Option<Permits> {
-        let permit = Arc::clone(&self.capacity).try_acquire_many_owned(bytes).ok()?;
-        let slot = jobs.clone().try_reserve_owned().ok()?;
-        Some((slot, permit))
-    }
-
-    async fn reserve(&self, jobs: mpsc::Sender<Job>, bytes: u32) -> Result<Permits, ServiceError> {
-        let permit = Arc::clone(&self.capacity).acquire_many_owned(bytes).await;
-        let permit = permit.map_err(|_| ServiceError::Closed)?;
-        let slot = jobs.reserve_owned().await.map_err(|_| ServiceError::Closed)?;
-        Ok((slot, permit))
-    }
-
-    fn busy(&self) -> ServiceError {
-        let free = self.capacity.available_permits() as u64;
-        ServiceError::Busy {
-            waiting_bytes: u64::from(self.limits.max_waiting_bytes).saturating_sub(free),
-        }
     }
 }
 
@@ -124,13 +159,15 @@ mod tests {
     use super::*;
     use crate::service::NewRecord;
 
-    fn limits() -> QueueLimits {
-        QueueLimits {
-            max_waiting_bytes: 1000,
-            max_waiting_batches: 2,
-            enqueue_timeout: Duration::from_millis(20),
-            append_timeout: None,
-        }
+    fn queue(room_wait: Duration) -> (Queue, mpsc::UnboundedReceiver<Job>) {
+        let (max_waiting_bytes, max_waiting_batches) = (1000, 2);
+        let config = LocalLogConfig {
+            max_waiting_bytes,
+            max_waiting_batches,
+            room_wait,
+            max_group_bytes: 0,
+        };
+        Queue::new(&config, Duration::ZERO)
     }
 
     fn batch(bytes: usize) -> Batch {
@@ -139,7 +176,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_queue_at_its_byte_limit_is_busy_until_a_job_is_done() {
-        let (queue, mut waiting) = Queue::new(limits());
+        let (queue, mut waiting) = queue(Duration::from_millis(20));
         queue.push(batch(900), None).await.expect("fits");
         let error = queue.push(batch(900), None).await.expect_err("no capacity");
         assert!(matches!(error, ServiceError::Busy { waiting_bytes: 964 }), "{error:?}");
@@ -149,7 +186,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_queue_at_its_batch_limit_is_busy() {
-        let (queue, _waiting) = Queue::new(limits());
+        let (queue, _waiting) = queue(Duration::from_millis(20));
         queue.push(batch(1), None).await.expect("first");
         queue.push(batch(1), None).await.expect("second");
         let error = queue.push(batch(1), None).await.expect_err("no slot");
@@ -158,7 +195,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_batch_greater_than_the_queue_passes_alone() {
-        let (queue, mut waiting) = Queue::new(limits());
+        let (queue, mut waiting) = queue(Duration::from_millis(20));
         queue.push(batch(5000), None).await.expect("takes all of it");
         assert!(queue.push(batch(1), None).await.is_err());
         assert_eq!(waiting.recv().await.expect("a job").batch, batch(5000));
@@ -166,8 +203,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_closed_queue_keeps_what_it_took_and_rejects_the_rest() {
-        let (queue, mut waiting) =
-            Queue::new(QueueLimits { enqueue_timeout: Duration::MAX, ..limits() });
+        let (queue, mut waiting) = queue(Duration::MAX);
         queue.push(batch(900), None).await.expect("fits");
         let (blocked, ()) = tokio::join!(queue.push(batch(900), None), async { queue.close() });
         assert!(matches!(blocked, Err(ServiceError::Closed)), "{blocked:?}");

@@ -9,6 +9,11 @@ pub use crate::text::NewRecord;
 pub(super) const BYTES_PER_RECORD: u64 = 64;
 
 impl NewRecord {
+    /// Rejects a record that a log with this limit would reject.
+    pub(crate) fn check(&self, max_record_bytes: u64) -> Result<(), log::LogError> {
+        self.borrowed().check(max_record_bytes).map(drop)
+    }
+
     /// The record's share in the size of a batch.
     #[must_use]
     pub fn size(&self) -> BatchSize {

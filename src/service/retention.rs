@@ -2,7 +2,8 @@
 //!
 //! - By age: a segment is removed when its newest record is older than the limit.
 //! - By size: the newest segments stay that together fit into the limit.
-//! - Only whole segments are removed, the oldest first, and never the active one, however old or large it is.
+//! - Only whole segments are removed, the oldest first. So that those of a quiet log expire, too, the active one is
+//!   sealed once its oldest record has a quarter of the age. Limits of size never remove it.
 //!
 //! Nowhere else does the wall clock decide whether records are kept. So [`clock`] checks whether it is plausible.
 
@@ -11,7 +12,7 @@ pub(super) mod enforcer;
 
 use std::time::Duration;
 
-use crate::log::Offset;
+use crate::log::{LogSettings, Offset};
 
 /// How much of a log is kept. Without a limit, records are kept forever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +39,20 @@ impl Retention {
     #[must_use]
     pub const fn keeps_all(&self) -> bool {
         self.max_age.is_none() && self.max_bytes.is_none()
+    }
+
+    /// This retention, overridden by the settings of a named log.
+    pub(super) fn with(self, settings: &LogSettings) -> Retention {
+        Retention {
+            max_age: settings.retain_age.or(self.max_age).filter(|age| *age != Duration::MAX),
+            max_bytes: settings.retain_bytes.or(self.max_bytes).filter(|bytes| *bytes != u64::MAX),
+        }
+    }
+
+    /// Whether the active segment is to be sealed. Records without a time are older than all that have one.
+    fn is_due_for_sealing(&self, oldest_us: Option<u64>, now_us: u64) -> bool {
+        let age = Duration::from_micros(now_us.saturating_sub(oldest_us.unwrap_or(0)));
+        self.max_age.is_some_and(|max_age| age > max_age / 4)
     }
 
     /// The time between two checks. For a limit of age, a tenth of it will do; a log with a limit of size is checked

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use super::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, PendingAppend,
-    Record, ScanLimits, ServiceError,
+    Producer, Record, ScanLimits, ServiceError,
 };
 use crate::log::{Durability, LogConfig, LogError, Offset, RecoveryProgress};
 
@@ -48,6 +48,14 @@ impl ProgressNote {
     /// Notes why the node still waits for its cluster, as a clause.
     pub(crate) fn wait(&self, reason: String) {
         self.0.write().unwrap_or_else(PoisonError::into_inner).wait = Some(reason);
+    }
+
+    /// The error of calls until the log is open.
+    pub(super) fn refusal(&self) -> ServiceError {
+        match self.reason_to_wait() {
+            Some(reason) => ServiceError::Failed(LogError::WaitsForCluster { reason }),
+            None => ServiceError::Starting { progress: self.get() },
+        }
     }
 
     /// Returns why the node still waits for its cluster, if it does.
@@ -94,14 +102,7 @@ impl<L: CommitLog> StartingLog<L> {
     }
 
     fn log(&self) -> Result<&L, ServiceError> {
-        self.log.get().ok_or_else(|| self.refusal())
-    }
-
-    fn refusal(&self) -> ServiceError {
-        match self.progress.reason_to_wait() {
-            Some(reason) => ServiceError::Failed(LogError::WaitsForCluster { reason }),
-            None => ServiceError::Starting { progress: self.progress.get() },
-        }
+        self.log.get().ok_or_else(|| self.progress.refusal())
     }
 
     async fn wait_for_log(&self) -> &L {
@@ -118,6 +119,14 @@ impl<L: CommitLog> StartingLog<L> {
 impl<L: CommitLog> CommitLog for StartingLog<L> {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
         self.log()?.submit(batch).await
+    }
+
+    async fn submit_as(
+        &self,
+        batch: Batch,
+        producer: Producer,
+    ) -> Result<PendingAppend, ServiceError> {
+        self.log()?.submit_as(batch, producer).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

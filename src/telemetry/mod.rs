@@ -5,7 +5,7 @@
 //!
 //! Invariants
 //! - Nothing is global: each of two servers in one process has its own metrics.
-//! - Clients can't choose the values of labels, so the number of series is bounded.
+//! - The number of series is bounded. Clients choose no labels but the names of logs and cursors, which are capped.
 
 mod metrics;
 mod traces;
@@ -18,6 +18,7 @@ pub use metrics::{
     Appends, Connection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
+pub(crate) use metrics::{CursorStats, LogSetStats, NamedLogStats};
 pub(crate) use traces::HttpExport;
 #[doc(hidden)]
 pub use traces::{

@@ -15,6 +15,7 @@ pub(crate) mod pieces;
 #[cfg(feature = "directory")]
 pub(crate) mod printable;
 pub(crate) mod read_range;
+pub(crate) mod settings;
 pub(crate) mod template;
 #[cfg(test)]
 mod testing;

@@ -21,7 +21,10 @@ pub(crate) const MAX_HEADERS: usize = 5 * MAX_RECORDS;
 /// The size of the smallest record or header: a tag and a length.
 const MIN_FIELD_BYTES: usize = 2;
 
-/// The codec of all methods of `log.v1.Log`.
+/// The most cursors that one request sets.
+const MAX_CURSORS: usize = 1000;
+
+/// The codec of all methods of `log.v1`.
 #[derive(Debug)]
 pub(crate) struct BoundedCodec<T, U>(PhantomData<(T, U)>);
 
@@ -95,6 +98,28 @@ impl MessageLimits for v1::ProduceBatchRequest {
     }
 }
 
+impl MessageLimits for v1::SetCursorsRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        let n_cursors = RecordCount::decode(message).map_err(malformed)?.records.len();
+        if n_cursors > MAX_CURSORS {
+            let text = format!("{n_cursors} cursors are more than {MAX_CURSORS}");
+            return Err(with_code(Code::InvalidArgument, "bad_cursor", &text, "set them in parts"));
+        }
+        Ok(())
+    }
+}
+
+impl MessageLimits for v1::ConfigureLogRequest {
+    /// Its list of names would take a dozen times the memory of a long message.
+    fn check(message: &[u8]) -> Result<(), Status> {
+        if message.len() > 4096 {
+            let (text, hint) = ("the request is longer than 4096 bytes", "name each setting once");
+            return Err(with_code(Code::InvalidArgument, "bad_log_settings", text, hint));
+        }
+        Ok(())
+    }
+}
+
 fn check_headers(message: &[u8], code: &str, hint: &str) -> Result<(), Status> {
     if message.len() / MIN_FIELD_BYTES <= MAX_HEADERS {
         return Ok(());
@@ -114,7 +139,7 @@ fn malformed(error: prost::DecodeError) -> Status {
     Status::internal(error.to_string())
 }
 
-/// A request to append, of which only the records are counted: a list of `()` takes no memory.
+/// A request of which only the records or cursors are counted: a list of `()` takes no memory.
 #[derive(Clone, PartialEq, Message)]
 struct RecordCount {
     #[prost(message, repeated, tag = "1")]
@@ -149,6 +174,17 @@ impl MessageLimits for v1::GetClusterRequest {}
 impl MessageLimits for v1::GetClusterResponse {}
 impl MessageLimits for v1::ChangeClusterRequest {}
 impl MessageLimits for v1::ChangeClusterResponse {}
+impl MessageLimits for v1::LogSummary {}
+impl MessageLimits for v1::CreateLogRequest {}
+impl MessageLimits for v1::DeleteLogRequest {}
+impl MessageLimits for v1::DeleteLogResponse {}
+impl MessageLimits for v1::ListLogsRequest {}
+impl MessageLimits for v1::ListLogsResponse {}
+impl MessageLimits for v1::SetCursorsResponse {}
+impl MessageLimits for v1::DeleteCursorRequest {}
+impl MessageLimits for v1::DeleteCursorResponse {}
+impl MessageLimits for v1::ListCursorsRequest {}
+impl MessageLimits for v1::ListCursorsResponse {}
 
 #[cfg(test)]
 mod tests {
@@ -161,7 +197,8 @@ mod tests {
             ..v1::Record::default()
         };
         let records = vec![record; n_records];
-        v1::ProduceBatchRequest { records, expected_offset: Some(7) }.encode_to_vec()
+        v1::ProduceBatchRequest { records, expected_offset: Some(7), producer: None }
+            .encode_to_vec()
     }
 
     #[test]

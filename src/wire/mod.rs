@@ -14,6 +14,10 @@ pub(crate) mod status;
 /// The metadata key by which a `GetLog` call accepts offsets without a read index, with the value `true`.
 pub(crate) const ALLOW_UNCONFIRMED: &str = "proglog-allow-unconfirmed";
 
+/// The metadata keys that name the log of a call, and its id.
+pub(crate) const LOG_NAME: &str = "proglog-log";
+pub(crate) const LOG_ID: &str = "proglog-log-id";
+
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {

@@ -11,11 +11,11 @@ mod known_node;
 mod limit_args;
 mod listen_args;
 mod log_opener;
+mod logs_args;
 mod probe_port;
 mod reload;
 mod retention_args;
 mod security_args;
-mod served_log;
 mod service_manager;
 
 use std::io::{self, Write};
@@ -33,22 +33,23 @@ use self::disk_args::DiskArgs;
 use self::interface::{Exposure, Interface};
 use self::limit_args::LimitArgs;
 use self::listen_args::{ListenArgs, Ports};
-use self::log_opener::{ClusterOpener, LocalOpener, LogOpener};
+use self::log_opener::{ClusterOpener, LocalOpener, LogOpener, Opened};
+use self::logs_args::LogSetArgs;
 use self::probe_port::ProbePort;
 use self::retention_args::RetentionArgs;
 use self::security_args::SecurityArgs;
-use self::served_log::ServedLog;
 use self::service_manager::Notifier;
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::settings::Settings;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::system::file_limit;
 use crate::cluster::NodeConfig;
 use crate::log::{LogConfig, SyncPolicy};
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig, Shutdown};
-use crate::service::{self, DiskWatch, ProgressNote, ServiceError, StartingLog};
+use crate::service::{self, DiskWatch, LocalLog, LogRegistry, ProgressNote, ServiceError};
 use crate::telemetry::Metrics;
 use crate::text::time::parse_duration;
 
@@ -76,7 +77,7 @@ while; /startupz shows the progress. SIGTERM or SIGINT stops it: requests in fli
 --grace, and the log is synced and closed. A second signal ends it at once; what was acknowledged is safe
 in any case.";
 
-/// Serve the log over HTTP and gRPC, until a signal asks to stop
+/// Serve the logs over HTTP and gRPC, until a signal asks to stop
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct ServeArgs {
@@ -108,6 +109,9 @@ pub(crate) struct ServeArgs {
 
     #[command(flatten)]
     retention: RetentionArgs,
+
+    #[command(flatten)]
+    logs: LogSetArgs,
 
     #[command(flatten)]
     disk: DiskArgs,
@@ -193,8 +197,11 @@ async fn serve(
     let progress = ProgressNote::default();
     let observer = Some(service::observer(&metrics, progress.clone()));
     let log_config = LogConfig { observer, ..args.log.to_config() };
-    let log = StartingLog::new(&log_config, progress.clone()).replicated(node.is_some());
-    let log = Arc::new(log);
+    let logs = Arc::new(LogRegistry::starting(progress.clone(), node.is_some()));
+    let server = |config| {
+        Server::<LocalLog>::of_registry(Arc::clone(&logs), config)
+            .with_metrics(Arc::clone(&metrics))
+    };
     let addresses = BoundAddresses::of(&ports)?;
     let (dir, retention) = (context.dir.clone(), args.retention.to_retention());
     let opener = match node.zip(ports.peers.take()) {
@@ -217,23 +224,22 @@ async fn serve(
         }
         None => {
             let (config, metrics) = (log_config, Arc::clone(&metrics));
-            LogOpener::Local(LocalOpener { dir, config, metrics, disk, retention })
+            let limits = args.logs.to_config(retention, file_limit::raise());
+            LogOpener::Local(Box::new(LocalOpener { dir, config, metrics, disk, limits }))
         }
     };
     let probes = ports.probes.map(|listener| {
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
-        let server = Server::new(Arc::clone(&log), config).with_metrics(Arc::clone(&metrics));
-        ProbePort::start(server, listener, shutdown.clone())
+        ProbePort::start(server(config), listener, shutdown.clone())
     });
-    let server = Server::new(Arc::clone(&log), config).with_metrics(metrics);
-    let server = args.listen.advertise(server, ports.external_grpc);
+    let server = args.listen.advertise(server(config), ports.external_grpc);
     let serving = tokio::spawn(server.run(ports.clients, shutdown.clone()));
     tokio::spawn(notifier.clone().watchdog());
     tracing::info!("listening, {addresses}; opening the log");
+    let mut open = None;
     let started = tokio::select! {
         opened = opener.run() => opened.and_then(|opened| {
-            // This can't fail, because no log was opened before.
-            let _ = log.open(opened);
+            open.insert(opened).offer(&logs);
             notifier.status(&addresses);
             notifier.ready();
             Ok(addresses.announce(context, out)?)
@@ -246,7 +252,7 @@ async fn serve(
         trigger.request();
     }
     let served = ended(serving, shutdown, notifier, args.grace).await;
-    let closed = close(log.get()).await;
+    let closed = close(open.as_ref()).await;
     if let Some(probes) = probes {
         probes.close().await;
     }
@@ -257,7 +263,7 @@ async fn serve(
 }
 
 /// Closes the log, if it was opened.
-async fn close(log: Option<&ServedLog>) -> Result<(), Failure> {
+async fn close(log: Option<&Opened>) -> Result<(), Failure> {
     let Some(log) = log else { return Ok(()) };
     log.close().await.map_err(|error| not_closed(&error))?;
     tracing::info!("stopped; the log is closed");

@@ -9,7 +9,8 @@ use super::monitor::Health;
 use super::voters::count_voters;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::telemetry::{LagFigures, LogFigures, Metrics, PeerFigures, RaftFigures};
+use crate::service::figures;
+use crate::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
 use crate::wire::peers;
 
 /// Registers this node's view of its cluster.
@@ -27,14 +28,12 @@ pub(crate) fn watch_log(metrics: &Metrics, member: &Member, health: watch::Recei
     let log = Arc::downgrade(member.consensus.member());
     metrics.watch_log(move || {
         let log = log.upgrade()?;
-        let (records, segments) = (log.records(), log.records().segments());
-        Some(LogFigures {
-            lowest_offset: records.lowest_offset().0,
-            next_offset: records.next_offset().0,
-            n_segments: segments.len() as u64,
-            store_bytes: segments.iter().map(|segment| segment.store_bytes).sum(),
-            is_writable: health.borrow().rejection.is_none(),
-        })
+        let (records, is_writable) = (log.records(), health.borrow().rejection.is_none());
+        Some(figures(
+            records.lowest_offset()..records.next_offset(),
+            &records.segments(),
+            is_writable,
+        ))
     });
 }
 

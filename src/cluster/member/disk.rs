@@ -6,7 +6,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::service::{DiskUse, DiskWatch, ServiceError, Watermarks};
+use crate::service::{DiskLevel, DiskUse, DiskWatch, ServiceError, Watermarks};
 
 /// This node's disk usage at the last measurement.
 #[derive(Debug, Default)]
@@ -14,9 +14,7 @@ pub(crate) struct Disk(Mutex<DiskState>);
 
 #[derive(Debug, Default)]
 struct DiskState {
-    usage: Option<DiskUse>,
-    /// Why this node rejects records, if it does.
-    rejection: Option<ServiceError>,
+    level: DiskLevel,
     /// How many bytes of replicated records it still accepts until the next measurement.
     spare_bytes: u64,
     /// Set if no quorum has free space.
@@ -29,17 +27,17 @@ impl Disk {
     }
 
     pub(crate) fn usage(&self) -> Option<DiskUse> {
-        self.state().usage
+        self.state().level.usage
     }
 
     pub(crate) fn rejection(&self) -> Option<ServiceError> {
-        self.state().rejection.clone()
+        self.state().level.rejection.clone()
     }
 
     /// Why this node would reject appends as the leader.
     pub(crate) fn rejection_as_leader(&self) -> Option<ServiceError> {
         let state = self.state();
-        state.rejection.clone().or_else(|| state.quorum_rejection.clone())
+        state.level.rejection.clone().or_else(|| state.quorum_rejection.clone())
     }
 
     /// Reserves space for replicated records.
@@ -48,7 +46,7 @@ impl Disk {
     /// The reserve is used up.
     pub(crate) fn reserve(&self, bytes: u64) -> Result<(), ServiceError> {
         let mut state = self.state();
-        let Some(rejection) = &state.rejection else { return Ok(()) };
+        let Some(rejection) = &state.level.rejection else { return Ok(()) };
         let left = state.spare_bytes.checked_sub(bytes).ok_or_else(|| rejection.clone())?;
         state.spare_bytes = left;
         Ok(())
@@ -83,23 +81,8 @@ impl Disk {
     /// Applies the watermarks to a measurement.
     pub(crate) fn note_use(&self, usage: DiskUse, watermarks: Option<Watermarks>) {
         let mut state = self.state();
-        let was_over = state.rejection.is_some();
-        let over = watermarks.filter(|watermarks| watermarks.is_over(was_over, usage));
-        state.usage = Some(usage);
-        state.rejection = over.map(|watermarks| watermarks.refusal(usage));
-        state.spare_bytes = over.map_or(0, |watermarks| watermarks.spare_bytes(usage));
-        let used_percent = usage.used_percent();
-        match (was_over, state.rejection.is_some()) {
-            (false, true) => tracing::warn!(
-                used_percent,
-                "the disk is {used_percent} % full: records are rejected"
-            ),
-            (true, false) => tracing::info!(
-                used_percent,
-                "the disk is {used_percent} % full: records are accepted again"
-            ),
-            _ => {}
-        }
+        state.level.note(usage, watermarks);
+        state.spare_bytes = watermarks.map_or(0, |watermarks| watermarks.spare_bytes(usage));
     }
 }
 

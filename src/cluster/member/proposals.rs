@@ -10,7 +10,6 @@ use super::append_result::AppendResult;
 use super::batcher::{Batcher, PendingBytes, Proposal};
 use super::disk::Disk;
 use crate::cluster::raft::Consensus;
-use crate::log::TYPE_LOST;
 use crate::service::{Batch, ServiceError};
 
 /// The size limit of a batch. A batch is replicated in one message, and nodes of every version accept twice as much.
@@ -70,15 +69,7 @@ impl Proposals {
         if let Some(rejection) = self.disk.rejection_as_leader() {
             return Err(rejection);
         }
-        for record in &batch.records {
-            let bytes = record.content_bytes();
-            if bytes > self.max_record_bytes {
-                return Err(ServiceError::RecordTooLarge { bytes, max: self.max_record_bytes });
-            }
-            if record.record_type == TYPE_LOST {
-                return Err(ServiceError::ReservedType { record_type: record.record_type });
-            }
-        }
+        batch.records.iter().try_for_each(|record| record.check(self.max_record_bytes))?;
         let bytes = batch.size().content_bytes + FRAME_BYTES * batch.records.len() as u64;
         if bytes > MAX_BATCH_BYTES {
             return Err(ServiceError::BatchTooLarge { bytes, max: MAX_BATCH_BYTES });

@@ -63,7 +63,7 @@ impl AppendRouter {
     }
 
     /// Runs until the queue is closed and every batch has its result.
-    pub(crate) async fn run(mut self, mut queue: mpsc::Receiver<Job>) {
+    pub(crate) async fn run(mut self, mut queue: mpsc::UnboundedReceiver<Job>) {
         // The deadline of the shutdown, once the queue is closed.
         let (mut end, mut is_drained) = (None, false);
         let mut checks = interval(CHECK_INTERVAL);
@@ -223,20 +223,16 @@ mod tests {
     use super::*;
     use crate::cluster::member::local_member::tests::leaderless;
     use crate::log::Offset;
-    use crate::service::{NewRecord, PendingAppend, Queue, QueueLimits};
+    use crate::service::{LocalLogConfig, NewRecord, PendingAppend, Queue};
 
     /// The router of a node that knows no leader.
     async fn router(dir: &std::path::Path) -> AppendRouter {
         AppendRouter::new(leaderless(dir).await, Meter::new(None))
     }
 
-    fn queue(max_waiting_batches: usize) -> (Queue, mpsc::Receiver<Job>) {
-        Queue::new(QueueLimits {
-            max_waiting_bytes: 100_000,
-            max_waiting_batches,
-            enqueue_timeout: Duration::ZERO,
-            append_timeout: Some(LEADER_WAIT),
-        })
+    fn queue(max_waiting_batches: usize) -> (Queue, mpsc::UnboundedReceiver<Job>) {
+        let (room_wait, default) = (Duration::ZERO, LocalLogConfig::default());
+        Queue::new(&LocalLogConfig { max_waiting_batches, room_wait, ..default }, LEADER_WAIT)
     }
 
     /// Appends batches with the numbers from 0 as values.

@@ -3,8 +3,8 @@
 use tokio::runtime::Handle;
 
 use crate::cluster::member::local_member::Member;
-use crate::log::{self, CommittedLog, Ends, LogError, Offset, SegmentInfo};
-use crate::service::RetainedLog;
+use crate::log::{CommittedLog, LogError, Offset, SegmentInfo};
+use crate::service::{RetainedLog, timestamps};
 
 /// The log as retention sees it: it has segments to remove only while this node is the leader.
 pub(crate) struct LeaderLog {
@@ -28,12 +28,13 @@ impl RetainedLog for LeaderLog {
         segments.filter(|segment| segment.next_offset > lowest).collect()
     }
 
-    fn ends(&self) -> Result<Ends, LogError> {
-        self.records().ends()
+    fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
+        timestamps(offsets, |offset| self.records().read(offset))
     }
 
-    fn read(&self, offset: Offset) -> Result<log::Record, LogError> {
-        self.records().read(offset)
+    /// Each node starts its segments by itself.
+    fn seal(&self) -> Result<(), LogError> {
+        Ok(())
     }
 
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {

@@ -7,9 +7,9 @@ use std::fmt;
 pub enum Action {
     /// Append records.
     Produce,
-    /// Read records.
+    /// Read records, and set cursors.
     Consume,
-    /// Truncate the log.
+    /// Create, configure, truncate and delete the log, and let a cursor hold records.
     Admin,
     /// Read metrics.
     Metrics,

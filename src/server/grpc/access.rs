@@ -10,7 +10,7 @@ use crate::security::Refusal;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 14] = [
+pub(super) const METHODS: [(&str, Access); 28] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -19,6 +19,21 @@ pub(super) const METHODS: [(&str, Access); 14] = [
     ("/log.v1.Log/ConsumeBatch", Access::Needs(Action::Consume)),
     ("/log.v1.Log/GetLog", Access::Needs(Action::Consume)),
     ("/log.v1.Log/GetServers", Access::Known),
+    ("/log.v1.Logs/Produce", Access::Needs(Action::Produce)),
+    ("/log.v1.Logs/ProduceBatch", Access::Needs(Action::Produce)),
+    ("/log.v1.Logs/ProduceStream", Access::Needs(Action::Produce)),
+    ("/log.v1.Logs/Consume", Access::Needs(Action::Consume)),
+    ("/log.v1.Logs/ConsumeStream", Access::Needs(Action::Consume)),
+    ("/log.v1.Logs/ConsumeBatch", Access::Needs(Action::Consume)),
+    ("/log.v1.Logs/GetLog", Access::Needs(Action::Consume)),
+    // These name their logs in their messages, so they check permissions themselves.
+    ("/log.v1.Logs/CreateLog", Access::PerLog),
+    ("/log.v1.Logs/ConfigureLog", Access::PerLog),
+    ("/log.v1.Logs/DeleteLog", Access::PerLog),
+    ("/log.v1.Logs/ListLogs", Access::PerLog),
+    ("/log.v1.Logs/SetCursors", Access::PerLog),
+    ("/log.v1.Logs/DeleteCursor", Access::PerLog),
+    ("/log.v1.Logs/ListCursors", Access::PerLog),
     ("/log.v1.Cluster/GetCluster", Access::Known),
     ("/log.v1.Cluster/ChangeCluster", Access::Needs(Action::Admin)),
     ("/grpc.health.v1.Health/Check", Access::Open),

@@ -23,26 +23,30 @@ use super::log_service::{LogService, ResponseSummary};
 use super::messages::MessageLimits;
 use super::rejections::AppendCall;
 use super::status::status;
-use crate::server::admission::{Access, Action, Admission, subject_of};
+use crate::server::admission::{Access, Action, Admission, Caller, Denial, subject_of};
 use crate::server::limits::response_budget::ReservationSlot;
 use crate::server::panics::catch_panic;
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
-use crate::service::CommitLog;
+use crate::service::LogRegistry;
+use crate::wire::LOG_NAME;
 use crate::wire::v1::log_server::LogServer;
+use crate::wire::v1::logs_server::LogsServer;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 const STATUS: HeaderName = HeaderName::from_static("grpc-status");
 const DETAILS: HeaderName = HeaderName::from_static("grpc-status-details-bin");
 
-/// The start of the paths of the log's methods.
+/// The starts of the paths of the logs' methods.
 const LOG: &str = "/log.v1.Log/";
+const LOGS: &str = "/log.v1.Logs/";
 
 /// All services, and what they share.
 #[derive(Debug)]
-pub(in crate::server) struct Calls<L> {
-    pub(super) log: Arc<L>,
-    pub(super) methods: LogServer<LogService<L>>,
+pub(in crate::server) struct Calls {
+    pub(super) logs: Arc<LogRegistry>,
+    pub(super) methods: LogServer<LogService>,
+    pub(super) named_methods: LogsServer<LogService>,
     /// All other services.
     pub(super) others: Router,
     pub(super) admission: Admission,
@@ -51,7 +55,7 @@ pub(in crate::server) struct Calls<L> {
     pub(super) rejections: Arc<RejectionLog>,
 }
 
-impl<L: CommitLog> Calls<L> {
+impl Calls {
     /// Responds to a call, even if it panics. The log line is written when the response begins, since a stream may
     /// never end.
     pub(in crate::server) async fn respond<B>(
@@ -115,11 +119,9 @@ impl<L: CommitLog> Calls<L> {
         match_compression(request.headers_mut());
         let access = access::access(request.uri().path());
         // Only callers with valid credentials learn which methods don't exist.
-        let caller = match self.admission.admit(access.unwrap_or(Access::Known), &request) {
+        let caller = match self.admit(access.unwrap_or(Access::Known), &request) {
             Ok(caller) => caller,
-            Err(refusal) => {
-                return respond_early(request, access::status(&refusal).into_http()).await;
-            }
+            Err(status) => return respond_early(request, status.into_http()).await,
         };
         let Some(access) = access else {
             let status =
@@ -127,7 +129,7 @@ impl<L: CommitLog> Calls<L> {
             return respond_early(request, status.into_http()).await;
         };
         if access.uses_log()
-            && let Some(starting) = self.log.starting()
+            && let Err(starting) = self.logs.default_log()
         {
             return respond_early(request, status(&starting).into_http()).await;
         }
@@ -135,6 +137,9 @@ impl<L: CommitLog> Calls<L> {
         let slot = (access == Access::Needs(Action::Consume)).then(ReservationSlot::default);
         if let Some(slot) = &slot {
             request.extensions_mut().insert(slot.clone());
+        }
+        if !caller.is_plain() {
+            request.extensions_mut().insert(caller.clone());
         }
         let response = self.dispatch(request).await;
         let response = match slot {
@@ -144,13 +149,27 @@ impl<L: CommitLog> Calls<L> {
         caller.guard_response(response, access::trailers)
     }
 
+    fn admit<B>(&self, access: Access, request: &Request<B>) -> Result<Caller, Status> {
+        // The permission to change the cluster is that on the default log, whatever the call names.
+        let is_for_records = matches!(access, Access::Needs(Action::Produce | Action::Consume));
+        let name = request.headers().get(LOG_NAME).filter(|_| is_for_records);
+        let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));
+        self.admission.admit(access, name.as_deref(), request).map_err(|denial| match denial {
+            Denial::Refused(refusal) => access::status(&refusal),
+            Denial::BadName(error) => status(&error),
+        })
+    }
+
     async fn dispatch<B>(&self, request: Request<B>) -> Response
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + 'static,
     {
-        // Neither service returns an error.
+        // No service returns an error.
         if request.uri().path().starts_with(LOG) {
             let Ok(response) = self.methods.clone().call(request).await;
+            response.map(Body::new)
+        } else if request.uri().path().starts_with(LOGS) {
+            let Ok(response) = self.named_methods.clone().call(request).await;
             response.map(Body::new)
         } else {
             let Ok(response) = self.others.clone().call(request).await;

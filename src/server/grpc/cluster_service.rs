@@ -5,23 +5,23 @@ use std::sync::Arc;
 use tonic::{Code, Request, Response, Status};
 
 use super::status::{invalid, status, with_code};
-use crate::service::{ClusterChange, CommitLog, TAKES_NO_PART};
+use crate::service::{ClusterChange, LogRegistry, TAKES_NO_PART};
 use crate::wire::v1;
 use crate::wire::v1::cluster_server::{Cluster, ClusterServer};
 
 /// Implements the methods, over a log.
-pub(super) struct ClusterService<L> {
-    log: Arc<L>,
+pub(super) struct ClusterService {
+    logs: Arc<LogRegistry>,
 }
 
-impl<L: CommitLog> ClusterService<L> {
-    pub(super) fn server(log: Arc<L>) -> ClusterServer<ClusterService<L>> {
-        ClusterServer::new(ClusterService { log })
+impl ClusterService {
+    pub(super) fn server(logs: Arc<LogRegistry>) -> ClusterServer<ClusterService> {
+        ClusterServer::new(ClusterService { logs })
     }
 }
 
 #[tonic::async_trait]
-impl<L: CommitLog> Cluster for ClusterService<L> {
+impl Cluster for ClusterService {
     async fn get_cluster(
         &self,
         _: Request<v1::GetClusterRequest>,
@@ -30,10 +30,8 @@ impl<L: CommitLog> Cluster for ClusterService<L> {
             let message = "the log isn't replicated: only this server has it";
             with_code(Code::FailedPrecondition, "no_cluster", message, "`GetLog` describes it")
         };
-        if let Some(starting) = self.log.starting() {
-            return Err(status(&starting));
-        }
-        let cluster = self.log.cluster().ok_or_else(not_replicated)?;
+        let log = self.logs.default_log().map_err(|starting| status(&starting))?;
+        let cluster = log.cluster().ok_or_else(not_replicated)?;
         Ok(Response::new(cluster.into()))
     }
 
@@ -45,12 +43,12 @@ impl<L: CommitLog> Cluster for ClusterService<L> {
         let change = change.ok_or_else(|| {
             invalid("missing_change", "the request has no change", "set one of its fields")
         })?;
+        let log = self.logs.default_log().map_err(|starting| status(&starting))?;
         // Clients fail over to another node after this status.
-        if let Some(refusal) = self.log.info().refusal.filter(|error| error.code() == TAKES_NO_PART)
-        {
+        if let Some(refusal) = log.info().refusal.filter(|error| error.code() == TAKES_NO_PART) {
             return Err(status(&refusal));
         }
-        let changed = self.log.change_cluster(change).await;
+        let changed = log.change_cluster(change).await;
         changed.map_err(|reason| {
             let hint = "`GetCluster` shows the nodes and their problems";
             with_code(Code::FailedPrecondition, "change_refused", &reason, hint)

@@ -13,7 +13,7 @@ use tonic::Status;
 use super::status::status;
 use crate::server::Shutdown;
 use crate::server::limits::response_budget::{ReservationSlot, ResponseBudget};
-use crate::service::{Chunk, CommitLog, Offset, ScanLimits, ServiceError};
+use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError};
 use crate::wire::v1;
 
 /// The size of a chunk for a stream with one record in each message.
@@ -36,8 +36,8 @@ const BYTES_PER_MISSING: usize = 40;
 pub(super) type Records<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// What a stream needs to read from the log.
-pub(super) struct LogSource<L> {
-    pub(super) log: Arc<L>,
+pub(super) struct LogSource {
+    pub(super) log: LogHandle,
     pub(super) response_budget: Arc<ResponseBudget>,
     /// Takes the reservation for each message.
     pub(super) slot: ReservationSlot,
@@ -45,8 +45,8 @@ pub(super) struct LogSource<L> {
 }
 
 /// Reads the log chunk by chunk, for one stream.
-struct ChunkReader<L> {
-    source: LogSource<L>,
+struct ChunkReader {
+    source: LogSource,
     next: Offset,
     limits: ScanLimits,
     follows: bool,
@@ -54,10 +54,7 @@ struct ChunkReader<L> {
 
 /// Streams all records from `from` on, forever. If that offset is past the end of the log, waits for it, as the Go
 /// original does.
-pub(super) fn one_by_one<L: CommitLog>(
-    source: LogSource<L>,
-    from: Offset,
-) -> Records<v1::ConsumeResponse> {
+pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::ConsumeResponse> {
     let limits = ScanLimits {
         end: None,
         max_records: CHUNK_RECORDS,
@@ -76,8 +73,8 @@ pub(super) fn one_by_one<L: CommitLog>(
 }
 
 /// Streams records in batches, with the limits in the request.
-pub(super) async fn in_batches<L: CommitLog>(
-    source: LogSource<L>,
+pub(super) async fn in_batches(
+    source: LogSource,
     request: &v1::ConsumeBatchRequest,
 ) -> Result<Records<v1::ConsumeBatchResponse>, ServiceError> {
     let or_default = |requested: u32, default: u32, max: u32| {
@@ -128,7 +125,7 @@ fn defer_large_record(mut chunk: Chunk) -> Chunk {
     chunk
 }
 
-impl<L: CommitLog> ChunkReader<L> {
+impl ChunkReader {
     /// Streams chunks up to the end of the range, or to the first error.
     fn into_chunks(self) -> impl Stream<Item = Result<Chunk, ServiceError>> + Send {
         stream::unfold(Some(self), async |reader| {

@@ -13,24 +13,29 @@ use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use super::long_calls::LongCall;
 use super::status::status;
 use crate::server::Shutdown;
-use crate::service::{CommitLog, ServiceError};
+use crate::service::{LogRegistry, ServiceError};
 use crate::wire::v1::log_server::LogServer;
+use crate::wire::v1::logs_server::LogsServer;
 
 /// Implements the health service for one log.
-pub(super) struct HealthService<L> {
-    log: Arc<L>,
+pub(super) struct HealthService {
+    logs: Arc<LogRegistry>,
     shutdown: Shutdown,
 }
 
-impl<L: CommitLog> HealthService<L> {
-    pub(super) fn server(log: Arc<L>, shutdown: Shutdown) -> HealthServer<HealthService<L>> {
-        HealthServer::new(HealthService { log, shutdown })
+impl HealthService {
+    pub(super) fn server(
+        logs: Arc<LogRegistry>,
+        shutdown: Shutdown,
+    ) -> HealthServer<HealthService> {
+        HealthServer::new(HealthService { logs, shutdown })
     }
 
     /// The status of a service by its name; the empty name is the whole server. `None` if there is no such service.
     fn status_of(&self, service: &str) -> Option<ServingStatus> {
-        let is_known = service.is_empty() || service == LogServer::<()>::NAME;
-        let is_ready = !self.shutdown.is_requested() && self.log.unready().is_none();
+        let is_known = service.is_empty()
+            || [LogServer::<()>::NAME, LogsServer::<()>::NAME].contains(&service);
+        let is_ready = !self.shutdown.is_requested() && self.logs.unready().is_none();
         is_known.then_some(if is_ready {
             ServingStatus::Serving
         } else {
@@ -44,7 +49,7 @@ fn response(status: ServingStatus) -> HealthCheckResponse {
 }
 
 #[tonic::async_trait]
-impl<L: CommitLog> Health for HealthService<L> {
+impl Health for HealthService {
     type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
 
     async fn check(
@@ -65,7 +70,7 @@ impl<L: CommitLog> Health for HealthService<L> {
         let now = self.status_of(&request.into_inner().service);
         let first = now.unwrap_or(ServingStatus::ServiceUnknown);
         let watch = StatusWatch {
-            log: Arc::clone(&self.log),
+            logs: Arc::clone(&self.logs),
             shutdown: self.shutdown.clone(),
             last_sent: first,
         };
@@ -82,27 +87,27 @@ impl<L: CommitLog> Health for HealthService<L> {
 }
 
 /// One client that watches the status.
-struct StatusWatch<L> {
-    log: Arc<L>,
+struct StatusWatch {
+    logs: Arc<LogRegistry>,
     shutdown: Shutdown,
     last_sent: ServingStatus,
 }
 
-impl<L: CommitLog> StatusWatch<L> {
+impl StatusWatch {
     /// Waits for the next change of the status. `None` once the client knows that the server stops.
     async fn next(&mut self) -> Option<ServingStatus> {
         let next = match self.last_sent {
             ServingStatus::Serving => {
                 tokio::select! {
                     () = self.shutdown.requested() => {}
-                    _ = self.log.refused() => {}
+                    _ = async { self.logs.opened().await.refused().await } => {}
                 }
                 ServingStatus::NotServing
             }
             ServingStatus::NotServing if !self.shutdown.is_requested() => {
                 tokio::select! {
                     () = self.shutdown.requested() => return None,
-                    () = self.log.ready() => ServingStatus::Serving,
+                    () = async { self.logs.opened().await.ready().await } => ServingStatus::Serving,
                 }
             }
             // The service is unknown, and stays so.

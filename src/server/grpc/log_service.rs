@@ -14,13 +14,16 @@ use super::long_calls::LongCall;
 use super::messages::MessageLimits;
 use super::produce::{self, Acknowledgements, AppendTarget};
 use super::status::{invalid, status, with_record_number};
+use super::target;
 use crate::server::Shutdown;
 use crate::server::addresses::GrpcEndpoint;
+use crate::server::admission::Admission;
 use crate::server::limits::record_check::check_records;
 use crate::server::limits::response_budget::{ReservationSlot, ResponseBudget};
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
-    Appended, Batch, BatchSize, CommitLog, Offset, Record, ServerInfo, ServerRole, ServiceError,
+    Batch, BatchSize, LogHandle, LogRegistry, Offset, Producer, Receipt, Record, ServerInfo,
+    ServerRole, ServiceError,
 };
 use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
@@ -30,10 +33,11 @@ const UNCONFIRMED: &str = "proglog-unconfirmed";
 /// The most times that one call may look up.
 const MAX_TIMES: usize = 1000;
 
-/// Implements the methods, over a log.
+/// Implements the methods, over the logs of a server.
 #[derive(Debug)]
-pub(super) struct LogService<L> {
-    pub(super) log: Arc<L>,
+pub(super) struct LogService {
+    pub(super) logs: Arc<LogRegistry>,
+    pub(super) admission: Admission,
     pub(super) response_budget: Arc<ResponseBudget>,
     pub(super) limits: Arc<MessageLimits>,
     pub(super) timestamps: TimestampLimit,
@@ -41,23 +45,28 @@ pub(super) struct LogService<L> {
     pub(super) shutdown: Shutdown,
 }
 
-impl<L: CommitLog> LogService<L> {
+impl LogService {
     /// Appends the records of one request.
-    async fn append(&self, batch: Batch) -> Result<Appended, Status> {
-        let max_record_bytes = self.log.info().max_record_bytes;
+    async fn append(
+        &self,
+        log: &LogHandle,
+        batch: Batch,
+        producer: Option<Producer>,
+    ) -> Result<Receipt, Status> {
+        let max_record_bytes = log.info().max_record_bytes;
         check_records(&batch.records, max_record_bytes, self.timestamps)
             .map_err(|invalid| with_record_number(status(&invalid.error), invalid.number))?;
         // The memory for the request's message is reserved already.
         let BatchSize { content_bytes, memory_bytes } = batch.size();
         let n_bytes = memory_bytes - content_bytes;
-        let submitted = self.limits.submit(n_bytes, self.log.submit(batch)).await;
-        let appended = async { submitted?.await };
+        let submitted = self.limits.submit(n_bytes, log.submit_by(batch, producer)).await;
+        let appended = async { submitted?.receipt().await };
         appended.await.map_err(|error| status(&error))
     }
 
-    fn source<T>(&self, request: &Request<T>) -> LogSource<L> {
+    fn source<T>(&self, log: LogHandle, request: &Request<T>) -> LogSource {
         LogSource {
-            log: Arc::clone(&self.log),
+            log,
             response_budget: Arc::clone(&self.response_budget),
             slot: slot_of(request),
             shutdown: self.shutdown.clone(),
@@ -71,7 +80,7 @@ fn slot_of<T>(request: &Request<T>) -> ReservationSlot {
 }
 
 #[tonic::async_trait]
-impl<L: CommitLog> v1::log_server::Log for LogService<L> {
+impl v1::log_server::Log for LogService {
     type ProduceStreamStream = Acknowledgements;
     type ConsumeStreamStream = Records<v1::ConsumeResponse>;
     type ConsumeBatchStream = Records<v1::ConsumeBatchResponse>;
@@ -80,8 +89,10 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         request: Request<v1::ProduceRequest>,
     ) -> Result<Response<v1::ProduceResponse>, Status> {
-        let appended = self.append(batch::of_one(request.into_inner())?).await?;
-        let offset = appended.first_offset;
+        let (log, producer) =
+            (target::log(&self.logs, &request).await?, target::producer(&request, None)?);
+        let receipt = self.append(&log, batch::of_one(request.into_inner())?, producer).await?;
+        let offset = receipt.appended.first_offset;
         Ok(with_summary(Some(offset), v1::ProduceResponse { offset: offset.0 }))
     }
 
@@ -89,8 +100,12 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         request: Request<v1::ProduceBatchRequest>,
     ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
-        let appended = self.append(batch::of_many(request.into_inner())?).await?;
+        let log = target::log(&self.logs, &request).await?;
+        let producer = target::producer(&request, request.get_ref().producer.as_ref())?;
+        let batch = batch::of_many(request.into_inner())?;
+        let Receipt { appended, is_duplicate } = self.append(&log, batch, producer).await?;
         let response = v1::ProduceBatchResponse {
+            duplicate: is_duplicate,
             first_offset: appended.first_offset.0,
             last_offset: appended.last_offset.0,
             durability: v1::Durability::from(appended.durability).into(),
@@ -103,10 +118,12 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         request: Request<Streaming<v1::ProduceRequest>>,
     ) -> Result<Response<Acknowledgements>, Status> {
         let long = LongCall::of(&request)?;
-        let target = AppendTarget { log: Arc::clone(&self.log), limits: Arc::clone(&self.limits) };
+        target::expect_no_key(&request)?;
+        let log = target::log(&self.logs, &request).await?;
+        let target = AppendTarget { log, limits: Arc::clone(&self.limits) };
         let batches = BatchStream::new(
             request.into_inner(),
-            self.log.info().max_record_bytes,
+            target.log.info().max_record_bytes,
             self.timestamps,
         );
         let acknowledged = produce::stream(target, batches, self.shutdown.clone());
@@ -120,9 +137,9 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         request: Request<v1::ConsumeRequest>,
     ) -> Result<Response<v1::ConsumeResponse>, Status> {
-        let slot = slot_of(&request);
+        let (log, slot) = (target::log(&self.logs, &request).await?, slot_of(&request));
         let offset = Offset(request.into_inner().offset);
-        let found = self.response_budget.read(|| self.log.read(offset), Record::memory_bytes).await;
+        let found = self.response_budget.read(|| log.read(offset), Record::memory_bytes).await;
         let (record, reservation) = found.map_err(|error| status(&error))?;
         slot.put(reservation);
         Ok(with_summary(Some(offset), v1::ConsumeResponse { record: Some(record.into()) }))
@@ -132,7 +149,8 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         request: Request<v1::ConsumeRequest>,
     ) -> Result<Response<Records<v1::ConsumeResponse>>, Status> {
-        let (source, long) = (self.source(&request), LongCall::of(&request)?);
+        let log = target::log(&self.logs, &request).await?;
+        let (source, long) = (self.source(log, &request), LongCall::of(&request)?);
         let from = Offset(request.into_inner().offset);
         Ok(Response::new(Box::pin(long.track(consume::one_by_one(source, from)))))
     }
@@ -141,7 +159,8 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         request: Request<v1::ConsumeBatchRequest>,
     ) -> Result<Response<Records<v1::ConsumeBatchResponse>>, Status> {
-        let source = self.source(&request);
+        let log = target::log(&self.logs, &request).await?;
+        let source = self.source(log, &request);
         let long = request.get_ref().follow.then(|| LongCall::of(&request)).transpose()?;
         let records = consume::in_batches(source, &request.into_inner()).await;
         let records = records.map_err(|error| status(&error))?;
@@ -155,14 +174,14 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         _: Request<v1::GetServersRequest>,
     ) -> Result<Response<v1::GetServersResponse>, Status> {
-        let response = match self.log.cluster() {
+        let response = match self.logs.cluster() {
             Some(cluster) => {
                 let server = |server| server_of_cluster(server, &self.endpoint);
                 let servers = cluster.servers.into_iter().filter_map(server).collect();
                 v1::GetServersResponse { servers, cluster_id: cluster.id }
             }
             // A client that gets an empty list retries. One that is told of a single node might stay with it.
-            None if self.log.is_replicated() => v1::GetServersResponse::default(),
+            None if self.logs.is_replicated() => v1::GetServersResponse::default(),
             None => v1::GetServersResponse {
                 servers: vec![v1::Server {
                     id: "standalone".to_owned(),
@@ -179,9 +198,9 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
         &self,
         request: Request<v1::GetLogRequest>,
     ) -> Result<Response<v1::GetLogResponse>, Status> {
+        let log = target::log(&self.logs, &request).await?;
         let allowed = request.metadata().get(ALLOW_UNCONFIRMED);
-        let is_unconfirmed =
-            allowed.is_some_and(|value| value == "true") && self.log.is_replicated();
+        let is_unconfirmed = allowed.is_some_and(|value| value == "true") && log.is_replicated();
         let times = request.into_inner().timestamps_us;
         if times.len() > MAX_TIMES {
             let message =
@@ -189,9 +208,9 @@ impl<L: CommitLog> v1::log_server::Log for LogService<L> {
             return Err(invalid("too_many_times", &message, "ask about fewer at a time"));
         }
         if !is_unconfirmed {
-            self.log.latest_info().await.map_err(|error| status(&error))?;
+            log.latest_info().await.map_err(|error| status(&error))?;
         }
-        let described = describe(&*self.log, &times).await;
+        let described = describe(&log, &times).await;
         let mut response = with_summary(None, described.map_err(|error| status(&error))?);
         if is_unconfirmed {
             response.metadata_mut().insert(UNCONFIRMED, MetadataValue::from_static("true"));
@@ -227,8 +246,8 @@ fn with_summary<T: Message>(offset: Option<Offset>, message: T) -> Response<T> {
     response
 }
 
-async fn describe<L: CommitLog>(
-    log: &L,
+async fn describe(
+    log: &LogHandle,
     timestamps_us: &[u64],
 ) -> Result<v1::GetLogResponse, ServiceError> {
     let mut offsets_at = Vec::with_capacity(timestamps_us.len());
@@ -255,5 +274,6 @@ async fn describe<L: CommitLog>(
         offsets_at,
         checksums: v1::Checksums::from(details.ends.checksums).into(),
         n_damaged: details.n_damaged,
+        log_id: log.id.to_string(),
     })
 }

@@ -30,8 +30,9 @@ const PREFIX_BYTES: usize = 5;
 const MAX_UNRESERVED_BYTES: usize = 4 << 10;
 
 /// The client-streaming methods. Their clients may send nothing for a long time.
-const CLIENT_STREAMS: [&str; 3] = [
+const CLIENT_STREAMS: [&str; 4] = [
     "/log.v1.Log/ProduceStream",
+    "/log.v1.Logs/ProduceStream",
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
     "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 ];
@@ -67,7 +68,7 @@ impl MessageLimits {
             body,
             limits: Arc::clone(self),
             memory: Arc::clone(&memory),
-            needs_memory: matches!(access, Access::Needs(_)),
+            needs_memory: matches!(access, Access::Needs(_) | Access::PerLog),
             lease: lease.filter(|_| is_stream),
             state: FrameState::Prefix { bytes: [0; PREFIX_BYTES], n_bytes: 0 },
             message_bytes: 0,

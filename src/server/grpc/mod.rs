@@ -1,11 +1,12 @@
-//! The gRPC interface. Its services are `log.v1.Log` and `log.v1.Cluster` (`proto/log/v1/log.proto`),
+//! The gRPC interface. Its services are `log.v1.Log`, `Logs` and `Cluster` (`proto/log/v1/log.proto`),
 //! `grpc.health.v1.Health`, and both versions of reflection, since some clients support only one of them.
 //!
 //! - `services`: assembles them
 //! - `call`: the path of every call
 //! - `access`, `deadline`, `long_calls`, `messages`: authorization, deadlines, stream limit, memory limit
 //! - `call_metrics`, `rejections`, `early_response`, `status`: metrics, logging and errors
-//! - `log_service`, `cluster_service`, `health`, `reflection`: the methods
+//! - `target`: the log and the caller of a call
+//! - `log_service`, `logs_service`, `cluster_service`, `health`, `reflection`: the methods
 //! - `batch`, `batch_stream`, `produce`: appends
 //! - `consume`: streaming reads
 
@@ -20,6 +21,7 @@ mod deadline;
 mod early_response;
 mod health;
 mod log_service;
+mod logs_service;
 mod long_calls;
 mod messages;
 mod produce;
@@ -27,6 +29,7 @@ mod reflection;
 mod rejections;
 mod services;
 mod status;
+mod target;
 
 pub(super) use self::call::Calls;
 pub(super) use self::long_calls::{LongCalls, N_SHORT_CALLS};

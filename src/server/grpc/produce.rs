@@ -14,7 +14,7 @@ use super::batch_stream::{BatchStream, NextBatch};
 use super::messages::MessageLimits;
 use super::status::status;
 use crate::server::Shutdown;
-use crate::service::{Appended, Batch, CommitLog, ServiceError};
+use crate::service::{Appended, Batch, LogHandle, ServiceError};
 use crate::wire::v1;
 
 /// The most appended batches whose acknowledgements the client hasn't read. Beyond that, backpressure stops the stream.
@@ -26,14 +26,14 @@ pub(super) type Acknowledgements =
 
 /// The log that batches go to, and the limits on memory for those that wait.
 #[derive(Debug)]
-pub(super) struct AppendTarget<L> {
-    pub(super) log: Arc<L>,
+pub(super) struct AppendTarget {
+    pub(super) log: LogHandle,
     pub(super) limits: Arc<MessageLimits>,
 }
 
 /// Appends the batches of a stream, and acknowledges their records in order.
-pub(super) fn stream<L: CommitLog>(
-    target: AppendTarget<L>,
+pub(super) fn stream(
+    target: AppendTarget,
     batches: BatchStream,
     shutdown: Shutdown,
 ) -> Acknowledgements {
@@ -50,8 +50,8 @@ pub(super) fn stream<L: CommitLog>(
 }
 
 /// Appends batches until the client is done or gone, a batch fails, or the server stops.
-async fn append_all<L: CommitLog>(
-    target: AppendTarget<L>,
+async fn append_all(
+    target: AppendTarget,
     mut batches: BatchStream,
     results: mpsc::Sender<Result<Appended, Status>>,
     mut shutdown: Shutdown,
@@ -81,8 +81,8 @@ async fn append_all<L: CommitLog>(
 }
 
 /// Appends a batch, and gathers the next one meanwhile.
-async fn append<L: CommitLog>(
-    target: &AppendTarget<L>,
+async fn append(
+    target: &AppendTarget,
     batch: Batch,
     batches: &mut BatchStream,
 ) -> Result<Appended, ServiceError> {

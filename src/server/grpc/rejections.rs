@@ -24,7 +24,8 @@ pub(super) enum AppendCall {
 
 impl AppendCall {
     pub(super) fn of(path: &str) -> Option<AppendCall> {
-        match path.strip_prefix("/log.v1.Log/Produce")? {
+        let of_logs = || path.strip_prefix("/log.v1.Logs/Produce");
+        match path.strip_prefix("/log.v1.Log/Produce").or_else(of_logs)? {
             "" | "Batch" => Some(AppendCall::Unary),
             "Stream" => Some(AppendCall::Stream),
             _ => None,
@@ -45,7 +46,7 @@ impl AppendCall {
         if self == AppendCall::Unary {
             return response;
         }
-        let (log, subject) = (Arc::clone(log), subject_of(&response).map(str::to_owned));
+        let (log, subject) = (log.clone(), subject_of(&response).map(str::to_owned));
         response.map(|body| {
             Body::new(body.map_frame(move |frame| {
                 if let Some(rejection) = frame.trailers_ref().and_then(rejection_in) {

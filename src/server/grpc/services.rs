@@ -18,9 +18,10 @@ use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
 use crate::server::{ServerConfig, Shutdown};
-use crate::service::CommitLog;
+use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
 use crate::wire::v1::log_server::LogServer;
+use crate::wire::v1::logs_server::LogsServer;
 
 /// The length of a message without the value, key and headers of its record.
 const MESSAGE_SLACK_BYTES: u64 = 64 * 1024;
@@ -28,41 +29,45 @@ const MESSAGE_SLACK_BYTES: u64 = 64 * 1024;
 /// The minimum limit on the length of a message, for batches of small records.
 const MIN_MESSAGE_BYTES: u64 = 4 << 20;
 
-/// Creates all services of a log, for clients that come in by `entrance`.
-pub(in crate::server) fn calls<L: CommitLog>(
-    log: Arc<L>,
+/// Creates all services for clients that come in by `endpoint`.
+pub(in crate::server) fn calls(
+    logs: Arc<LogRegistry>,
     config: &ServerConfig,
     endpoint: GrpcEndpoint,
     metrics: &Metrics,
     shutdown: Shutdown,
-) -> Calls<L> {
+) -> Calls {
     let max_message_bytes = max_message_bytes(config.max_record_bytes);
     let limits = Arc::new(MessageLimits::new(config, max_message_bytes));
     let timestamps = TimestampLimit::new(config);
     let response_budget =
         Arc::new(ResponseBudget::new(config.max_record_bytes, config.write_stall_timeout));
-    let health = HealthService::server(Arc::clone(&log), shutdown.clone());
-    let cluster = ClusterService::server(Arc::clone(&log));
-    let service = LogService {
-        log: Arc::clone(&log),
+    let health = HealthService::server(Arc::clone(&logs), shutdown.clone());
+    let cluster = ClusterService::server(Arc::clone(&logs));
+    let admission = Admission::by(config.protection.guard.clone());
+    let service = Arc::new(LogService {
+        logs: Arc::clone(&logs),
+        admission: admission.clone(),
         response_budget,
         limits: Arc::clone(&limits),
         timestamps,
         endpoint,
         shutdown,
-    };
-    let methods = LogServer::new(service)
-        .max_decoding_message_size(max_message_bytes)
-        .max_encoding_message_size(usize::MAX)
-        .accept_compressed(Gzip)
-        .send_compressed(Gzip);
+    });
     Calls {
-        log,
-        methods,
+        logs,
+        methods: LogServer::from_arc(Arc::clone(&service))
+            .max_decoding_message_size(max_message_bytes)
+            .accept_compressed(Gzip)
+            .send_compressed(Gzip),
+        named_methods: LogsServer::from_arc(service)
+            .max_decoding_message_size(max_message_bytes)
+            .accept_compressed(Gzip)
+            .send_compressed(Gzip),
         others: reflection::add_to(Routes::new(health).add_service(cluster))
             .prepare()
             .into_axum_router(),
-        admission: Admission::by(config.protection.guard.clone()),
+        admission,
         limits,
         metrics: CallMetrics::by(metrics),
         rejections: Arc::new(RejectionLog::new(Protocol::Grpc)),

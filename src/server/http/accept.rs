@@ -11,6 +11,9 @@ pub(super) const EVENTS: &str = "text/event-stream";
 pub(super) const BYTES: &str = "application/octet-stream";
 pub(super) const HTML: &str = "text/html";
 
+/// The formats of a list of records.
+pub(super) const LISTS: &[&str] = &[NDJSON, JSON, EVENTS];
+
 /// Chooses the type that the client prefers: the first of equals, and the first of all without a header.
 pub(super) fn choose(
     headers: &HeaderMap,

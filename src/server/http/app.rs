@@ -12,13 +12,13 @@ use crate::server::admission::Admission;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
-use crate::service::{CommitLog, Offset, Record, ServiceError};
+use crate::service::{LogHandle, LogRegistry, Offset, Record, ServiceError};
 use crate::telemetry::Metrics;
 
 /// The state of the application, which axum passes to each handler.
 #[derive(Debug)]
-pub(super) struct App<L> {
-    pub(super) log: Arc<L>,
+pub(super) struct App {
+    pub(super) logs: Arc<LogRegistry>,
     pub(super) bodies: BodyLimits,
     pub(super) admission: Admission,
     pub(super) origins: Origins,
@@ -35,16 +35,17 @@ pub(super) struct App<L> {
     pub(super) openapi: Bytes,
 }
 
-impl<L: CommitLog> App<L> {
+impl App {
     /// Reads one record, and makes the body of a response of it, whose memory is reserved until it is sent. Returns the
     /// record's timestamp, too.
     pub(super) async fn read(
         &self,
+        log: &LogHandle,
         offset: Offset,
-        write: fn(&Record) -> Result<Bytes, ServiceError>,
+        write: impl Fn(&Record) -> Result<Bytes, ServiceError>,
     ) -> Result<(Bytes, Option<u64>), ServiceError> {
         let read = || async {
-            let record = self.log.read(offset).await?;
+            let record = log.read(offset).await?;
             Ok((write(&record)?, record.timestamp_us))
         };
         let ((body, timestamp_us), reservation) =

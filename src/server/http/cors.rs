@@ -23,7 +23,7 @@ const EXPOSED: HeaderValue = HeaderValue::from_static(
     "Accept-Ranges, Allow, Content-Range, ETag, Location, Retry-After, WWW-Authenticate",
 );
 
-const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST");
+const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, HEAD, PATCH, POST, PUT");
 
 /// The headers that a page may send, if the preflight request names none.
 const HEADERS: HeaderValue = HeaderValue::from_static(

@@ -1,20 +1,34 @@
-//! Checks each request before its handler runs: its origin, its caller's permission, and whether the log is open. Logs
-//! appends that are rejected, here or by their handler.
+//! Checks each request before its handler runs: its origin, its caller's permission on its log, and whether the logs
+//! are open. Logs appends that are rejected, here or by their handler.
 
 use std::pin::Pin;
+use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::handler::Handler;
 use axum::response::{IntoResponse, Response};
 
-use super::cors;
-use super::origin::Origins;
+use super::accept::{self, EVENTS};
+use super::app::App;
+use super::context::{self, Context};
 use super::problem::Problem;
-use super::request_error::RequestError;
-use crate::security::Refusal;
-use crate::server::admission::{Access, Action, Admission, subject_of};
-use crate::server::rejection_log::{ClientAddress, RejectionLog};
-use crate::service::ServiceError;
+use super::{cors, welcome};
+use crate::server::admission::{Access, Action, subject_of};
+use crate::server::rejection_log::ClientAddress;
+
+/// Responds to an admitted request.
+pub(super) trait Handler: Clone + Send + Sync + 'static {
+    fn respond(self, context: Context, request: Request) -> impl Future<Output = Response> + Send;
+}
+
+impl<F, R> Handler for F
+where
+    F: FnOnce(Context, Request) -> R + Clone + Send + Sync + 'static,
+    R: Future<Output: IntoResponse> + Send,
+{
+    async fn respond(self, context: Context, request: Request) -> Response {
+        self(context, request).await.into_response()
+    }
+}
 
 /// A handler, and who may call it.
 #[derive(Clone, Copy, Debug)]
@@ -23,78 +37,52 @@ pub(super) struct GuardedHandler<H> {
     pub(super) access: Access,
 }
 
-/// What a [`GuardedHandler`] needs from the state of the application.
-pub(super) trait Gate {
-    fn admission(&self) -> &Admission;
-
-    fn origins(&self) -> &Origins;
-
-    fn rejections(&self) -> &RejectionLog;
-
-    /// The error for a request that has to wait until the log is open.
-    fn starting(&self, request: &Request) -> Option<ServiceError>;
-
-    /// Drains the body of a rejected request, then returns `error`.
-    fn reject<E: Send>(&self, request: Request, error: E) -> impl Future<Output = E> + Send;
-}
-
-impl<H, T, S> Handler<T, S> for GuardedHandler<H>
-where
-    H: Handler<T, S>,
-    T: 'static,
-    S: Gate + Clone + Send + Sync + 'static,
-{
+impl<H: Handler> axum::handler::Handler<(), Arc<App>> for GuardedHandler<H> {
     type Future = Pin<Box<dyn Future<Output = Response> + Send>>;
 
-    fn call(self, request: Request, state: S) -> Self::Future {
+    fn call(self, request: Request, app: Arc<App>) -> Self::Future {
         Box::pin(async move {
             let is_append = self.access == Access::Needs(Action::Produce);
             let client = request.extensions().get::<ClientAddress>().copied();
-            let response = self.respond(request, state.clone()).await;
+            if let Some(preflight) = cors::preflight(&app.origins, &request)
+                && app.origins.check(&request).is_ok()
+            {
+                return preflight;
+            }
+            let response = match admit(&app, self.access, &request) {
+                Ok(context) => {
+                    let caller = context.caller.clone();
+                    caller.guard_response(self.handler.respond(context, request).await, |_| None)
+                }
+                Err(problem) => app.bodies.reject(request, problem).await.into_response(),
+            };
             if is_append && let Some(rejection) = response.extensions().get() {
-                state.rejections().warn(client, subject_of(&response), rejection);
+                app.rejections.warn(client, subject_of(&response), rejection);
             }
             response
         })
     }
 }
 
-impl<H> GuardedHandler<H> {
-    async fn respond<T, S: Gate>(self, request: Request, state: S) -> Response
-    where
-        H: Handler<T, S>,
+fn admit(app: &Arc<App>, access: Access, request: &Request) -> Result<Context, Box<Problem>> {
+    app.origins.check(request).map_err(Problem::from)?;
+    let name = context::log_name(request).filter(|_| access.uses_log());
+    let caller = app.admission.admit(access, name.as_deref(), request).map_err(Problem::from)?;
+    let log_id = context::log_id(request).map_err(Problem::from)?;
+    if access.uses_log()
+        && let Err(starting) = app.logs.default_log()
+        && !works_while_starting(request)
     {
-        let checked = state.origins().check(&request);
-        if checked.is_ok()
-            && let Some(preflight) = cors::preflight(state.origins(), &request)
-        {
-            return preflight;
-        }
-        let caller = checked.and_then(|()| {
-            state.admission().admit(self.access, &request).map_err(RequestError::from)
-        });
-        let caller = match caller {
-            Ok(caller) => caller,
-            Err(error) => {
-                let error = state.reject(request, error).await;
-                return Problem::from(error).into_response();
-            }
-        };
-        if self.access.uses_log()
-            && let Some(starting) = state.starting(&request)
-        {
-            return Problem::from(state.reject(request, starting).await).into_response();
-        }
-        let response = self.handler.call(request, state).await;
-        caller.guard_response(response, |_| None)
+        return Err(Problem::from(starting).into());
     }
+    Ok(Context { app: Arc::clone(app), caller, log_id })
 }
 
-impl From<Refusal> for RequestError {
-    fn from(refusal: Refusal) -> RequestError {
-        match refusal {
-            Refusal::Unauthenticated(_) => RequestError::Unauthenticated,
-            Refusal::Denied(_) => RequestError::PermissionDenied,
-        }
-    }
+/// Event streams start even if the log isn't open yet, since browsers stop reconnecting after the first error status.
+fn works_while_starting(request: &Request) -> bool {
+    let is_for_events = request.method() == hyper::Method::GET
+        && request.uri().path().ends_with("/records")
+        && accept::choose(request.headers(), accept::LISTS)
+            .is_ok_and(|media_type| media_type == EVENTS);
+    is_for_events || welcome::is_visit(request)
 }

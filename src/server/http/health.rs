@@ -1,12 +1,11 @@
 //! Health checks: liveness (`/livez`), startup (`/startupz`) and readiness (`/readyz`).
 
-use std::sync::Arc;
-
-use axum::extract::State;
+use axum::extract::Request;
 
 use super::app::App;
+use super::context::Context;
 use super::problem::Problem;
-use crate::service::{CommitLog, ServiceError};
+use crate::service::ServiceError;
 
 const OK: &str = "ok";
 
@@ -17,7 +16,7 @@ const OK: &str = "ok";
     tag = "server",
     responses((status = 200, description = "The process runs", body = String, content_type = "text/plain")),
 )]
-pub(super) async fn livez() -> &'static str {
+pub(super) async fn livez(_: Context, _: Request) -> &'static str {
     OK
 }
 
@@ -31,11 +30,12 @@ pub(super) async fn livez() -> &'static str {
         (status = 503, description = "Clients should fail over to another node; the problem says why"),
     ),
 )]
-pub(super) async fn readyz<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
+pub(super) async fn readyz(
+    Context { app, .. }: Context,
+    _: Request,
 ) -> Result<&'static str, Problem> {
     let stopping = app.shutdown.is_requested().then_some(ServiceError::Closed);
-    problem(&app, stopping.or_else(|| app.log.unready())).map_or(Ok(OK), Err)
+    problem(&app, stopping.or_else(|| app.logs.unready())).map_or(Ok(OK), Err)
 }
 
 /// Check whether the log is open
@@ -48,21 +48,23 @@ pub(super) async fn readyz<L: CommitLog>(
         (status = 503, description = "The log is being recovered; the problem says how far that is"),
     ),
 )]
-pub(super) async fn startupz<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
+pub(super) async fn startupz(
+    Context { app, .. }: Context,
+    _: Request,
 ) -> Result<&'static str, Problem> {
-    problem(&app, app.log.starting()).map_or(Ok(OK), Err)
+    problem(&app, app.logs.default_log().err()).map_or(Ok(OK), Err)
 }
 
-fn problem<L>(app: &App<L>, refusal: Option<ServiceError>) -> Option<Problem> {
+fn problem(app: &App, refusal: Option<ServiceError>) -> Option<Problem> {
     let problem = Problem::not_ready(refusal?);
     Some(if app.has_brief_health { problem.brief() } else { problem })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use axum::body::Body;
-    use axum::extract::Request;
     use http_body_util::BodyExt;
     use tower::Service;
 
@@ -70,7 +72,7 @@ mod tests {
     use crate::server::addresses::Addresses;
     use crate::server::http::{Parts, router};
     use crate::server::{ServerConfig, Shutdown, shutdown};
-    use crate::service::{LocalLog, LocalLogConfig};
+    use crate::service::{LocalLog, LocalLogConfig, LogRegistry};
 
     use super::*;
 
@@ -79,8 +81,10 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
         let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
+        let logs = Arc::new(LogRegistry::default());
+        logs.open_log(Arc::new(log));
         let parts = Parts {
-            log: Arc::new(log),
+            logs,
             config: &config,
             address: None,
             metrics: &Arc::default(),

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
-use axum::http::HeaderMap;
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CONTENT_TYPE, VARY};
 
-use super::app::App;
+use super::context::Context;
 use super::problem::Problem;
-use crate::service::{CommitLog, ServiceError};
+use crate::service::ServiceError;
 use crate::telemetry::ExpositionFormat;
 
 /// Show the metrics
@@ -28,11 +27,12 @@ use crate::telemetry::ExpositionFormat;
         ),
     ),
 )]
-pub(super) async fn metrics<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    headers: HeaderMap,
+pub(super) async fn metrics(
+    Context { app, .. }: Context,
+    request: Request,
 ) -> Result<Response, Problem> {
-    let accepted = headers.get_all(ACCEPT).iter().filter_map(|accept| accept.to_str().ok());
+    let accepted =
+        request.headers().get_all(ACCEPT).iter().filter_map(|accept| accept.to_str().ok());
     let format = ExpositionFormat::for_accept(&accepted.collect::<Vec<_>>().join(","));
     let metrics = Arc::clone(&app.metrics);
     // Some metrics come from the file system, so this may block.

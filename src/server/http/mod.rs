@@ -1,8 +1,8 @@
 //! The HTTP interface: its routes, and what every request has in common.
 //!
-//! - `routes`, `resource`, `app`: routing and shared state
+//! - `routes`, `resource`, `app`, `context`: routing and shared state
 //! - `guarded_handler`, `origin`, `cors`, `request_log`, `path`: middleware
-//! - `query`, `accept`, `body`, `coding`, `inflate`, `zstd`: parse a request
+//! - `query`, `accept`, `producer`, `body`, `coding`, `inflate`, `zstd`: parse a request
 //! - `request_error`, `problem`, `document`: errors and JSON responses
 //! - `v1`, `original`, `health`, `metrics`, `welcome`: the handlers
 //! - `openapi`, `schemas`: the OpenAPI document
@@ -11,6 +11,7 @@ mod accept;
 mod app;
 mod body;
 mod coding;
+mod context;
 mod cors;
 mod document;
 mod guarded_handler;
@@ -22,6 +23,7 @@ mod origin;
 mod original;
 mod path;
 mod problem;
+mod producer;
 mod query;
 mod request_error;
 mod request_log;

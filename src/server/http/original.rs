@@ -15,20 +15,18 @@
 //! - The length of a body is limited, as follows from the limit on records.
 //! - A browser, which sends no body, gets a page that describes the server.
 
-use std::sync::Arc;
-
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use base64::Engine;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use utoipa::ToSchema;
 
-use super::app::App;
+use super::context::Context;
 use super::problem::Problem;
 use super::request_error::RequestError;
-use super::welcome;
-use crate::service::{Batch, CommitLog, NewRecord, Offset, Record};
+use super::{producer, welcome};
+use crate::service::{Batch, NewRecord, Offset, Record};
 use crate::text::go_json::{self, BASE64};
 
 const PRODUCE_BODY: &str = r#"one JSON object, such as {"record":{"value":"aGVsbG8="}}"#;
@@ -46,15 +44,15 @@ const CONSUME_BODY: &str = r#"one JSON object, such as {"offset":0}, or ask for 
         (status = 413, description = "The body or the record is too large"),
     ),
 )]
-pub(super) async fn produce<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    request: Request,
-) -> Result<Response, Problem> {
-    let body = app.bodies.read(request).await?;
+pub(super) async fn produce(context: Context, request: Request) -> Result<Response, Problem> {
+    let producer = producer::of(request.headers(), &context.caller);
+    let body = context.app.bodies.read(request).await?;
+    let producer = producer.map_err(|problem| *problem)?;
     let value = go_json::produce_value(&body.bytes)
         .map_err(|error| malformed(&error, &body.bytes, PRODUCE_BODY))?;
-    let appended = app.log.append(Batch::of(NewRecord::new(value))).await?;
-    let offset = appended.first_offset;
+    let batch = Batch::of(NewRecord::new(value));
+    let offset =
+        producer::append(&context.log().await?, batch, producer).await?.appended.first_offset;
     Ok(json(offset, format!("{{\"offset\":{offset}}}\n")))
 }
 
@@ -75,18 +73,18 @@ pub(super) async fn produce<L: CommitLog>(
         (status = 404, description = "The offset is not in the log"),
     ),
 )]
-pub(super) async fn consume<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    request: Request,
-) -> Result<Response, Problem> {
+pub(super) async fn consume(context: Context, request: Request) -> Result<Response, Problem> {
     if welcome::is_visit(&request) {
         return Ok(welcome::page());
     }
-    let body = app.bodies.read(request).await?;
+    let body = context.app.bodies.read(request).await?;
     let offset = go_json::consume_offset(&body.bytes)
         .map_err(|error| malformed(&error, &body.bytes, CONSUME_BODY))?;
     let offset = Offset(offset);
-    let read = app.read(offset, |record| Ok(record_json(record).into())).await;
+    let read = context
+        .app
+        .read(&context.log().await?, offset, |record| Ok(record_json(record).into()))
+        .await;
     let (document, _) = read.map_err(Problem::for_original_api)?;
     Ok(json(offset, document))
 }

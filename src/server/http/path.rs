@@ -15,6 +15,7 @@ use hyper::{Method, StatusCode};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode};
 use tower::{Service, service_fn};
 
+use super::context::Context;
 use super::problem::Problem;
 use super::request_error::RequestError;
 
@@ -49,7 +50,7 @@ pub(super) fn with_unusual_paths(routes: Router) -> Router {
 }
 
 /// Handles a request that matches no route: redirects it to the normalized path, or responds with 404.
-pub(super) async fn redirect_or_reject(request: Request) -> Response {
+pub(super) async fn redirect_or_reject(_: Context, request: Request) -> Response {
     let uri = normalized(request.uri());
     let location = uri.as_ref().and_then(Uri::path_and_query);
     if let Some(location) = location

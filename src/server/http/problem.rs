@@ -12,6 +12,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::request_error::RequestError;
+use crate::security::Refusal;
+use crate::server::admission::Denial;
 use crate::server::limits::record_check::InvalidRecord;
 use crate::server::rejection_log::Rejection;
 use crate::server::status_table::{StatusRow, status_row};
@@ -133,6 +135,24 @@ impl From<RequestError> for Problem {
             _ => None,
         };
         problem
+    }
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        Problem::from(match refusal {
+            Refusal::Unauthenticated(_) => RequestError::Unauthenticated,
+            Refusal::Denied(_) => RequestError::PermissionDenied,
+        })
+    }
+}
+
+impl From<Denial> for Problem {
+    fn from(denial: Denial) -> Problem {
+        match denial {
+            Denial::Refused(refusal) => refusal.into(),
+            Denial::BadName(error) => error.into(),
+        }
     }
 }
 

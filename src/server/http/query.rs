@@ -5,6 +5,12 @@ use percent_encoding::percent_decode_str;
 
 use super::request_error::RequestError;
 
+/// The start of the paths that name a log.
+pub(super) const NAMED_PREFIX: &str = "/v1/logs/";
+
+/// The parameter that all of those paths have.
+pub(super) const LOG_ID: &str = "log_id";
+
 /// The parameters: names and decoded values.
 #[derive(Debug, Default)]
 pub(super) struct Query(Vec<(&'static str, String)>);
@@ -23,7 +29,8 @@ impl Query {
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let name = percent_decode_str(name).decode_utf8_lossy();
-            let Some(name) = known.iter().find(|known| **known == name) else {
+            let id = request.uri().path().starts_with(NAMED_PREFIX).then_some(&LOG_ID);
+            let Some(name) = known.iter().chain(id).find(|known| **known == name) else {
                 return Err(RequestError::UnknownParameter { name: name.into_owned(), known });
             };
             if found.iter().any(|(other, _)| other == name) {

@@ -65,6 +65,11 @@ pub(super) enum RequestError {
     /// The caller has no permission for this.
     #[error("permission denied")]
     PermissionDenied,
+    /// The record before the requested offset isn't the one that the client has.
+    #[error(
+        "record {offset} is not the one that was read before: the log was restored, replaced, or lost its newest records"
+    )]
+    LogReplaced { offset: u64 },
     /// A handler panicked.
     #[error("internal error in the server")]
     Panicked,
@@ -93,6 +98,7 @@ impl RequestError {
             RequestError::ForeignHost { .. } => "foreign_host",
             RequestError::Unauthenticated => "unauthenticated",
             RequestError::PermissionDenied => "permission_denied",
+            RequestError::LogReplaced { .. } => "log_replaced",
             RequestError::Panicked => "internal",
         }
     }
@@ -110,6 +116,7 @@ impl RequestError {
             RequestError::UnsupportedMediaType { .. } => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             RequestError::NotAcceptable { .. } => StatusCode::NOT_ACCEPTABLE,
             RequestError::RangeNotSatisfiable { .. } => StatusCode::RANGE_NOT_SATISFIABLE,
+            RequestError::LogReplaced { .. } => StatusCode::CONFLICT,
             RequestError::BodyTooSlow => StatusCode::REQUEST_TIMEOUT,
             RequestError::Busy => StatusCode::SERVICE_UNAVAILABLE,
             RequestError::MethodNotAllowed { .. } => StatusCode::METHOD_NOT_ALLOWED,
@@ -158,6 +165,7 @@ impl RequestError {
             }
             RequestError::PermissionDenied => "ask the administrator of the server for this permission".into(),
             RequestError::TooManyRecords { .. } | RequestError::TooManyHeaders { .. } => "append the records in several batches".into(),
+            RequestError::LogReplaced { .. } => "check what the log holds now, then read again from the offset that you need".into(),
             RequestError::Panicked => "see the server's log, and please report it".into(),
         }
     }

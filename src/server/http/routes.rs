@@ -11,25 +11,25 @@ use utoipa_axum::router::OpenApiRouter;
 
 use super::app::App;
 use super::body::BodyLimits;
-use super::guarded_handler::{Gate, GuardedHandler};
+use super::guarded_handler::GuardedHandler;
 use super::origin::Origins;
 use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::Resource;
-use super::{cors, health, metrics, openapi, original, path, request_log, v1, welcome};
+use super::{cors, health, metrics, openapi, original, path, request_log, v1};
 use crate::server::addresses::Addresses;
 use crate::server::admission::{Access, Action, Admission};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
 use crate::server::{ServerConfig, Shutdown};
-use crate::service::{CommitLog, ServiceError};
+use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
 
 /// What the routes of a listener are made of.
 #[derive(Debug)]
-pub(in crate::server) struct Parts<'a, L> {
-    pub(in crate::server) log: Arc<L>,
+pub(in crate::server) struct Parts<'a> {
+    pub(in crate::server) logs: Arc<LogRegistry>,
     pub(in crate::server) config: &'a ServerConfig,
     /// The address that the listener is bound to.
     pub(in crate::server) address: Option<SocketAddr>,
@@ -39,8 +39,8 @@ pub(in crate::server) struct Parts<'a, L> {
 
 /// Creates all routes, for a server that clients reach at `addresses`. Each comes from a [`Resource`], so each is in
 /// the OpenAPI document.
-pub(in crate::server) fn router<L: CommitLog>(parts: Parts<'_, L>, addresses: Addresses) -> Router {
-    let (routes, api) = v1::add_to(common::<L>()).split_for_parts();
+pub(in crate::server) fn router(parts: Parts<'_>, addresses: Addresses) -> Router {
+    let (routes, api) = v1::add_to(common()).split_for_parts();
     let logging =
         middleware::from_fn_with_state(Arc::clone(parts.metrics), request_log::respond_and_log);
     let app = App { addresses, openapi: openapi::document(&api), ..app(parts) };
@@ -58,13 +58,13 @@ pub(in crate::server) fn router<L: CommitLog>(parts: Parts<'_, L>, addresses: Ad
 
 /// Creates the routes for probes alone. Their requests aren't counted. The configuration must not have a guard, since
 /// probes have no credentials.
-pub(in crate::server) fn probe_router<L: CommitLog>(parts: Parts<'_, L>) -> Router {
+pub(in crate::server) fn probe_router(parts: Parts<'_>) -> Router {
     let (routes, _) = add_probes(OpenApiRouter::new()).split_for_parts();
     let app = App { has_brief_health: true, ..app(parts) };
     // This registry is never scraped.
     let uncounted: Arc<Metrics> = Arc::default();
     let logging = middleware::from_fn_with_state(uncounted, request_log::respond_and_log);
-    let reject = |request: Request| {
+    let reject = |_, request: Request| {
         let path = request.uri().path().to_owned();
         std::future::ready(Problem::from(RequestError::NotForProbes { path }))
     };
@@ -75,11 +75,11 @@ pub(in crate::server) fn probe_router<L: CommitLog>(parts: Parts<'_, L>) -> Rout
 }
 
 /// The state of the handlers, without addresses and document.
-fn app<L>(parts: Parts<'_, L>) -> App<L> {
-    let Parts { log, config, address, metrics, shutdown } = parts;
+fn app(parts: Parts<'_>) -> App {
+    let Parts { logs, config, address, metrics, shutdown } = parts;
     let admission = Admission::by(config.protection.guard.clone());
     App {
-        log,
+        logs,
         bodies: BodyLimits::new(config),
         has_brief_health: admission.is_guarded(),
         admission,
@@ -98,28 +98,25 @@ fn app<L>(parts: Parts<'_, L>) -> App<L> {
 }
 
 /// The routes that belong to no version of the interface.
-fn common<L: CommitLog>() -> OpenApiRouter<Arc<App<L>>> {
+fn common() -> OpenApiRouter<Arc<App>> {
     let original = Resource::new()
-        .with(original::__path_produce, original::produce::<L>, Access::Needs(Action::Produce))
-        .with(original::__path_consume, original::consume::<L>, Access::Needs(Action::Consume));
+        .with(original::__path_produce, original::produce, Access::Needs(Action::Produce))
+        .with(original::__path_consume, original::consume, Access::Needs(Action::Consume));
     let routes =
         OpenApiRouter::with_openapi(openapi::Document::openapi()).routes(original.routes());
     add_probes(routes).routes(
-        Resource::new()
-            .with(openapi::__path_openapi, openapi::openapi::<L>, Access::Known)
-            .routes(),
+        Resource::new().with(openapi::__path_openapi, openapi::openapi, Access::Known).routes(),
     )
 }
 
 /// Adds the routes of health checks and metrics.
-fn add_probes<L: CommitLog>(router: OpenApiRouter<Arc<App<L>>>) -> OpenApiRouter<Arc<App<L>>> {
+fn add_probes(router: OpenApiRouter<Arc<App>>) -> OpenApiRouter<Arc<App>> {
     let livez = Resource::new().with(health::__path_livez, health::livez, Access::Open);
-    let startupz =
-        Resource::new().with(health::__path_startupz, health::startupz::<L>, Access::Open);
-    let readyz = Resource::new().with(health::__path_readyz, health::readyz::<L>, Access::Open);
+    let startupz = Resource::new().with(health::__path_startupz, health::startupz, Access::Open);
+    let readyz = Resource::new().with(health::__path_readyz, health::readyz, Access::Open);
     let metrics = Resource::new().with(
         metrics::__path_metrics,
-        metrics::metrics::<L>,
+        metrics::metrics,
         Access::Needs(Action::Metrics),
     );
     router
@@ -127,27 +124,4 @@ fn add_probes<L: CommitLog>(router: OpenApiRouter<Arc<App<L>>>) -> OpenApiRouter
         .routes(startupz.routes())
         .routes(readyz.routes())
         .routes(metrics.routes())
-}
-
-impl<L: CommitLog> Gate for Arc<App<L>> {
-    fn admission(&self) -> &Admission {
-        &self.admission
-    }
-
-    fn origins(&self) -> &Origins {
-        &self.origins
-    }
-
-    fn rejections(&self) -> &RejectionLog {
-        &self.rejections
-    }
-
-    fn starting(&self, request: &Request) -> Option<ServiceError> {
-        let needs_no_log = v1::is_for_events(request) || welcome::is_visit(request);
-        if needs_no_log { None } else { self.log.starting() }
-    }
-
-    async fn reject<E: Send>(&self, request: Request, error: E) -> E {
-        self.bodies.reject(request, error).await
-    }
 }

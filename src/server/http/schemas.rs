@@ -22,6 +22,8 @@ pub(super) struct JsonRecord {
     text: Option<String>,
     /// The value in base64, if it isn't UTF-8.
     value: Option<String>,
+    /// With `tags=true`: a hash of the record, for the parameter `previous`. Ignored in an append.
+    tag: Option<String>,
 }
 
 /// The key of a record.

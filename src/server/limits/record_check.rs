@@ -1,7 +1,6 @@
 //! Checks the records of a request one by one before the log gets them, so that a rejection can name the record.
 
 use super::timestamps::TimestampLimit;
-use crate::log::TYPE_LOST;
 use crate::service::{NewRecord, ServiceError};
 
 /// A record for which its whole batch is rejected.
@@ -29,12 +28,6 @@ fn check_record(
     max: u64,
     timestamps: TimestampLimit,
 ) -> Result<(), ServiceError> {
-    let bytes = record.content_bytes();
-    if bytes > max {
-        return Err(ServiceError::RecordTooLarge { bytes, max });
-    }
-    if record.record_type == TYPE_LOST {
-        return Err(ServiceError::ReservedType { record_type: record.record_type });
-    }
+    record.check(max)?;
     timestamps.check(record)
 }

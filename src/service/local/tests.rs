@@ -3,6 +3,9 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
+use std::time::Duration;
+
+use tokio::task;
 
 use super::*;
 use crate::log::{Header, LogConfig, SyncPolicy};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::*;
-use crate::log::{LogConfig, Offset};
+use crate::log::{Log, LogConfig};
 use crate::service::{Batch, CommitLog, LocalLog, LocalLogConfig, NewRecord, ScanLimits};
 use crate::telemetry::ExpositionFormat;
 

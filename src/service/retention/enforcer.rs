@@ -1,12 +1,11 @@
 //! Enforces retention: removes segments as soon as they have expired.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::clock::{Clock, ClockReading};
 use super::{Retention, SegmentFacts};
-use crate::log::{Ends, Log, LogError, Offset, Record, SegmentInfo};
+use crate::log::{CatalogError, LogError, Offset, Record, SegmentInfo};
 use crate::text::time::now_us;
 
 /// The time between two calls of [`RetentionEnforcer::tick`].
@@ -17,131 +16,147 @@ pub(crate) trait RetainedLog {
     /// The segments that are still kept. Empty on a node that isn't the leader, which decides about them.
     fn segments(&self) -> Vec<SegmentInfo>;
 
-    fn ends(&self) -> Result<Ends, LogError>;
+    /// The times of these records; see [`timestamps`].
+    fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError>;
 
-    fn read(&self, offset: Offset) -> Result<Record, LogError>;
+    /// Seals the active segment, if the log can.
+    fn seal(&self) -> Result<(), LogError>;
 
     /// Removes the segments that lie wholly below an offset, and returns the new lowest one.
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError>;
 }
 
-impl RetainedLog for Arc<Log> {
-    fn segments(&self) -> Vec<SegmentInfo> {
-        Log::segments(self)
-    }
-
-    fn ends(&self) -> Result<Ends, LogError> {
-        Log::ends(self)
-    }
-
-    fn read(&self, offset: Offset) -> Result<Record, LogError> {
-        Log::read(self, offset)
-    }
-
-    fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
-        Log::truncate_before(self, offset)
-    }
+/// Reads the times of records. One that has none, or can't be read, gives `None`.
+pub(crate) fn timestamps(
+    offsets: &[Offset],
+    read: impl Fn(Offset) -> Result<Record, LogError>,
+) -> Result<Vec<Option<u64>>, LogError> {
+    let time = |offset: &Offset| match read(*offset) {
+        Err(LogError::Corrupt(_) | LogError::Lost { .. } | LogError::OutOfRange { .. }) => Ok(None),
+        read => read.map(|record| record.timestamp_us),
+    };
+    offsets.iter().map(time).collect()
 }
 
+/// The state of retention for one log.
 #[derive(Debug)]
-pub(crate) struct RetentionEnforcer<L> {
-    retention: Retention,
-    log: L,
+pub(crate) struct RetentionEnforcer {
     clock: Clock,
-    /// The time of the newest record of each sealed segment, by base offset. It never changes, so it is read once.
+    /// The times of each segment's newest record, and of the active one's oldest. They never change, so each is read
+    /// once.
     times: BTreeMap<Offset, Option<u64>>,
     started: Instant,
-    /// The time of the last check, and the base offset of the segment that was active then.
-    last_check: Option<(Instant, Offset)>,
+    /// The time of the last check, its limits, and the base offset of the segment that was active after it.
+    last_check: Option<(Instant, Retention, Option<Offset>)>,
 }
 
-impl<L: RetainedLog> RetentionEnforcer<L> {
-    pub(crate) fn new(retention: Retention, log: L) -> RetentionEnforcer<L> {
-        let (clock, times) = (Clock::default(), BTreeMap::new());
-        RetentionEnforcer {
-            retention,
-            log,
-            clock,
-            times,
-            started: Instant::now(),
-            last_check: None,
-        }
+impl Default for RetentionEnforcer {
+    fn default() -> RetentionEnforcer {
+        let (clock, times) = Default::default();
+        RetentionEnforcer { clock, times, started: Instant::now(), last_check: None }
     }
+}
 
-    /// Checks the log if the pause is over, or if it has started a new segment since the last check.
-    pub(crate) fn tick(&mut self) {
-        let segments = self.log.segments();
-        let Some(active) = segments.last().map(|segment| segment.base_offset) else { return };
-        let is_due = self
-            .last_check
-            .is_none_or(|(at, base)| at.elapsed() >= self.retention.pause() || base != active);
-        if !is_due {
+impl RetentionEnforcer {
+    /// Checks the log if the pause is over, or if it has new limits or a new segment since the last check.
+    pub(crate) fn tick(&mut self, log: &impl RetainedLog, retention: Retention) {
+        let active = || log.segments().last().map(|segment| segment.base_offset);
+        let is_recent = |(at, limits, base): (Instant, _, _)| {
+            at.elapsed() < retention.pause() && limits == retention && base == active()
+        };
+        if self.last_check.is_some_and(is_recent) {
             return;
         }
-        self.last_check = Some((Instant::now(), active));
-        let reading = ClockReading { wall_us: now_us(), running: self.started.elapsed() };
-        match self.check(&segments, reading) {
-            // The log is being closed, or its failure has been reported already.
-            Ok(()) | Err(LogError::Closed | LogError::Damaged { .. } | LogError::Failed { .. }) => {
-            }
+        let (before, reading) =
+            (active(), ClockReading { wall_us: now_us(), running: self.started.elapsed() });
+        let checked = self.check(log, retention, reading);
+        // A segment that this check has started is no reason for another one.
+        let base = if matches!(checked, Ok(true)) { active() } else { before };
+        self.last_check = Some((Instant::now(), retention, base));
+        match checked {
+            // The log is being closed or deleted, or its failure has been reported already.
+            Ok(_)
+            | Err(
+                LogError::Closed
+                | LogError::Damaged { .. }
+                | LogError::Failed { .. }
+                | LogError::Catalog(CatalogError::NoSuchLog { .. }),
+            ) => {}
             Err(error) => tracing::warn!(%error, "retention failed, and will be retried"),
         }
     }
 
-    fn check(&mut self, segments: &[SegmentInfo], reading: ClockReading) -> Result<(), LogError> {
-        let mut now_us = None;
-        if self.retention.max_age.is_some() {
-            self.look_up_times(segments)?;
-            let newest_us = self.log.ends()?.last_timestamp_us;
+    /// Returns whether it has sealed a segment.
+    fn check(
+        &mut self,
+        log: &impl RetainedLog,
+        retention: Retention,
+        reading: ClockReading,
+    ) -> Result<bool, LogError> {
+        let (mut segments, mut now_us, mut seals) = (log.segments(), None, false);
+        if let Some(active) = segments.last().filter(|_| retention.max_age.is_some()) {
+            self.look_up_times(log, &segments)?;
+            let newest_us = self.last_time(active);
             now_us = self.clock.now(reading, newest_us);
+            let oldest_us = self.times.get(&active.base_offset).copied().flatten();
+            seals = active.next_offset > active.base_offset
+                && newest_us.is_some()
+                && now_us.is_some_and(|now_us| retention.is_due_for_sealing(oldest_us, now_us));
         }
-        let kept: Vec<SegmentFacts> = segments
-            .iter()
-            .map(|segment| SegmentFacts {
-                next: segment.next_offset,
-                bytes: segment.store_bytes + segment.index_bytes,
-                last_timestamp_us: self.times.get(&segment.base_offset).copied().flatten(),
-            })
-            .collect();
-        let Some(cut) = self.retention.cut(&kept, now_us) else { return Ok(()) };
-        let lowest = self.log.truncate_before(cut)?;
-        let gone = segments.iter().take_while(|segment| segment.next_offset <= lowest);
-        let (n_segments, n_bytes) = gone.fold((0_u64, 0), |(n_segments, n_bytes), segment| {
-            (n_segments + 1, n_bytes + segment.store_bytes + segment.index_bytes)
-        });
-        let lowest = lowest.0;
-        tracing::info!(
-            lowest,
-            segments = n_segments,
-            bytes = n_bytes,
-            "retention removed old segments"
-        );
+        if seals {
+            // On a full disk, removing segments matters most.
+            log.seal().or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) })?;
+            segments = log.segments();
+            self.look_up_times(log, &segments)?;
+        }
+        let facts = |segment: &SegmentInfo| SegmentFacts {
+            next: segment.next_offset,
+            bytes: segment.store_bytes + segment.index_bytes,
+            last_timestamp_us: self.last_time(segment),
+        };
+        let kept: Vec<SegmentFacts> = segments.iter().map(facts).collect();
+        if let Some(cut) = retention.cut(&kept, now_us) {
+            let lowest = log.truncate_before(cut)?;
+            let gone = &kept[..kept[..kept.len() - 1].partition_point(|kept| kept.next <= lowest)];
+            let (segments, bytes) = (gone.len(), gone.iter().map(|gone| gone.bytes).sum::<u64>());
+            if segments > 0 {
+                tracing::info!(
+                    lowest = lowest.0,
+                    segments,
+                    bytes,
+                    "retention removed old segments"
+                );
+            }
+        }
+        Ok(seals)
+    }
+
+    fn look_up_times(
+        &mut self,
+        log: &impl RetainedLog,
+        segments: &[SegmentInfo],
+    ) -> Result<(), LogError> {
+        let has_records = |segment: &&SegmentInfo| segment.next_offset > segment.base_offset;
+        let newest =
+            segments.iter().filter(has_records).map(|segment| Offset(segment.next_offset.0 - 1));
+        let oldest = segments.last().filter(has_records).map(|active| active.base_offset);
+        let (mut times, mut unknown) = (BTreeMap::new(), Vec::new());
+        for offset in newest.chain(oldest) {
+            match self.times.get(&offset) {
+                Some(time) => drop(times.insert(offset, *time)),
+                None => unknown.push(offset),
+            }
+        }
+        if !unknown.is_empty() {
+            times.extend(unknown.iter().copied().zip(log.timestamps(&unknown)?));
+        }
+        self.times = times;
         Ok(())
     }
 
-    fn look_up_times(&mut self, segments: &[SegmentInfo]) -> Result<(), LogError> {
-        let Some((_active, sealed)) = segments.split_last() else { return Ok(()) };
-        let lowest = segments[0].base_offset;
-        self.times = self.times.split_off(&lowest);
-        for segment in sealed {
-            if !self.times.contains_key(&segment.base_offset) {
-                let time = self.last_time(segment)?;
-                self.times.insert(segment.base_offset, time);
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the time of a segment's newest record; `None` if it has none, or can't be read.
-    fn last_time(&self, segment: &SegmentInfo) -> Result<Option<u64>, LogError> {
-        let last = segment.next_offset.0.checked_sub(1).map(Offset);
-        match last.map(|last| self.log.read(last)).transpose() {
-            Ok(record) => Ok(record.and_then(|record| record.timestamp_us)),
-            Err(LogError::Corrupt(_) | LogError::Lost { .. } | LogError::OutOfRange { .. }) => {
-                Ok(None)
-            }
-            Err(error) => Err(error),
-        }
+    /// The time of the newest record up to the end of a segment.
+    fn last_time(&self, segment: &SegmentInfo) -> Option<u64> {
+        *self.times.get(&Offset(segment.next_offset.0.checked_sub(1)?))?
     }
 }
 

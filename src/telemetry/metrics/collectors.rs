@@ -27,24 +27,6 @@ pub struct LogFigures {
     pub is_writable: bool,
 }
 
-pub(super) struct LogCollector(pub(super) Probe<Option<LogFigures>>);
-
-impl Collector for LogCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(stats) = (self.0)() else { return Ok(()) };
-        let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
-        put("proglog_lowest_offset", "The log start offset", stats.lowest_offset)?;
-        put("proglog_next_offset", "The offset the next append will get", stats.next_offset)?;
-        put("proglog_segments", "Segments of the log", stats.n_segments)?;
-        put("proglog_store_bytes", "Bytes of frames in the stores", stats.store_bytes)?;
-        put(
-            "proglog_writable",
-            "Whether appends are accepted: 1, or 0 after damage, a failure or with a full disk",
-            u64::from(stats.is_writable),
-        )
-    }
-}
-
 pub(super) struct DenialCollector {
     pub(super) denied: Probe<u64>,
     pub(super) unauthenticated: Probe<u64>,
@@ -116,4 +98,4 @@ macro_rules! debug_by_name {
     )*};
 }
 
-debug_by_name!(LogCollector, DenialCollector, CertificateCollector);
+debug_by_name!(DenialCollector, CertificateCollector);

@@ -10,20 +10,20 @@ use prometheus_client::registry::{Metric, Registry};
 use super::durations;
 
 /// The counters and histograms of one log.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct LogMetrics {
-    append_records: Counter,
-    append_bytes: Counter,
+    pub(super) append_records: Counter,
+    pub(super) append_bytes: Counter,
     append_duration: Histogram,
     fsync_duration: Histogram,
     batch_records: Histogram,
-    read_records: Counter,
-    read_bytes: Counter,
+    pub(super) read_records: Counter,
+    pub(super) read_bytes: Counter,
     read_duration: Histogram,
     recovery_duration: Gauge<f64, std::sync::atomic::AtomicU64>,
     recovery_cut_bytes: Gauge,
     recovery_rebuilt_indexes: Gauge,
-    corrupt_records: Counter,
+    pub(super) corrupt_records: Counter,
 }
 
 /// The statistics of batches that are acknowledged together.
@@ -45,20 +45,6 @@ impl Appends {
 
 impl LogMetrics {
     pub(super) fn register(registry: &mut Registry) -> LogMetrics {
-        let mut counter =
-            |name: &str, help: &str| registered(registry, name, help, Counter::default());
-        let append_records = counter("proglog_append_records", "Records acknowledged");
-        let append_bytes = counter(
-            "proglog_append_bytes",
-            "Bytes of values, keys and headers of acknowledged records",
-        );
-        let read_records = counter("proglog_read_records", "Records read");
-        let read_bytes =
-            counter("proglog_read_bytes", "Bytes of values, keys and headers of records read");
-        let corrupt_records = counter(
-            "proglog_corrupt_records",
-            "Damage: places found when opening, and records found by reads",
-        );
         let mut durations =
             |name: &str, help: &str| registered(registry, name, help, durations::histogram());
         LogMetrics {
@@ -98,11 +84,23 @@ impl LogMetrics {
                 "Indexes that recovery rebuilt",
                 Gauge::default(),
             ),
-            append_records,
-            append_bytes,
-            read_records,
-            read_bytes,
-            corrupt_records,
+            append_records: Counter::default(),
+            append_bytes: Counter::default(),
+            read_records: Counter::default(),
+            read_bytes: Counter::default(),
+            corrupt_records: Counter::default(),
+        }
+    }
+
+    /// The metrics of a named log: counters of its own, and the histograms of all logs.
+    pub(crate) fn for_named_log(&self) -> LogMetrics {
+        LogMetrics {
+            append_records: Counter::default(),
+            append_bytes: Counter::default(),
+            read_records: Counter::default(),
+            read_bytes: Counter::default(),
+            corrupt_records: Counter::default(),
+            ..self.clone()
         }
     }
 

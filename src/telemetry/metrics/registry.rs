@@ -1,6 +1,6 @@
 //! All metrics of one server: those that are counted as events happen, and those that are read at each scrape.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use prometheus_client::collector::Collector;
@@ -9,10 +9,11 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use super::collectors::{CertificateCollector, DenialCollector, LogCollector, LogFigures};
+use super::collectors::{CertificateCollector, DenialCollector, LogFigures};
 use super::disk::{DiskCollector, DiskFigures};
 use super::exposition::{ExpositionFormat, to_classic};
 use super::log::LogMetrics;
+use super::log_set::{LogCollector, LogProbes, LogSetStats};
 use super::process::ProcessCollector;
 use super::raft::{RaftCollector, RaftFigures};
 use super::requests::RequestMetrics;
@@ -28,6 +29,7 @@ pub struct Metrics {
     pub requests: RequestMetrics,
     /// The mutex is a plain one, since nothing awaits while it is locked.
     registry: Mutex<Registry>,
+    probes: Arc<Mutex<LogProbes>>,
 }
 
 impl Default for Metrics {
@@ -42,10 +44,13 @@ impl Metrics {
     pub fn new() -> Metrics {
         let mut registry = Registry::default();
         let log = LogMetrics::register(&mut registry);
+        let probes = Arc::<Mutex<LogProbes>>::default();
+        let collector = LogCollector { default: log.clone(), probes: Arc::clone(&probes) };
+        registry.register_collector(Box::new(collector));
         let requests = RequestMetrics::register(&mut registry);
         register_build(&mut registry);
         registry.register_collector(Box::new(ProcessCollector::default()));
-        Metrics { log, requests, registry: Mutex::new(registry) }
+        Metrics { log, requests, registry: Mutex::new(registry), probes }
     }
 
     /// Writes all metrics as text. Reads those that aren't counted, which may block on the file system.
@@ -63,7 +68,15 @@ impl Metrics {
     /// Exports a log's statistics while there are any. Call each `watch_` method once for a server.
     #[doc(hidden)]
     pub fn watch_log(&self, stats: impl Fn() -> Option<LogFigures> + Send + Sync + 'static) {
-        self.collect(LogCollector(Box::new(stats)));
+        self.probes.lock().unwrap_or_else(PoisonError::into_inner).default = Some(Box::new(stats));
+    }
+
+    /// Exports the statistics of named logs and cursors while there are any.
+    pub(crate) fn watch_log_set(
+        &self,
+        stats: impl Fn() -> Option<LogSetStats> + Send + Sync + 'static,
+    ) {
+        self.probes.lock().unwrap_or_else(PoisonError::into_inner).set = Some(Box::new(stats));
     }
 
     /// Exports a file system's statistics while there are any.

@@ -58,6 +58,8 @@ pub(super) struct RecordLine {
     offset: Option<IgnoredAny>,
     #[serde(rename = "term")]
     _term: Option<IgnoredAny>,
+    #[serde(rename = "tag")]
+    _tag: Option<IgnoredAny>,
 }
 
 impl RecordLine {

@@ -7,25 +7,49 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::task;
 
-use super::served_log::ServedLog;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cluster::{Node, NodeConfig};
 use crate::log::{Log, LogConfig};
-use crate::service::{DiskUse, DiskWatch, LocalLog, LocalLogConfig, Retention};
+use crate::service::{
+    DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, LogRegistry, Retention, ServiceError,
+};
 use crate::telemetry::Metrics;
 
 /// Opens whichever log the flags name.
 pub(super) enum LogOpener {
-    Local(LocalOpener),
+    Local(Box<LocalOpener>),
     Cluster(Box<ClusterOpener>),
 }
 
 impl LogOpener {
-    pub(super) async fn run(self) -> anyhow::Result<ServedLog> {
+    pub(super) async fn run(self) -> anyhow::Result<Opened> {
         match self {
-            LogOpener::Local(opener) => Ok(ServedLog::Local(Box::new(opener.run().await?))),
-            LogOpener::Cluster(opener) => Ok(ServedLog::Cluster(Box::new(opener.run().await?))),
+            LogOpener::Local(opener) => Ok(Opened::Local(Arc::new(opener.run().await?))),
+            LogOpener::Cluster(opener) => Ok(Opened::Cluster(opener.run().await?)),
+        }
+    }
+}
+
+/// What has to be closed when the server stops.
+pub(super) enum Opened {
+    Local(Arc<LocalLogSet>),
+    Cluster(Node),
+}
+
+impl Opened {
+    pub(super) fn offer(&self, logs: &LogRegistry) {
+        match self {
+            Opened::Local(set) => logs.open_set(Arc::clone(set)),
+            Opened::Cluster(node) => logs.open_log(node.log()),
+        }
+    }
+
+    /// Finishes the appends that were accepted, and closes the logs.
+    pub(super) async fn close(&self) -> Result<(), ServiceError> {
+        match self {
+            Opened::Local(set) => set.close().await,
+            Opened::Cluster(node) => node.log().close().await,
         }
     }
 }
@@ -59,20 +83,19 @@ pub(super) struct LocalOpener {
     pub(super) config: LogConfig,
     pub(super) metrics: Arc<Metrics>,
     pub(super) disk: DiskWatch,
-    pub(super) retention: Retention,
+    pub(super) limits: LocalLogSetConfig,
 }
 
 impl LocalOpener {
     /// Opens the log on a thread of its own, because recovery may take a while and blocks when it reads.
-    async fn run(self) -> anyhow::Result<LocalLog> {
+    async fn run(self) -> anyhow::Result<LocalLogSet> {
         task::spawn_blocking(|| self.open()).await.map_err(|error| {
             Failure::new(Exit::Failed, "internal", format!("opening the log failed: {error}"))
         })?
     }
 
     /// Opens the log, even if it is damaged: the intact records are served.
-    fn open(self) -> anyhow::Result<LocalLog> {
-        let max_waiting_bytes = self.config.max_waiting_bytes;
+    fn open(self) -> anyhow::Result<LocalLogSet> {
         let log = Log::open(&self.dir, self.config)?;
         if let Some(refusal) = log.refusal() {
             // This is an error, so that it is printed even with --quiet.
@@ -86,23 +109,12 @@ impl LocalOpener {
         }
         let (dir, marks) = (self.dir, self.disk.watermarks);
         self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
-        let config = LocalLogConfig { max_waiting_bytes, ..LocalLogConfig::default() };
-        let log = LocalLog::start_metered(log, &config, &self.metrics)
-            .map_err(|error| failed("start the storage thread", &error))?;
-        start_background_threads(&log, self.disk, self.retention)
-            .map_err(|error| failed("start the background threads", &error))?;
-        Ok(log)
+        let logs = LocalLogSet::start(log, self.limits, Some(&self.metrics));
+        let logs = logs.map_err(|error| failed("start to serve the logs", &error))?;
+        logs.watch_disk(self.disk)
+            .map_err(|error| failed("start the thread for the disk", &error))?;
+        Ok(logs)
     }
-}
-
-/// Starts the threads that watch the disk and remove old segments.
-fn start_background_threads(
-    log: &LocalLog,
-    disk: DiskWatch,
-    retention: Retention,
-) -> io::Result<()> {
-    log.watch_disk(disk)?;
-    if retention.keeps_all() { Ok(()) } else { log.retain(retention) }
 }
 
 fn failed(action: &str, error: &io::Error) -> Failure {

@@ -51,7 +51,7 @@ pub(super) struct SecurityArgs {
     #[arg(long, env = "PROGLOG_ACL_MODEL_FILE", value_name = "FILE")]
     acl_model_file: Option<PathBuf>,
 
-    /// The name of this log in the policy
+    /// The name of the default log in the policy; no named log may have it
     #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
     log_name: String,
 

@@ -1,17 +1,17 @@
 //! `GET /v1/log`: the extent and the state of the log.
 
-use std::sync::Arc;
-
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::super::app::App;
+use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::{Query, truth};
-use crate::service::{Checksums, CommitLog, ServiceError};
+use super::settings::Settings;
+use crate::log::LogSettings;
+use crate::service::{Checksums, ServiceError};
 use crate::text::time::display_time;
 
 const ALLOW_UNCONFIRMED: &str = "allow_unconfirmed";
@@ -19,6 +19,12 @@ const ALLOW_UNCONFIRMED: &str = "allow_unconfirmed";
 /// A summary of the log.
 #[derive(Serialize, ToSchema)]
 pub(in crate::server::http) struct About {
+    /// The name of the log.
+    name: String,
+    /// Its id. A log that is deleted and created again has another one.
+    log_id: String,
+    /// Its own settings.
+    settings: Settings,
     /// The offset of the oldest record that is still kept.
     lowest_offset: u64,
     /// The offset of the next record to be appended.
@@ -83,18 +89,23 @@ impl From<ServiceError> for Refusal {
         (status = 400, description = "A parameter is invalid"),
     ),
 )]
-pub(super) async fn about<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    request: Request,
-) -> Result<Response, Problem> {
+pub(super) async fn about(context: Context, request: Request) -> Result<Response, Problem> {
     let allowed = Query::of(&request, &[ALLOW_UNCONFIRMED])?.get(ALLOW_UNCONFIRMED, truth)?;
-    let unconfirmed = allowed == Some(true) && app.log.is_replicated();
+    let log = context.log().await?;
+    let unconfirmed = allowed == Some(true) && log.is_replicated();
     if !unconfirmed {
-        app.log.latest_info().await?;
+        log.latest_info().await?;
     }
-    let details = app.log.details().await?;
-    let info = app.log.info();
+    let details = log.details().await?;
+    let info = log.info();
+    let settings = match context.name() {
+        name if name.is_default() => LogSettings::default(),
+        name => context.app.logs.set()?.describe(name, Some(log.id)).await?.settings,
+    };
     let about = About {
+        name: context.name().to_string(),
+        log_id: log.id.to_string(),
+        settings: settings.into(),
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,
         committed_offset: info.committed.0,
@@ -105,7 +116,7 @@ pub(super) async fn about<L: CommitLog>(
         durability: info.durability.as_str(),
         checksums: details.ends.checksums.map(Checksums::as_str),
         damaged: details.n_damaged,
-        role: app.log.cluster().map_or("standalone", |cluster| cluster.role().as_str()),
+        role: log.cluster().map_or("standalone", |cluster| cluster.role().as_str()),
         max_record_bytes: info.max_record_bytes,
         refusal: info.refusal.map(Refusal::from),
         unconfirmed,

@@ -2,10 +2,9 @@
 
 use std::fmt::Write;
 use std::mem::size_of;
-use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use hyper::StatusCode;
@@ -15,7 +14,9 @@ use utoipa::ToSchema;
 use super::super::app::App;
 use super::super::body::{BodyLimits, RequestBody};
 use super::super::coding;
+use super::super::context::Context;
 use super::super::problem::Problem;
+use super::super::producer;
 use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::body_type::BodyType;
@@ -23,7 +24,7 @@ use super::labels::Labels;
 use super::split::Split;
 use super::{batch, charset};
 use crate::server::limits::record_check::check_records;
-use crate::service::{self, Batch, CommitLog, Header, NewRecord, Offset};
+use crate::service::{self, Batch, Header, LogHandle, NewRecord, Offset, Producer, Receipt};
 
 const KNOWN: &[&str] = &["expect_offset", "split"];
 
@@ -40,6 +41,8 @@ pub(in crate::server::http) struct Appended {
     last_offset: u64,
     /// What the records survive: `fsync` a power loss, `os` only a crash of the server.
     durability: String,
+    /// Present and true if an earlier attempt has appended the records, at these offsets.
+    duplicate: Option<bool>,
 }
 
 /// Append records
@@ -54,6 +57,11 @@ pub(in crate::server::http) struct Appended {
     params(
         ("expect_offset" = Option<u64>, Query, description = "Append only if the first record gets this offset, so that a retry can't append twice"),
         ("split" = Option<String>, Query, description = "`json`: each JSON object of the body, in a list or one after the other, becomes a raw record; `lines`: each line does"),
+        ("Idempotency-Key" = Option<String>, Header, description = "1 to 255 bytes; a retry with the same key isn't appended again"),
+        ("X-Proglog-Producer" = Option<String>, Header, description = "The id of an idempotent producer, 1 to 255 bytes"),
+        ("X-Proglog-Sequence" = Option<u32>, Header, description = "How many records the producer has appended before, modulo 2^31"),
+        ("X-Proglog-Epoch" = Option<u32>, Header, description = "The producer's epoch, at most 32767; a higher one starts at sequence 0, and fences lower ones"),
+        ("X-Proglog-Not-Before" = Option<u64>, Header, description = "A next offset that the client saw before its first attempt; with it, no retry is appended twice, however late"),
         ("X-Proglog-Key" = Option<String>, Header, description = "The key of a raw record"),
         ("X-Proglog-Header-NAME" = Option<String>, Header, description = "A header of a raw record; NAME is its name, which the record has in lower case"),
     ),
@@ -68,47 +76,50 @@ pub(in crate::server::http) struct Appended {
         (status = 201, description = "Appended", body = Appended, content_type = "application/json"),
         (status = 400, description = "The body, a parameter or a header is malformed, or a timestamp is too far in the future; a message about NDJSON names the line"),
         (status = 408, description = "The body took too long to arrive"),
+        (status = 409, description = "The producer is unknown or fenced, or its sequence is out of order"),
         (status = 412, description = "The next offset of the log is not the expected one"),
         (status = 413, description = "The body, a record or the batch is too large"),
         (status = 415, description = "The type of the body is not supported"),
+        (status = 422, description = "The key or the sequence was used for other records"),
         (status = 503, description = "The server is too busy (with Retry-After), or the log accepts no appends"),
         (status = 507, description = "The disk is full or nearly full"),
     ),
 )]
-pub(super) async fn append<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    request: Request,
-) -> Result<Response, Problem> {
-    let options = match AppendOptions::of(&request) {
-        Ok(options) => options,
-        Err(error) => return Err(app.bodies.reject(request, error).await.into()),
+pub(super) async fn append(context: Context, request: Request) -> Result<Response, Problem> {
+    let app = &context.app;
+    let (options, log) = match (AppendOptions::of(&request, &context), context.log().await) {
+        (Ok(options), Ok(log)) => (options, log),
+        (Err(problem), _) => return Err(*app.bodies.reject(request, problem).await),
+        (_, Err(error)) => return Err(app.bodies.reject(request, error).await.into()),
     };
     // Clients that use `split` are log shippers, and most of those retry only after status 503.
     let is_from_shipper = options.split.is_some();
-    let appended = append_body(&app, options, request).await;
+    let appended = append_body(app, &log, options, request).await;
     appended.map_err(|problem| if is_from_shipper { problem.retryable() } else { problem })
 }
 
-async fn append_body<L: CommitLog>(
-    app: &App<L>,
+async fn append_body(
+    app: &App,
+    log: &LogHandle,
     options: AppendOptions,
     request: Request,
 ) -> Result<Response, Problem> {
     let mut body = coding::read_body(&app.bodies, request).await?;
-    let expected_offset = options.expected_offset;
+    let (expected_offset, producer) = (options.expected_offset, options.producer);
     let records = options.records(&mut body, &app.bodies)?;
-    let checked = check_records(&records, app.log.info().max_record_bytes, app.timestamps);
+    let checked = check_records(&records, log.info().max_record_bytes, app.timestamps);
     checked.map_err(|invalid| Problem::of_record(invalid, records.len()))?;
-    let appended = app.log.append(Batch { records, expected_offset }).await?;
+    let receipt = producer::append(log, Batch { records, expected_offset }, producer).await?;
     drop(body);
-    let mut response = created(&appended);
-    response.extensions_mut().insert(appended.first_offset);
+    let mut response = created(&receipt);
+    response.extensions_mut().insert(receipt.appended.first_offset);
     Ok(response)
 }
 
 /// What the query and the headers of an append say.
 struct AppendOptions {
     expected_offset: Option<Offset>,
+    producer: Option<Producer>,
     body_type: BodyType,
     split: Option<Split>,
     labels: Labels,
@@ -117,7 +128,12 @@ struct AppendOptions {
 }
 
 impl AppendOptions {
-    fn of(request: &Request) -> Result<AppendOptions, RequestError> {
+    fn of(request: &Request, context: &Context) -> Result<AppendOptions, Box<Problem>> {
+        let options = AppendOptions::of_records(request).map_err(Problem::from)?;
+        Ok(AppendOptions { producer: producer::of(request.headers(), &context.caller)?, ..options })
+    }
+
+    fn of_records(request: &Request) -> Result<AppendOptions, RequestError> {
         let headers = request.headers();
         let query = Query::of(request, KNOWN)?;
         let expected_offset = query.get("expect_offset", number)?.map(Offset);
@@ -132,7 +148,14 @@ impl AppendOptions {
         let has_type = headers.get(CONTENT_TYPE).is_some_and(|value| !value.is_empty());
         let is_described = has_type || labels != Labels::default();
         let may_be_empty = has_body && is_described;
-        Ok(AppendOptions { expected_offset, body_type, split, labels, may_be_empty })
+        Ok(AppendOptions {
+            expected_offset,
+            producer: None,
+            body_type,
+            split,
+            labels,
+            may_be_empty,
+        })
     }
 
     fn records(
@@ -188,13 +211,14 @@ fn in_json(
     Ok(records)
 }
 
-fn created(appended: &service::Appended) -> Response {
-    let service::Appended { first_offset, last_offset, durability } = appended;
+fn created(receipt: &Receipt) -> Response {
+    let service::Appended { first_offset, last_offset, durability } = receipt.appended;
+    let duplicate = if receipt.is_duplicate { ",\"duplicate\":true" } else { "" };
     let mut document = String::with_capacity(112);
     // Writing to a string never fails.
     let _ = writeln!(
         document,
-        "{{\"first_offset\":{first_offset},\"last_offset\":{last_offset},\"durability\":\"{}\"}}",
+        "{{\"first_offset\":{first_offset},\"last_offset\":{last_offset},\"durability\":\"{}\"{duplicate}}}",
         durability.as_str()
     );
     let mut response = Response::new(Body::from(document));

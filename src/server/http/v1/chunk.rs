@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::tag::Tag;
 use crate::service::{Chunk, Missing, Record, ServiceError};
 use crate::text::json_record;
 
@@ -34,9 +35,19 @@ pub(super) fn text_bytes(chunk: &Chunk) -> usize {
 }
 
 /// Writes a record as a JSON object.
-pub(super) fn write_record(record: &Record, out: &mut Vec<u8>) -> Result<(), ServiceError> {
+pub(super) fn write_record(
+    record: &Record,
+    has_tags: bool,
+    out: &mut Vec<u8>,
+) -> Result<(), ServiceError> {
     json_record::write_object(&record.borrowed(), out)
-        .map_err(|error| ServiceError::Internal { message: error.to_string() })
+        .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+    if has_tags {
+        // In place of the closing brace.
+        out.pop();
+        out.extend_from_slice(format!(r#","tag":"{}"}}"#, Tag::of(record)).as_bytes());
+    }
+    Ok(())
 }
 
 /// Writes a range of missing records as a JSON object, with other fields than a record, so that nobody mistakes it for

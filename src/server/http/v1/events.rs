@@ -14,17 +14,19 @@ use hyper::header::{HeaderName, HeaderValue};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::accept::EVENTS;
-use super::super::app::App;
+use super::super::context::Context;
 use super::super::problem::Problem;
+use super::super::request_error::RequestError;
 use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record};
-use super::cursor::Cursor;
 use super::list_query::{ID_BEFORE_ALL, ListQuery};
 use super::list_response::{log_abort, response};
+use super::range_reader::RangeReader;
+use super::tag::Tag;
 use crate::log::LogError;
 use crate::server::Shutdown;
 use crate::server::connection::peer::{self, Peer};
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Chunk, CommitLog, Offset, ServiceError};
+use crate::service::{Chunk, Offset, ServiceError};
 
 /// After this time without a record, a comment is sent as a keepalive. It keeps proxies from closing the connection,
 /// and lets the server detect a client that is gone.
@@ -38,17 +40,19 @@ const BUSY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Streams records. The first chunk is read before the response starts, so that an invalid offset gets an error status.
 /// But if the log can't be read yet, the stream starts and waits for it: browsers never reconnect after an error.
-pub(super) async fn respond<L: CommitLog>(
-    app: &Arc<App<L>>,
+pub(super) async fn respond(
+    context: Context,
     query: ListQuery,
     peer: Option<Peer>,
 ) -> Result<Response, Problem> {
+    let app = Arc::clone(&context.app);
     let on_shutdown = if query.is_bounded() { OnShutdown::Abort } else { OnShutdown::End };
-    let (first, source) = match begin(app, &query).await {
-        Ok(Some((first, cursor))) => {
-            (first, EventSource::Log(cursor, Arc::clone(&app.response_budget)))
+    let (first, source) = match begin(&context, &query).await {
+        Ok(Start::Replaced(error)) => return Err(error.into()),
+        Ok(Start::Events(first, reader)) => {
+            (first, EventSource::Log(reader, Arc::clone(&app.response_budget)))
         }
-        Ok(None) => {
+        Ok(Start::Complete) => {
             // This status tells the client that it has all of the range, so that it doesn't reconnect.
             let mut response = Response::new(Body::empty());
             *response.status_mut() = StatusCode::NO_CONTENT;
@@ -61,7 +65,7 @@ pub(super) async fn respond<L: CommitLog>(
             )
             | ServiceError::Busy { .. }
             | ServiceError::Closed,
-        ) => (COMMENT, EventSource::NotYet(Arc::clone(app), query)),
+        ) => (COMMENT, EventSource::NotYet(context, query)),
         Err(error) => return Err(error.into()),
     };
     let rest = follow(source, peer, app.shutdown.clone(), on_shutdown, KEEP_ALIVE);
@@ -74,37 +78,44 @@ pub(super) async fn respond<L: CommitLog>(
     Ok(response)
 }
 
-/// Reads the first events, or makes an id without data if there are none yet. `None` if the client has all that it
-/// asked for.
-async fn begin<L: CommitLog>(
-    app: &App<L>,
-    query: &ListQuery,
-) -> Result<Option<(Bytes, Cursor<L>)>, ServiceError> {
-    if let Some(starting) = app.log.starting() {
-        return Err(starting);
-    }
-    let mut cursor = Cursor::new(&app.log, query.resolve(&*app.log).await?);
-    let Some(mut first) = cursor.next_text(&app.response_budget, events).await? else {
-        return Ok(None);
-    };
-    if first.is_empty() {
-        // A client without an id asks for the same time again, and misses nothing. With one it could get older records.
-        first = if cursor.starts_in_future() { COMMENT } else { id_before(cursor.at()) };
-    }
-    Ok(Some((first, cursor)))
+/// How a stream begins.
+enum Start {
+    Events(Bytes, RangeReader),
+    /// The client has all that it asked for.
+    Complete,
+    Replaced(RequestError),
 }
 
-/// An event without data, whose id is the offset before `next`.
-fn id_before(next: Offset) -> Bytes {
-    let id = next.0.checked_sub(1).map_or(ID_BEFORE_ALL.to_owned(), |last| last.to_string());
-    format!("id: {id}\n\n").into()
+/// Reads the first events, or makes an id without data if there are none yet.
+async fn begin(context: &Context, query: &ListQuery) -> Result<Start, ServiceError> {
+    let log = context.log().await?;
+    if let Some(replaced) = query.replaced(&log).await? {
+        return Ok(Start::Replaced(replaced));
+    }
+    let mut reader = RangeReader::new(&log, query.resolve(&log).await?);
+    let Some(first) = reader.next_text(&context.app.response_budget, events).await? else {
+        return Ok(Start::Complete);
+    };
+    let id = match reader.at().0.checked_sub(1).map(Offset) {
+        _ if !first.is_empty() => return Ok(Start::Events(first, reader)),
+        // A client without an id asks for the same time again, and misses nothing. With one it could get older records.
+        _ if reader.starts_in_future() => return Ok(Start::Events(COMMENT, reader)),
+        Some(last) if query.has_tags => event_id(last, Tag::at(&log, last).await?),
+        Some(last) => event_id(last, None),
+        None => ID_BEFORE_ALL.to_owned(),
+    };
+    Ok(Start::Events(format!("id: {id}\n\n").into(), reader))
+}
+
+fn event_id(offset: Offset, tag: Option<Tag>) -> String {
+    tag.map_or_else(|| offset.to_string(), |tag| format!("{offset}.{tag}"))
 }
 
 /// The state of the log that a stream reads.
-enum EventSource<L> {
+enum EventSource {
     /// The log can't be read yet.
-    NotYet(Arc<App<L>>, ListQuery),
-    Log(Cursor<L>, Arc<ResponseBudget>),
+    NotYet(Context, ListQuery),
+    Log(RangeReader, Arc<ResponseBudget>),
 }
 
 /// What becomes of a stream when the server stops.
@@ -116,8 +127,8 @@ enum OnShutdown {
     Abort,
 }
 
-fn follow<L: CommitLog>(
-    source: EventSource<L>,
+fn follow(
+    source: EventSource,
     peer: Option<Peer>,
     shutdown: Shutdown,
     on_shutdown: OnShutdown,
@@ -144,24 +155,25 @@ fn follow<L: CommitLog>(
 
 /// Waits for the next records, and writes them as events; writes a comment if there are none for long. `None` if the
 /// client has all that it asked for, or is gone.
-async fn next_events<L: CommitLog>(
-    source: &mut EventSource<L>,
+async fn next_events(
+    source: &mut EventSource,
     peer: Option<&Peer>,
     keep_alive: Duration,
 ) -> Result<Option<Bytes>, ServiceError> {
     let next = match source {
-        EventSource::Log(cursor, budget) => next_of_log(cursor, budget, peer, keep_alive).await,
-        EventSource::NotYet(app, query) => {
+        EventSource::Log(reader, budget) => next_of_log(reader, budget, peer, keep_alive).await,
+        EventSource::NotYet(context, query) => {
             tokio::select! {
-                () = app.log.opened() => {}
+                _ = context.app.logs.opened() => {}
                 () = peer::gone(peer) => return Ok(None),
                 () = sleep(keep_alive) => return Ok(Some(COMMENT)),
             }
-            let first_events = begin(app, query).await;
-            let budget = Arc::clone(&app.response_budget);
-            first_events.map(|first| {
-                let (first, cursor) = first?;
-                *source = EventSource::Log(cursor, budget);
+            let first_events = begin(context, query).await;
+            let budget = Arc::clone(&context.app.response_budget);
+            first_events.map(|start| {
+                // The client of another log reconnects, and then gets the error status.
+                let Start::Events(first, reader) = start else { return None };
+                *source = EventSource::Log(reader, budget);
                 Some(first)
             })
         }
@@ -173,35 +185,36 @@ async fn next_events<L: CommitLog>(
     next
 }
 
-async fn next_of_log<L: CommitLog>(
-    cursor: &mut Cursor<L>,
+async fn next_of_log(
+    reader: &mut RangeReader,
     budget: &ResponseBudget,
     peer: Option<&Peer>,
     keep_alive: Duration,
 ) -> Result<Option<Bytes>, ServiceError> {
     // Records before the start wake the loop, but mustn't postpone the keepalive.
     let comment_at =
-        Instant::now() + cursor.time_left().map_or(keep_alive, |left| left.min(keep_alive));
+        Instant::now() + reader.time_left().map_or(keep_alive, |left| left.min(keep_alive));
     loop {
-        let events = cursor.next_text(budget, events).await?;
+        let events = reader.next_text(budget, events).await?;
         if events.as_ref().is_none_or(|events| !events.is_empty()) {
             return Ok(events);
         }
         tokio::select! {
-            waited = cursor.wait() => waited?,
+            waited = reader.wait() => waited?,
             () = peer::gone(peer) => return Ok(None),
             () = sleep_until(comment_at) => return Ok(Some(COMMENT)),
         }
     }
 }
 
-fn events(chunk: &Chunk) -> Result<Vec<u8>, ServiceError> {
+fn events(chunk: &Chunk, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
     let mut events = Vec::with_capacity(text_bytes(chunk) + 32 * chunk.records.len());
     for item in in_order(chunk) {
         match item {
             ChunkItem::Record(record) => {
-                events.extend_from_slice(format!("id: {}\ndata: ", record.offset).as_bytes());
-                write_record(record, &mut events)?;
+                let id = event_id(record.offset, has_tags.then(|| Tag::of(record)));
+                events.extend_from_slice(format!("id: {id}\ndata: ").as_bytes());
+                write_record(record, has_tags, &mut events)?;
             }
             ChunkItem::Missing(missing) => {
                 let last = missing.offsets.end.0.saturating_sub(1);
@@ -219,9 +232,9 @@ fn events(chunk: &Chunk) -> Result<Vec<u8>, ServiceError> {
 mod tests {
     use crate::log::{Log, LogConfig};
     use crate::server::shutdown;
-    use crate::service::{LocalLog, LocalLogConfig};
+    use crate::service::{LocalLog, LocalLogConfig, LogHandle};
 
-    use super::super::cursor::ReadLimits;
+    use super::super::range_reader::ReadLimits;
     use super::*;
 
     #[tokio::test]
@@ -237,12 +250,13 @@ mod tests {
             max_records: u64::MAX,
             max_bytes: u64::MAX,
             skips_corrupt: false,
+            has_tags: false,
         };
         let (trigger, shutdown) = shutdown();
         let budget = Arc::new(ResponseBudget::new(1, Duration::ZERO));
-        let cursor = Cursor::new(&Arc::new(log), limits);
+        let reader = RangeReader::new(&LogHandle::new(Default::default(), Arc::new(log)), limits);
         let mut events = std::pin::pin!(follow(
-            EventSource::Log(cursor, budget),
+            EventSource::Log(reader, budget),
             None,
             shutdown,
             OnShutdown::End,

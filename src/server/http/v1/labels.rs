@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use hyper::HeaderMap;
 
+use super::super::producer;
 use super::super::request_error::RequestError;
 use crate::service::Header;
 
@@ -24,6 +25,9 @@ impl Labels {
         let mut labels = Labels::default();
         for (name, value) in headers {
             let Some(rest) = name.as_str().strip_prefix(PREFIX) else { continue };
+            if producer::is_header(name.as_str()) {
+                continue;
+            }
             let bad = |reason: &str| {
                 Err(RequestError::BadHeader { name: name.to_string(), reason: reason.to_owned() })
             };

@@ -1,20 +1,20 @@
 //! `GET /v1/records`: reads a range of records, in one of three formats.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use tokio::time::sleep;
 
 use super::super::accept::{self, EVENTS, JSON, NDJSON};
 use super::super::app::App;
+use super::super::context::Context;
 use super::super::problem::Problem;
-use super::cursor::ReadLimits;
 use super::list_query::ListQuery;
+use super::range_reader::ReadLimits;
 use super::{events, ndjson, page};
 use crate::server::connection::peer::{self, Peer};
-use crate::service::{CommitLog, ServiceError};
+use crate::service::{LogHandle, ServiceError};
 
 const TEXT: &str = "text/plain; charset=utf-8";
 
@@ -33,7 +33,9 @@ const TEXT: &str = "text/plain; charset=utf-8";
         ("max_bytes" = Option<u64>, Query, minimum = 1, description = "The most bytes of values, keys and headers, though a first record that is larger is still returned; a page of JSON has 1 MiB by default and 4 MiB at most"),
         ("wait" = Option<String>, Query, description = "How long to wait if there is no record yet, such as 30s; at most 5m"),
         ("skip_corrupt" = Option<bool>, Query, description = "Skip damaged records, and report which are missing"),
-        ("Last-Event-ID" = Option<i64>, Header, description = "Resumes an event stream after this offset"),
+        ("tags" = Option<bool>, Query, description = "Give each record its `tag`; the ids of events are then OFFSET.TAG"),
+        ("previous" = Option<String>, Query, description = "The tag of the record before `offset`, so that a restored log is rejected with 409"),
+        ("Last-Event-ID" = Option<String>, Header, description = "Resumes an event stream after this offset, or OFFSET.TAG"),
     ),
     responses(
         (status = 200, description = "Records, if there are any", content(
@@ -45,51 +47,54 @@ const TEXT: &str = "text/plain; charset=utf-8";
         (status = 204, description = "The client has all records of the range of its event stream"),
         (status = 400, description = "A parameter is invalid"),
         (status = 406, description = "None of the three formats is acceptable"),
+        (status = 409, description = "The record before the offset is not the one that the client has"),
         (status = 410, description = "The offset is below the lowest"),
         (status = 416, description = "The offset is past the end of the log"),
         (status = 500, description = "The first record is corrupt, or any record of a page"),
     ),
 )]
-pub(super) async fn list<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    request: Request,
-) -> Result<Response, Problem> {
+pub(super) async fn list(context: Context, request: Request) -> Result<Response, Problem> {
     let query = ListQuery::of(&request)?;
     let peer = request.extensions().get::<Peer>();
     if query.media_type == EVENTS {
-        return events::respond(&app, query, peer.cloned()).await;
+        return events::respond(context, query, peer.cloned()).await;
     }
-    let mut limits = query.resolve(&*app.log).await?;
+    let (app, log) = (&context.app, &context.log().await?);
+    if let Some(replaced) = query.replaced(log).await? {
+        return Err(replaced.into());
+    }
+    let mut limits = query.resolve(log).await?;
     if let Some(wait) = query.wait {
-        wait_for_a_record(&app, &mut limits, wait, peer).await?;
+        wait_for_a_record(app, log, &mut limits, wait, peer).await?;
     }
     // Records that are appended from now on are left to the next request.
-    let next = app.log.info().next.max(limits.from);
+    let next = log.info().next.max(limits.from);
     limits.end = Some(limits.end.map_or(next, |end| end.min(next)));
     if query.media_type == JSON {
         (limits.max_records, limits.max_bytes) = page::size(query.limit, query.max_bytes);
-        return page::respond(&app, limits).await;
+        return page::respond(app, log, limits).await;
     }
     // Browsers would save NDJSON as a file, but they show text.
     let media_type = if accept::is_browser(request.headers()) { TEXT } else { NDJSON };
-    ndjson::respond(&app, limits, media_type).await
+    ndjson::respond(app, log, limits, media_type).await
 }
 
 /// Long polling: waits until there is a record to return. Also returns on a timeout, a shutdown or a disconnect; the
 /// response is then empty.
-async fn wait_for_a_record<L: CommitLog>(
-    app: &App<L>,
+async fn wait_for_a_record(
+    app: &App,
+    log: &LogHandle,
     limits: &mut ReadLimits,
     wait: Duration,
     peer: Option<&Peer>,
 ) -> Result<(), ServiceError> {
     let arrival = async {
         loop {
-            let is_there = limits.seek_start(&*app.log).await? && app.log.info().next > limits.from;
+            let is_there = limits.seek_start(log).await? && log.info().next > limits.from;
             if is_there || limits.end.is_some_and(|end| end <= limits.from) {
                 return Ok(());
             }
-            app.log.wait_for(limits.from).await?;
+            log.wait_for(limits.from).await?;
         }
     };
     let mut shutdown = app.shutdown.clone();

@@ -3,20 +3,21 @@
 use std::time::Duration;
 
 use axum::extract::Request;
-use hyper::{HeaderMap, Method};
+use hyper::HeaderMap;
 
-use super::super::accept::{self, EVENTS, JSON, NDJSON};
+use super::super::accept::{self, EVENTS, LISTS};
 use super::super::query::{Query, number, positive, truth};
 use super::super::request_error::RequestError;
-use super::cursor::ReadLimits;
 use super::offset_lookup;
-use crate::service::{CommitLog, Offset, ServiceError};
+use super::range_reader::ReadLimits;
+use super::tag::Tag;
+use crate::service::{LogHandle, Offset, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
 use crate::text::time_point::TimePoint;
 
-const KNOWN: &[&str] = &["offset", "limit", "max_bytes", "wait", "skip_corrupt"];
-const OFFERED: &[&str] = &[NDJSON, JSON, EVENTS];
+const KNOWN: &[&str] =
+    &["offset", "limit", "max_bytes", "wait", "skip_corrupt", "tags", "previous"];
 
 /// The longest time for which a request may wait for a record.
 const MAX_WAIT: Duration = Duration::from_secs(300);
@@ -39,12 +40,15 @@ pub(super) struct ListQuery {
     pub(super) max_bytes: Option<u64>,
     pub(super) wait: Option<Duration>,
     skips_corrupt: bool,
+    pub(super) has_tags: bool,
+    /// The last record that the client has, and its tag.
+    previous: Option<(Offset, Tag)>,
 }
 
 impl ListQuery {
     pub(super) fn of(request: &Request) -> Result<ListQuery, RequestError> {
         let query = Query::of(request, KNOWN)?;
-        let media_type = accept::choose(request.headers(), OFFERED)?;
+        let media_type = accept::choose(request.headers(), LISTS)?;
         let offset = query.get("offset", OffsetSpec::parse)?.unwrap_or(OffsetSpec::Start);
         let wait = query.get("wait", parse_wait)?;
         let is_event_stream = media_type == EVENTS;
@@ -52,11 +56,18 @@ impl ListQuery {
             let reason = "an event stream waits by itself".to_owned();
             return Err(RequestError::BadParameter { name: "wait", reason });
         }
-        let resume_at = if is_event_stream { resume_offset(request.headers())? } else { None };
+        let resumed = if is_event_stream { resume_point(request.headers())? } else { None };
+        let previous = match (resumed, query.get("previous", Tag::parse)?) {
+            (Some((at, tag)), _) => tag.map(|tag| (Offset(at.0 - 1), tag)),
+            (None, Some(tag)) => Some((offset_before(offset)?, tag)),
+            (None, None) => None,
+        };
         Ok(ListQuery {
             media_type,
             offset,
-            resume_at,
+            resume_at: resumed.map(|(at, _)| at),
+            has_tags: query.get("tags", truth)?.unwrap_or(false),
+            previous,
             limit: query.get("limit", positive)?,
             max_bytes: query.get("max_bytes", positive)?,
             wait,
@@ -64,8 +75,20 @@ impl ListQuery {
         })
     }
 
+    /// The error if the log doesn't have the last record that the client has.
+    pub(super) async fn replaced(
+        &self,
+        log: &LogHandle,
+    ) -> Result<Option<RequestError>, ServiceError> {
+        let Some((offset, tag)) = self.previous else { return Ok(None) };
+        Ok(tag
+            .is_replaced(log, offset)
+            .await?
+            .then_some(RequestError::LogReplaced { offset: offset.0 }))
+    }
+
     /// Resolves offsets and times against the log as it is now.
-    pub(super) async fn resolve<L: CommitLog>(&self, log: &L) -> Result<ReadLimits, ServiceError> {
+    pub(super) async fn resolve(&self, log: &LogHandle) -> Result<ReadLimits, ServiceError> {
         let limit = self.limit.unwrap_or(u64::MAX);
         let (range, max_records) = match self.resume_at {
             Some(at) => offset_lookup::resume(log, self.offset, limit, at).await?,
@@ -80,6 +103,7 @@ impl ListQuery {
             max_records,
             max_bytes: self.max_bytes.unwrap_or(u64::MAX),
             skips_corrupt: self.skips_corrupt,
+            has_tags: self.has_tags,
         })
     }
 
@@ -111,24 +135,35 @@ impl ListQuery {
     }
 }
 
-/// Whether a request is for an event stream. Those start even if the log isn't open yet, since browsers stop
-/// reconnecting after the first error status.
-pub(in crate::server::http) fn is_for_events(request: &Request) -> bool {
-    request.method() == Method::GET
-        && request.uri().path() == "/v1/records"
-        && accept::choose(request.headers(), OFFERED).is_ok_and(|media_type| media_type == EVENTS)
-}
-
-/// The offset after the event that the client received last.
-fn resume_offset(headers: &HeaderMap) -> Result<Option<Offset>, RequestError> {
+/// The offset after the event that the client received last, and that event's tag if it had one.
+fn resume_point(headers: &HeaderMap) -> Result<Option<(Offset, Option<Tag>)>, RequestError> {
     let id = headers.get(LAST_EVENT_ID).filter(|id| !id.is_empty());
     let Some(id) = id else { return Ok(None) };
-    if id.as_bytes() == ID_BEFORE_ALL.as_bytes() {
-        return Ok(Some(Offset(0)));
+    let id = String::from_utf8_lossy(id.as_bytes());
+    if id == ID_BEFORE_ALL {
+        return Ok(Some((Offset(0), None)));
     }
-    let last = number(&String::from_utf8_lossy(id.as_bytes()))
-        .map_err(|reason| RequestError::BadHeader { name: "Last-Event-ID".to_owned(), reason })?;
-    Ok(Some(Offset(last).next()))
+    let (last, tag) = id.split_once('.').map_or((&*id, None), |(last, tag)| (last, Some(tag)));
+    let point =
+        number(last).and_then(|last| Ok((Offset(last).next(), tag.map(Tag::parse).transpose()?)));
+    point
+        .map(Some)
+        .map_err(|reason| RequestError::BadHeader { name: "Last-Event-ID".to_owned(), reason })
+}
+
+/// The offset of the record that the parameter `previous` is about.
+fn offset_before(offset: OffsetSpec) -> Result<Offset, RequestError> {
+    match offset {
+        OffsetSpec::From(from @ 1..) | OffsetSpec::Range { from: Some(from @ 1..), .. } => {
+            Ok(Offset(from - 1))
+        }
+        _ => {
+            let reason =
+                "needs a number above 0 as `offset`: it is the tag of the record before that"
+                    .to_owned();
+            Err(RequestError::BadParameter { name: "previous", reason })
+        }
+    }
 }
 
 fn parse_wait(text: &str) -> Result<Duration, String> {

@@ -2,8 +2,9 @@
 //!
 //! - `routes`: all routes and their permissions
 //! - `append`, `single`, `list`, `about`, `servers`, `truncate`: one handler each
+//! - `logs`, `cursors`, `settings`, `json_body`: named logs and cursors
 //! - `body_type`, `charset`, `batch`, `split`, `labels`, `header_count`: parse an append
-//! - `list_query`, `offset_lookup`, `cursor`: resolve and read a range
+//! - `list_query`, `offset_lookup`, `tag`, `range_reader`: resolve and read a range
 //! - `ndjson`, `page`, `events`, `entity`, `chunk`, `list_response`: write responses
 //!
 //! Invariants
@@ -19,26 +20,33 @@ mod batch;
 mod body_type;
 mod charset;
 mod chunk;
-mod cursor;
+mod cursors;
 mod entity;
 mod events;
 mod header_count;
+mod json_body;
 mod labels;
 mod list;
 mod list_query;
 mod list_response;
+mod logs;
 mod ndjson;
 mod offset_lookup;
 mod page;
+mod range_reader;
 mod routes;
 mod servers;
+mod settings;
 mod single;
 mod split;
+mod tag;
 mod truncate;
 
 pub(super) use self::about::{About, Refusal};
 pub(super) use self::append::Appended;
-pub(super) use self::list_query::is_for_events;
+pub(super) use self::cursors::{CursorDocument, Cursors, SetCursor};
+pub(super) use self::logs::{ListedLog, Logs};
 pub(super) use self::routes::add_to;
 pub(super) use self::servers::{LogServer, Servers};
+pub(super) use self::settings::Settings;
 pub(super) use self::truncate::{Truncate, Truncated};

@@ -9,39 +9,40 @@ use futures_util::stream::{self, StreamExt};
 use super::super::app::App;
 use super::super::problem::Problem;
 use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record};
-use super::cursor::{Cursor, ReadLimits};
 use super::list_response::{log_abort, response};
-use crate::service::{Chunk, CommitLog, ServiceError};
+use super::range_reader::{RangeReader, ReadLimits};
+use crate::service::{Chunk, LogHandle, ServiceError};
 
 /// Streams records. An error in the first chunk becomes a problem document; a later one aborts the response.
-pub(super) async fn respond<L: CommitLog>(
-    app: &App<L>,
+pub(super) async fn respond(
+    app: &App,
+    log: &LogHandle,
     limits: ReadLimits,
     media_type: &'static str,
 ) -> Result<Response, Problem> {
-    let mut cursor = Cursor::new(&app.log, limits);
-    let first = cursor.next_text(&app.response_budget, lines).await?.unwrap_or_default();
+    let mut reader = RangeReader::new(log, limits);
+    let first = reader.next_text(&app.response_budget, lines).await?.unwrap_or_default();
     // The response is complete already, so it is sent with its length.
-    if cursor.is_done() || first.is_empty() {
+    if reader.is_done() || first.is_empty() {
         return Ok(response(media_type, Body::from(first)));
     }
     let rest = stream::try_unfold(
-        (cursor, Arc::clone(&app.response_budget)),
-        async |(mut cursor, budget)| {
-            let lines = cursor.next_text(&budget, lines).await.map_err(log_abort)?;
+        (reader, Arc::clone(&app.response_budget)),
+        async |(mut reader, budget)| {
+            let lines = reader.next_text(&budget, lines).await.map_err(log_abort)?;
             let lines = lines.filter(|lines| !lines.is_empty());
-            Ok::<_, ServiceError>(lines.map(|lines| (lines, (cursor, budget))))
+            Ok::<_, ServiceError>(lines.map(|lines| (lines, (reader, budget))))
         },
     );
     let body = Body::from_stream(stream::once(async { Ok(first) }).chain(rest));
     Ok(response(media_type, body))
 }
 
-fn lines(chunk: &Chunk) -> Result<Vec<u8>, ServiceError> {
+fn lines(chunk: &Chunk, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
     let mut lines = Vec::with_capacity(text_bytes(chunk));
     for item in in_order(chunk) {
         match item {
-            ChunkItem::Record(record) => write_record(record, &mut lines)?,
+            ChunkItem::Record(record) => write_record(record, has_tags, &mut lines)?,
             ChunkItem::Missing(missing) => {
                 lines.extend_from_slice(b"{\"missing\":");
                 write_missing(missing, &mut lines)?;

@@ -1,17 +1,14 @@
 //! Finds the range of offsets that the parameter `offset` describes.
 
 use crate::log::LogError;
-use crate::service::{CommitLog, LogInfo, Offset, ServiceError};
+use crate::service::{LogHandle, LogInfo, Offset, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{Extent, ReadRange, resolve};
 use crate::text::time::now_us;
 
 /// Resolves a description of a range. It may start at the next offset of the log, for readers that wait for records or
 /// have read all pages.
-pub(super) async fn find<L: CommitLog>(
-    log: &L,
-    spec: OffsetSpec,
-) -> Result<ReadRange, ServiceError> {
+pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange, ServiceError> {
     let now_us = now_us();
     let mut times = Vec::new();
     for time in spec.times(now_us) {
@@ -25,8 +22,8 @@ pub(super) async fn find<L: CommitLog>(
 /// Resolves the rest of a range for a reader that already has all records before `at`, and the rest of its `limit`.
 /// Both count from where the reader began. If its start has moved since, as `end` does, they count from where that is
 /// now.
-pub(super) async fn resume<L: CommitLog>(
-    log: &L,
+pub(super) async fn resume(
+    log: &LogHandle,
     spec: OffsetSpec,
     limit: u64,
     at: Offset,

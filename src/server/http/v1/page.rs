@@ -1,7 +1,5 @@
 //! Responds with a page of records: one JSON document, which is sent only if it is complete.
 
-use std::sync::Arc;
-
 use axum::body::Body;
 use axum::response::Response;
 
@@ -9,9 +7,9 @@ use super::super::accept::JSON;
 use super::super::app::App;
 use super::super::problem::Problem;
 use super::chunk::{is_empty, text_bytes, write_missing, write_record};
-use super::cursor::{Cursor, ReadLimits};
 use super::list_response::response;
-use crate::service::{Chunk, CommitLog, Missing, Offset, ServiceError};
+use super::range_reader::{RangeReader, ReadLimits};
+use crate::service::{Chunk, LogHandle, Missing, Offset, ServiceError};
 
 const START: &[u8] = b"{\"records\":[";
 
@@ -32,23 +30,24 @@ pub(super) fn size(limit: Option<u64>, max_bytes: Option<u64>) -> (u64, u64) {
 }
 
 /// Responds with the records, and the offset of the next page.
-pub(super) async fn respond<L: CommitLog>(
-    app: &App<L>,
+pub(super) async fn respond(
+    app: &App,
+    log: &LogHandle,
     limits: ReadLimits,
 ) -> Result<Response, Problem> {
     // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could deadlock.
-    let (page, reservation) = app.response_budget.read(|| read(&app.log, limits), Vec::len).await?;
+    let (page, reservation) = app.response_budget.read(|| read(log, limits), Vec::len).await?;
     Ok(response(JSON, Body::from(reservation.attach_to(page))))
 }
 
-async fn read<L: CommitLog>(log: &Arc<L>, limits: ReadLimits) -> Result<Vec<u8>, ServiceError> {
-    let mut cursor = Cursor::new(log, limits);
+async fn read(log: &LogHandle, limits: ReadLimits) -> Result<Vec<u8>, ServiceError> {
+    let mut reader = RangeReader::new(log, limits);
     let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
     let next = loop {
-        let chunk = cursor.next().await?.filter(|chunk| !is_empty(chunk));
-        let Some(chunk) = chunk else { break cursor.at() };
-        let left_out = write_records(&chunk, &mut page)?;
+        let chunk = reader.next().await?.filter(|chunk| !is_empty(chunk));
+        let Some(chunk) = chunk else { break reader.at() };
+        let left_out = write_records(&chunk, limits.has_tags, &mut page)?;
         missing.extend(chunk.missing);
         if let Some(next) = left_out {
             missing.retain(|missing| missing.offsets.start < next);
@@ -63,7 +62,11 @@ async fn read<L: CommitLog>(log: &Arc<L>, limits: ReadLimits) -> Result<Vec<u8>,
 }
 
 /// Adds records to a page. If one doesn't fit, stops and returns its offset.
-fn write_records(chunk: &Chunk, page: &mut Vec<u8>) -> Result<Option<Offset>, ServiceError> {
+fn write_records(
+    chunk: &Chunk,
+    has_tags: bool,
+    page: &mut Vec<u8>,
+) -> Result<Option<Offset>, ServiceError> {
     page.reserve(text_bytes(chunk));
     for record in &chunk.records {
         let before = page.len();
@@ -71,7 +74,7 @@ fn write_records(chunk: &Chunk, page: &mut Vec<u8>) -> Result<Option<Offset>, Se
         if !is_first {
             page.push(b',');
         }
-        write_record(record, page)?;
+        write_record(record, has_tags, page)?;
         if !is_first && page.len() > MAX_JSON_BYTES {
             page.truncate(before);
             return Ok(Some(record.offset));

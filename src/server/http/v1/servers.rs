@@ -1,17 +1,15 @@
 //! `GET /v1/servers`: the nodes of the log, and their advertised addresses.
 
-use std::sync::Arc;
-
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::super::app::App;
+use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::Query;
-use crate::service::{CommitLog, ServerInfo, ServerRole};
+use crate::service::{ServerInfo, ServerRole};
 
 /// All servers of the log.
 #[derive(Serialize, ToSchema)]
@@ -54,15 +52,15 @@ impl From<ServerInfo> for LogServer {
         (status = 400, description = "The query has a parameter, but none are supported"),
     ),
 )]
-pub(super) async fn servers<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
+pub(super) async fn servers(
+    Context { app, .. }: Context,
     request: Request,
 ) -> Result<Response, Problem> {
     Query::of(&request, &[])?;
-    let servers = match app.log.cluster() {
+    let servers = match app.logs.cluster() {
         Some(cluster) => cluster.servers.into_iter().map(LogServer::from).collect(),
         // They aren't known yet.
-        None if app.log.is_replicated() => Vec::new(),
+        None if app.logs.is_replicated() => Vec::new(),
         None => vec![LogServer {
             id: "standalone".to_owned(),
             http_address: app.addresses.http.clone(),

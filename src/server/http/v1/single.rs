@@ -1,20 +1,18 @@
 //! `GET /v1/records/{offset}`: one record, as JSON or as its bytes.
 
-use std::sync::Arc;
-
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 
 use super::super::accept::{self, BYTES, JSON};
-use super::super::app::App;
+use super::super::context::Context;
 use super::super::problem::Problem;
-use super::super::query::{Query, number};
+use super::super::query::{Query, number, truth};
 use super::super::request_error::RequestError;
 use super::chunk::write_record;
 use super::entity::Entity;
-use crate::service::{CommitLog, Offset, Record, ServiceError};
+use crate::service::{Offset, Record, ServiceError};
 
 const OFFERED: &[&str] = &[JSON, BYTES];
 
@@ -27,6 +25,7 @@ const OFFERED: &[&str] = &[JSON, BYTES];
     tag = "records",
     params(
         ("offset" = u64, Path, description = "The record's offset"),
+        ("tags" = Option<bool>, Query, description = "Give the record its `tag`"),
         ("If-None-Match" = Option<String>, Header, description = "The entity tag of the record that the client has"),
         ("Range" = Option<String>, Header, description = "A range of the raw value, such as bytes=0-99"),
         ("If-Range" = Option<String>, Header, description = "The entity tag of the value that the client has a part of"),
@@ -45,28 +44,24 @@ const OFFERED: &[&str] = &[JSON, BYTES];
         (status = 500, description = "The record is corrupt"),
     ),
 )]
-pub(super) async fn single<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    request: Request,
-) -> Result<Response, Problem> {
-    Query::of(&request, &[])?;
+pub(super) async fn single(context: Context, request: Request) -> Result<Response, Problem> {
+    let has_tags = Query::of(&request, &["tags"])?.get("tags", truth)? == Some(true);
     let offset = offset(request.uri().path())?;
     let media_type = accept::choose(request.headers(), OFFERED)?;
-    let write = if media_type == BYTES { value } else { object };
-    let (bytes, timestamp_us) = app.read(offset, write).await?;
+    let write = |record: &Record| match media_type {
+        BYTES => Ok(record.value.clone()),
+        _ => object(record, has_tags),
+    };
+    let (bytes, timestamp_us) = context.app.read(&context.log().await?, offset, write).await?;
     let entity = Entity { media_type, bytes, timestamp_us: timestamp_us.unwrap_or_default() };
     let mut response = entity.respond(request.method(), request.headers())?;
     response.extensions_mut().insert(offset);
     Ok(response)
 }
 
-fn value(record: &Record) -> Result<Bytes, ServiceError> {
-    Ok(record.value.clone())
-}
-
-fn object(record: &Record) -> Result<Bytes, ServiceError> {
+fn object(record: &Record, has_tags: bool) -> Result<Bytes, ServiceError> {
     let mut object = Vec::with_capacity(record.value.len() + 128);
-    write_record(record, &mut object)?;
+    write_record(record, has_tags, &mut object)?;
     object.push(b'\n');
     Ok(object.into())
 }

@@ -1,28 +1,22 @@
 //! `POST /v1/log/truncate`: removes old records. For administrators.
 
-use std::sync::Arc;
-
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::super::app::App;
-use super::super::coding;
+use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
-use super::super::query::Query;
 use super::super::request_error::RequestError;
-use super::body_type::BodyType;
-use super::charset;
-use crate::service::{CommitLog, Offset};
-use crate::text::object::parse_object;
+use super::json_body;
+use crate::service::Offset;
 
 /// Which records to remove.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::server::http) struct Truncate {
-    /// Segments with only records below this offset are removed.
+    /// Segments with only records below this offset are removed. The next offset empties the log.
     before: u64,
 }
 
@@ -30,7 +24,7 @@ pub(in crate::server::http) struct Truncate {
 #[derive(Serialize, ToSchema)]
 pub(in crate::server::http) struct Truncated {
     /// The offset of the oldest record that is still kept. It may be lower than asked for, since only whole segments
-    /// are removed.
+    /// are removed, and none that a reader holds.
     lowest_offset: u64,
 }
 
@@ -49,26 +43,17 @@ pub(in crate::server::http) struct Truncated {
         (status = 416, description = "The offset is past the end of the log"),
     ),
 )]
-pub(super) async fn truncate<L: CommitLog>(
-    State(app): State<Arc<App<L>>>,
-    request: Request,
-) -> Result<Response, Problem> {
-    let checked = Query::of(&request, &[]).and(BodyType::expect_document(request.headers()));
-    if let Err(error) = checked {
-        return Err(app.bodies.reject(request, error).await.into());
-    }
-    let body = coding::read_body(&app.bodies, request).await?;
-    let Truncate { before } = parse(&charset::without_byte_order_mark(&body.bytes)?)?;
-    let lowest = app.log.truncate_before(Offset(before)).await?;
-    tracing::info!(before, lowest = lowest.0, "old records were removed");
+pub(super) async fn truncate(context: Context, request: Request) -> Result<Response, Problem> {
+    let body = json_body::read(&context, request, &[]).await?.0;
+    let Truncate { before } = parse(&body)?;
+    let lowest = context.log().await?.truncate_before(Offset(before)).await?;
+    let log = (!context.name().is_default()).then(|| context.name().as_str());
+    tracing::info!(log, before, lowest = lowest.0, "old records were removed");
     Ok(document(&Truncated { lowest_offset: lowest.0 })?)
 }
 
 fn parse(document: &[u8]) -> Result<Truncate, RequestError> {
-    parse_object(document, "an object such as {\"before\":1000}").map_err(|error| {
-        let expected = r#"one JSON object, such as {"before":1000}"#;
-        RequestError::Malformed { reason: error.to_string(), expected }
-    })
+    json_body::parse(document, r#"one JSON object, such as {"before":1000}"#)
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 //! Retention on a real log, whose records are as old as the tests need them.
 
+use std::sync::Arc;
+
 use tempfile::TempDir;
 
 use super::*;
-use crate::log::{Append, LogConfig, NewRecord};
+use crate::log::{Append, Log, LogConfig, NewRecord};
 
 const MINUTE_US: u64 = 60_000_000;
 const HOUR_US: u64 = 60 * MINUTE_US;
@@ -25,23 +27,39 @@ fn fill(log: &Log) {
     (0..20).for_each(|number| append(log, NOW_US - 10 * MINUTE_US + number / 2 * MINUTE_US));
 }
 
-fn enforcer(
-    log: &Arc<Log>,
-    max_age: Option<Duration>,
-    max_bytes: Option<u64>,
-) -> RetentionEnforcer<Arc<Log>> {
-    RetentionEnforcer::new(Retention { max_age, max_bytes }, Arc::clone(log))
+impl RetainedLog for Arc<Log> {
+    fn segments(&self) -> Vec<SegmentInfo> {
+        Log::segments(self)
+    }
+
+    fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
+        timestamps(offsets, |offset| self.read(offset))
+    }
+
+    fn seal(&self) -> Result<(), LogError> {
+        Log::seal(self)
+    }
+
+    fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
+        Log::truncate_before(self, offset)
+    }
 }
 
-fn check_at(enforcer: &mut RetentionEnforcer<Arc<Log>>, wall_us: u64) {
+type Enforcer = (RetentionEnforcer, Arc<Log>, Retention);
+
+fn enforcer(log: &Arc<Log>, max_age: Option<Duration>, max_bytes: Option<u64>) -> Enforcer {
+    (RetentionEnforcer::default(), Arc::clone(log), Retention { max_age, max_bytes })
+}
+
+fn check_at((enforcer, log, retention): &mut Enforcer, wall_us: u64) {
     let reading = ClockReading { wall_us, running: enforcer.started.elapsed() };
-    enforcer.check(&enforcer.log.segments(), reading).expect("checked");
+    enforcer.check(log, *retention, reading).expect("checked");
 }
 
 const MINUTES_5: Option<Duration> = Some(Duration::from_secs(300));
 
 #[test]
-fn old_segments_go_and_the_active_one_stays() {
+fn old_segments_go_and_offsets_continue() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = open(&dir);
     fill(&log);
@@ -55,8 +73,23 @@ fn old_segments_go_and_the_active_one_stays() {
     check_at(&mut enforcer, NOW_US + MINUTE_US);
     assert_eq!(log.lowest_offset(), Offset(12));
     check_at(&mut enforcer, NOW_US + 50 * MINUTE_US);
-    assert_eq!((log.lowest_offset(), log.segments().len()), (Offset(18), 1));
-    assert_eq!(log.read(Offset(19)).expect("kept").value, [7; 400]);
+    assert_eq!((log.lowest_offset(), log.segments().len()), (Offset(20), 1));
+    assert_eq!(log.next_offset(), Offset(20));
+}
+
+#[test]
+fn the_records_of_a_quiet_log_expire_within_a_quarter_more_than_their_age() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = Arc::new(Log::open(dir.path(), LogConfig::default()).expect("a log"));
+    let mut enforcer = enforcer(&log, Some(Duration::from_secs(20 * 60)), None);
+    for minute in 0..55 {
+        append(&log, NOW_US + minute * MINUTE_US);
+        check_at(&mut enforcer, NOW_US + minute * MINUTE_US);
+        // Record N is from minute N.
+        let oldest_minutes = minute - log.lowest_offset().0;
+        assert!((minute.min(20)..=26).contains(&oldest_minutes), "{oldest_minutes} at {minute}");
+        assert!(log.segments().len() <= 6, "at {minute}");
+    }
 }
 
 #[test]
@@ -91,11 +124,11 @@ fn it_checks_when_the_log_starts_a_segment() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = open(&dir);
     fill(&log);
-    let mut enforcer = enforcer(&log, None, Some(log.size_bytes()));
-    enforcer.tick();
+    let (mut enforcer, _, retention) = enforcer(&log, None, Some(log.size_bytes()));
+    enforcer.tick(&log, retention);
     assert_eq!(log.lowest_offset(), Offset(0));
     append(&log, NOW_US);
-    enforcer.tick();
+    enforcer.tick(&log, retention);
     assert_eq!(log.lowest_offset(), Offset(2), "the time for the next check has not come");
 }
 

@@ -1,12 +1,11 @@
 //! Reads the records for a response chunk by chunk, so that a response of any length needs little memory.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Chunk, CommitLog, Offset, ScanLimits, ServiceError};
+use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError};
 use crate::text::time::now_us;
 
 /// The size of a chunk. It is large enough that the costs for each read, such as the switch to another thread, matter
@@ -29,12 +28,14 @@ pub(super) struct ReadLimits {
     /// The most bytes of values, keys and headers together. A first record that is larger is still returned.
     pub(super) max_bytes: u64,
     pub(super) skips_corrupt: bool,
+    /// Whether records are written with their tags.
+    pub(super) has_tags: bool,
 }
 
 impl ReadLimits {
     /// Skips the records before [`ReadLimits::start_time_us`], and returns whether a record has reached it. Timestamps
     /// never decrease, so all later ones have, too.
-    pub(super) async fn seek_start<L: CommitLog>(&mut self, log: &L) -> Result<bool, ServiceError> {
+    pub(super) async fn seek_start(&mut self, log: &LogHandle) -> Result<bool, ServiceError> {
         let Some(time_us) = self.start_time_us else { return Ok(true) };
         // Before the lookup: afterwards an older record may be at the offset that it returns.
         let next = log.info().next;
@@ -49,17 +50,17 @@ impl ReadLimits {
 
 /// The position of a reader in the log.
 #[derive(Debug)]
-pub(super) struct Cursor<L> {
-    log: Arc<L>,
+pub(super) struct RangeReader {
+    log: LogHandle,
     /// What is left to read.
     left: ReadLimits,
     has_started: bool,
     is_full: bool,
 }
 
-impl<L: CommitLog> Cursor<L> {
-    pub(super) fn new(log: &Arc<L>, limits: ReadLimits) -> Cursor<L> {
-        Cursor { log: Arc::clone(log), left: limits, has_started: false, is_full: false }
+impl RangeReader {
+    pub(super) fn new(log: &LogHandle, limits: ReadLimits) -> RangeReader {
+        RangeReader { log: log.clone(), left: limits, has_started: false, is_full: false }
     }
 
     /// The offset of the next record.
@@ -76,7 +77,7 @@ impl<L: CommitLog> Cursor<L> {
     /// Reads the next chunk. `None` if all that was asked for has been read. The chunk is empty at the current end of
     /// the log.
     pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ServiceError> {
-        let is_at_start = self.left.seek_start(&*self.log).await?;
+        let is_at_start = self.left.seek_start(&self.log).await?;
         if self.time_left() == Some(Duration::ZERO)
             && let Some(time_us) = self.left.end_time_us.take()
         {
@@ -99,17 +100,18 @@ impl<L: CommitLog> Cursor<L> {
         Ok(Some(chunk))
     }
 
-    /// Reads like [`Cursor::next`], and returns what `write` makes of the chunk. Its memory is reserved until it is
+    /// Reads like [`RangeReader::next`], and returns what `write` makes of the chunk. Its memory is reserved until it is
     /// sent: that is known only now, since JSON may be six times as long as its records.
     pub(super) async fn next_text(
         &mut self,
         budget: &ResponseBudget,
-        write: fn(&Chunk) -> Result<Vec<u8>, ServiceError>,
+        write: fn(&Chunk, bool) -> Result<Vec<u8>, ServiceError>,
     ) -> Result<Option<Bytes>, ServiceError> {
         // If there is no memory, the chunk is dropped and read again.
         let read = || async {
-            let mut ahead = Cursor { log: Arc::clone(&self.log), ..*self };
-            let text = ahead.next().await?.as_ref().map(write).transpose()?;
+            let mut ahead = RangeReader { log: self.log.clone(), ..*self };
+            let text =
+                ahead.next().await?.map(|chunk| write(&chunk, self.left.has_tags)).transpose()?;
             Ok((ahead, text))
         };
         let ((ahead, text), reservation) =

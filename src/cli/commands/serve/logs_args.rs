@@ -1,0 +1,50 @@
+//! The limits of named logs, cursors and producers.
+
+use clap::Args;
+
+use crate::service::{LocalLogSetConfig, Retention};
+use crate::text::values::{parse_bytes, parse_positive};
+
+/// The limits of a standalone server's logs.
+#[derive(Args, Clone, Debug)]
+pub(super) struct LogSetArgs {
+    /// Create no more named logs than this
+    #[arg(long, env = "PROGLOG_MAX_LOGS", value_name = "N", default_value = "10000")]
+    max_logs: u64,
+
+    /// Keep the files of at most this many named logs open; the least recently used one is closed
+    ///
+    /// Each takes three file descriptors, so it is at most a 16th of the process's limit on them.
+    #[arg(long, env = "PROGLOG_MAX_OPEN_LOGS", value_name = "N", default_value = "1024")]
+    #[arg(value_parser = parse_positive)]
+    max_open_logs: u64,
+
+    /// Let holding cursors keep at most this much of a log beyond its retention
+    #[arg(long, env = "PROGLOG_HOLD_BYTES", value_name = "SIZE", default_value = "10GiB")]
+    #[arg(value_parser = parse_bytes)]
+    hold_bytes: u64,
+
+    /// Read this much of a log's end to recognize retries of appends from before a restart
+    #[arg(long, env = "PROGLOG_DEDUP_BYTES", value_name = "SIZE", default_value = "64MiB")]
+    #[arg(value_parser = parse_bytes)]
+    dedup_bytes: u64,
+}
+
+impl LogSetArgs {
+    /// `file_limit` is the limit of open files. Connections may take half of them, and sealed segments a quarter.
+    pub(super) fn to_config(
+        &self,
+        retention: Retention,
+        file_limit: Option<u64>,
+    ) -> LocalLogSetConfig {
+        let max_open_logs = self.max_open_logs.min(file_limit.map_or(u64::MAX, |limit| limit / 16));
+        LocalLogSetConfig {
+            retention,
+            max_logs: self.max_logs,
+            max_open_logs: usize::try_from(max_open_logs).unwrap_or(usize::MAX),
+            hold_bytes: self.hold_bytes,
+            dedup_bytes: self.dedup_bytes,
+            ..LocalLogSetConfig::default()
+        }
+    }
+}

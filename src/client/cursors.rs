@@ -1,0 +1,93 @@
+//! The cursors of a client's log.
+
+use super::attempt::AttemptFailure;
+use super::connection::Connection;
+use super::{Client, ClientError, Refusal};
+use crate::log::{CursorStatus, CursorUpdate, Expected, Offset};
+use crate::wire::v1::{self, cursor_update};
+
+impl Client {
+    /// Lists the cursors of the log, sorted by name.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with `no_such_log`, `catalog_damaged` or `upgrade_needed`; or no response in time.
+    pub async fn cursors(&self) -> Result<Vec<CursorStatus>, ClientError> {
+        self.list_cursors("").await
+    }
+
+    /// Reads a cursor; `None` if there is none of this name.
+    ///
+    /// # Errors
+    /// Those of [`Client::cursors`].
+    pub async fn cursor(&self, name: &str) -> Result<Option<CursorStatus>, ClientError> {
+        match self.list_cursors(name).await {
+            Err(error) if error.code() == "no_such_cursor" => Ok(None),
+            listed => Ok(listed?.into_iter().find(|status| status.cursor.name == name)),
+        }
+    }
+
+    async fn list_cursors(&self, only: &str) -> Result<Vec<CursorStatus>, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let (log, log_id) = connection.log_and_id();
+            let request = v1::ListCursorsRequest { log, log_id, only: only.to_owned() };
+            connection.logs.list_cursors(request).await.map_err(Connection::explain)
+        };
+        Ok(self.call_with_retries(call).await?.cursors.into_iter().map(Into::into).collect())
+    }
+
+    /// Creates or moves a cursor, durably. If a response is lost, and the retry finds the cursor at the new offset,
+    /// that counts as success.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with `cursor_mismatch`, `offset_out_of_range` or `bad_cursor`. After a timeout or a
+    /// lost connection it may be set.
+    pub async fn set_cursor(&self, update: CursorUpdate) -> Result<CursorStatus, ClientError> {
+        let expected = match update.expected {
+            Expected::Any => None,
+            Expected::Absent => Some(cursor_update::Expected::ExpectNone(true)),
+            Expected::At(offset) => Some(cursor_update::Expected::ExpectedOffset(offset.0)),
+        };
+        let call = |mut connection: Connection| {
+            let (log, log_id) = connection.log_and_id();
+            let CursorUpdate { name: cursor, offset: Offset(offset), note, hold, .. } =
+                update.clone();
+            let cursors =
+                vec![v1::CursorUpdate { log, log_id, cursor, offset, expected, note, hold }];
+            async move {
+                connection
+                    .logs
+                    .set_cursors(v1::SetCursorsRequest { cursors })
+                    .await
+                    .map_err(Connection::explain)
+            }
+        };
+        let is_there = |refusal: &Refusal| {
+            refusal.code == "cursor_mismatch" && refusal.number("actual") == Some(update.offset.0)
+        };
+        let cursor = match self.change(call, is_there).await? {
+            Some(mut response) => response.cursors.pop().map(Into::into),
+            None => self.cursor(&update.name).await?,
+        };
+        cursor.ok_or_else(|| self.error(AttemptFailure::Protocol("it has no cursor".to_owned())))
+    }
+
+    /// Deletes a cursor, durably. With `expected`, only if it is at that offset.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with `no_such_cursor` or `cursor_mismatch`. After a timeout or a lost connection it may
+    /// be deleted.
+    pub async fn delete_cursor(
+        &self,
+        name: &str,
+        expected: Option<Offset>,
+    ) -> Result<(), ClientError> {
+        let call = |mut connection: Connection| async move {
+            let ((log, log_id), expected_offset) =
+                (connection.log_and_id(), expected.map(|offset| offset.0));
+            let request =
+                v1::DeleteCursorRequest { log, log_id, cursor: name.to_owned(), expected_offset };
+            connection.logs.delete_cursor(request).await.map_err(Connection::explain)
+        };
+        self.change(call, |refusal| refusal.code == "no_such_cursor").await.map(drop)
+    }
+}

@@ -1,0 +1,106 @@
+//! Named logs: creates, configures, lists and deletes them.
+
+use super::attempt::AttemptFailure;
+use super::connection::Connection;
+use super::{Client, ClientError, Refusal};
+use crate::log::{LogName, LogSettings, LogSummary, SettingsChange};
+use crate::wire::v1;
+
+impl Client {
+    /// Creates an empty log.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with `too_many_logs`, `bad_log_settings`, or `log_exists`, which a retry after a lost
+    /// response gets, too. A server without named logs responds with `upgrade_needed`.
+    pub async fn create_log(
+        &self,
+        name: &LogName,
+        settings: LogSettings,
+    ) -> Result<LogSummary, ClientError> {
+        let request =
+            v1::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
+        let call = |mut connection: Connection| {
+            let request = request.clone();
+            async move { connection.logs.create_log(request).await.map_err(Connection::explain) }
+        };
+        self.summary(self.unbound().call_with_retries(call).await?)
+    }
+
+    /// Replaces the settings of a named log.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with `no_such_log` or `bad_log_settings`.
+    pub async fn configure_log(
+        &self,
+        name: &LogName,
+        settings: LogSettings,
+    ) -> Result<LogSummary, ClientError> {
+        self.change_settings(name, SettingsChange::to(settings)).await
+    }
+
+    pub(crate) async fn change_settings(
+        &self,
+        name: &LogName,
+        change: SettingsChange,
+    ) -> Result<LogSummary, ClientError> {
+        let unset =
+            SettingsChange::NAMES.into_iter().zip(change.0).filter(|(_, new)| *new == Some(None));
+        let unset: Vec<String> = unset.map(|(name, _)| name.to_owned()).collect();
+        let call = |mut connection: Connection| {
+            let ((log, log_id), unset) = (connection.log_and_id(), unset.clone());
+            let request = v1::ConfigureLogRequest {
+                log,
+                log_id,
+                settings: Some(change.settings().into()),
+                unset,
+            };
+            async move { connection.logs.configure_log(request).await.map_err(Connection::explain) }
+        };
+        self.summary(self.log(name).call_with_retries(call).await?)
+    }
+
+    /// Deletes a named log with its records and cursors. A retry never reaches a log that was created meanwhile.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with `no_such_log`. After a timeout or a lost connection it may be deleted.
+    pub async fn delete_log(&self, name: &LogName) -> Result<(), ClientError> {
+        let call = |mut connection: Connection| async move {
+            let (log, log_id) = connection.log_and_id();
+            connection
+                .logs
+                .delete_log(v1::DeleteLogRequest { log, log_id })
+                .await
+                .map_err(Connection::explain)
+        };
+        let is_gone = |refusal: &Refusal| matches!(&*refusal.code, "no_such_log" | "log_replaced");
+        self.log(name).change(call, is_gone).await.map(drop)
+    }
+
+    /// Lists the logs on which this client has any permission, sorted by name.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with `catalog_damaged` or `upgrade_needed`; or no response in time.
+    pub async fn list_logs(&self) -> Result<Vec<LogSummary>, ClientError> {
+        let (client, mut logs, mut after) = (self.unbound(), Vec::new(), String::new());
+        loop {
+            let call = |mut connection: Connection| {
+                let request = v1::ListLogsRequest { after: after.clone(), ..Default::default() };
+                async move { connection.logs.list_logs(request).await.map_err(Connection::explain) }
+            };
+            let page = client.call_with_retries(call).await?;
+            for log in page.logs {
+                logs.push(self.summary(log)?);
+            }
+            if page.next_after <= after {
+                return Ok(logs);
+            }
+            after = page.next_after;
+        }
+    }
+
+    fn summary(&self, log: v1::LogSummary) -> Result<LogSummary, ClientError> {
+        log.parse().ok_or_else(|| {
+            self.error(AttemptFailure::Protocol("a log has no valid name or id".to_owned()))
+        })
+    }
+}

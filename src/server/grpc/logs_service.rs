@@ -1,0 +1,216 @@
+//! The methods of `log.v1.Logs`: those of `Log` for any log, and those that manage logs and cursors.
+
+use tonic::{Request, Response, Status, Streaming};
+
+use super::consume::Records;
+use super::log_service::LogService;
+use super::produce::Acknowledgements;
+use super::status::{invalid, status};
+use super::{access, target};
+use crate::log::{
+    CursorUpdate, Expected, LogError, LogId, LogName, LogSettings, Offset, SettingsChange,
+};
+use crate::server::admission::Action;
+use crate::service::{LocalLogSet, ServiceError};
+use crate::wire::v1::log_server::Log;
+use crate::wire::v1::{self, cursor_update};
+
+type Responded<T> = Result<Response<T>, Status>;
+
+fn respond<T, M>(result: Result<T, ServiceError>, message: impl FnOnce(T) -> M) -> Responded<M> {
+    result.map(message).map(Response::new).map_err(|error| status(&error))
+}
+
+impl LogService {
+    fn set(&self) -> Result<&LocalLogSet, Status> {
+        self.logs.set().map_err(|error| status(&error))
+    }
+
+    /// The log that a message names, if the caller may do this with it.
+    fn named<T>(
+        &self,
+        request: &Request<T>,
+        log: (&str, &str),
+        action: Action,
+    ) -> Result<(LogName, Option<LogId>), Status> {
+        target::named(&self.admission, &target::caller(request), log, action)
+    }
+}
+
+#[tonic::async_trait]
+impl v1::logs_server::Logs for LogService {
+    type ProduceStreamStream = Acknowledgements;
+    type ConsumeStreamStream = Records<v1::ConsumeResponse>;
+    type ConsumeBatchStream = Records<v1::ConsumeBatchResponse>;
+
+    async fn produce(
+        &self,
+        request: Request<v1::ProduceRequest>,
+    ) -> Responded<v1::ProduceResponse> {
+        Log::produce(self, request).await
+    }
+
+    async fn produce_batch(
+        &self,
+        request: Request<v1::ProduceBatchRequest>,
+    ) -> Responded<v1::ProduceBatchResponse> {
+        Log::produce_batch(self, request).await
+    }
+
+    async fn produce_stream(
+        &self,
+        request: Request<Streaming<v1::ProduceRequest>>,
+    ) -> Responded<Acknowledgements> {
+        Log::produce_stream(self, request).await
+    }
+
+    async fn consume(
+        &self,
+        request: Request<v1::ConsumeRequest>,
+    ) -> Responded<v1::ConsumeResponse> {
+        Log::consume(self, request).await
+    }
+
+    async fn consume_stream(
+        &self,
+        request: Request<v1::ConsumeRequest>,
+    ) -> Responded<Records<v1::ConsumeResponse>> {
+        Log::consume_stream(self, request).await
+    }
+
+    async fn consume_batch(
+        &self,
+        request: Request<v1::ConsumeBatchRequest>,
+    ) -> Responded<Records<v1::ConsumeBatchResponse>> {
+        Log::consume_batch(self, request).await
+    }
+
+    async fn get_log(&self, request: Request<v1::GetLogRequest>) -> Responded<v1::GetLogResponse> {
+        Log::get_log(self, request).await
+    }
+
+    async fn create_log(
+        &self,
+        request: Request<v1::CreateLogRequest>,
+    ) -> Responded<v1::LogSummary> {
+        let message = request.get_ref();
+        let (name, _) = self.named(&request, (&message.log, ""), Action::Admin)?;
+        respond(
+            self.set()?.create(&name, message.settings.unwrap_or_default().into()).await,
+            Into::into,
+        )
+    }
+
+    async fn configure_log(
+        &self,
+        request: Request<v1::ConfigureLogRequest>,
+    ) -> Responded<v1::LogSummary> {
+        let message = request.get_ref();
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
+        respond(self.set()?.configure(&name, id, settings_change(message)?).await, Into::into)
+    }
+
+    async fn delete_log(
+        &self,
+        request: Request<v1::DeleteLogRequest>,
+    ) -> Responded<v1::DeleteLogResponse> {
+        let message = request.get_ref();
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
+        respond(self.set()?.delete(&name, id).await, |()| v1::DeleteLogResponse {})
+    }
+
+    async fn list_logs(
+        &self,
+        request: Request<v1::ListLogsRequest>,
+    ) -> Responded<v1::ListLogsResponse> {
+        let (caller, v1::ListLogsRequest { after, limit, only }) =
+            (target::caller(&request), request.into_inner());
+        let page = if only.is_empty() {
+            let after = (!after.is_empty()).then(|| LogName::new(&after)).transpose();
+            let after = after.map_err(|error| status(&LogError::from(error).into()))?;
+            let limit = (limit > 0).then_some(limit.into());
+            self.logs.page(after, limit, move |name| caller.may_see(name)).await
+        } else {
+            let name = target::log_name(&self.admission, &only)?;
+            if !caller.may_see(&name) {
+                caller
+                    .require(&name, Action::Consume)
+                    .map_err(|refusal| access::status(&refusal))?;
+            }
+            self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
+        };
+        respond(page, |(logs, next_after)| v1::ListLogsResponse {
+            logs: logs.into_iter().map(Into::into).collect(),
+            next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
+        })
+    }
+
+    async fn set_cursors(
+        &self,
+        request: Request<v1::SetCursorsRequest>,
+    ) -> Responded<v1::SetCursorsResponse> {
+        let (caller, mut updates) = (target::caller(&request), Vec::new());
+        for message in request.into_inner().cursors {
+            let log = (&*message.log, &*message.log_id);
+            let (name, id) = target::named(&self.admission, &caller, log, Action::Consume)?;
+            if message.hold == Some(true) {
+                target::named(&self.admission, &caller, log, Action::Admin)?;
+            }
+            let expected = match message.expected {
+                Some(cursor_update::Expected::ExpectedOffset(offset)) => {
+                    Expected::At(Offset(offset))
+                }
+                Some(cursor_update::Expected::ExpectNone(true)) => Expected::Absent,
+                Some(cursor_update::Expected::ExpectNone(false)) | None => Expected::Any,
+            };
+            let v1::CursorUpdate { cursor, offset, note, hold, .. } = message;
+            updates.push((
+                name,
+                id,
+                CursorUpdate { name: cursor, offset: Offset(offset), expected, note, hold },
+            ));
+        }
+        respond(self.set()?.set_cursors(updates).await, |cursors| v1::SetCursorsResponse {
+            cursors: cursors.into_iter().map(Into::into).collect(),
+        })
+    }
+
+    async fn delete_cursor(
+        &self,
+        request: Request<v1::DeleteCursorRequest>,
+    ) -> Responded<v1::DeleteCursorResponse> {
+        let message = request.get_ref();
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
+        let expected =
+            message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
+        let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected).await;
+        respond(deleted, |()| v1::DeleteCursorResponse {})
+    }
+
+    async fn list_cursors(
+        &self,
+        request: Request<v1::ListCursorsRequest>,
+    ) -> Responded<v1::ListCursorsResponse> {
+        let message = request.get_ref();
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
+        let only = Some(message.only.clone()).filter(|only| !only.is_empty());
+        respond(self.set()?.cursors(&name, id, only).await, |cursors| v1::ListCursorsResponse {
+            cursors: cursors.into_iter().map(Into::into).collect(),
+        })
+    }
+}
+
+fn settings_change(message: &v1::ConfigureLogRequest) -> Result<SettingsChange, Status> {
+    let settings = LogSettings::from(message.settings.unwrap_or_default());
+    let mut change = SettingsChange(settings.to_numbers().map(|setting| setting.map(Some)));
+    for name in &message.unset {
+        let unknown = || {
+            let hint = format!("use {}", SettingsChange::NAMES.join(", "));
+            invalid("bad_log_settings", "`unset` has a name that is no setting", &hint)
+        };
+        change.0
+            [SettingsChange::NAMES.iter().position(|known| known == name).ok_or_else(unknown)?] =
+            Some(None);
+    }
+    Ok(change)
+}

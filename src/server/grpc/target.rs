@@ -1,0 +1,89 @@
+//! What a method knows of an admitted call: its caller, and the log that its metadata or its message names.
+
+use tonic::{Request, Status};
+
+use super::access;
+use super::status::{invalid, status};
+use crate::log::{LogError, LogId, LogName, ProducerError};
+use crate::server::admission::{Action, Admission, Caller};
+use crate::service::{LogHandle, LogRegistry, Offset, Producer};
+use crate::wire::{LOG_ID, v1};
+
+const IDEMPOTENCY_KEY: &str = "idempotency-key";
+
+/// The caller of a call. One without credentials and without a named log has no extension, which would cost time.
+pub(super) fn caller<T>(request: &Request<T>) -> Caller {
+    request.extensions().get::<Caller>().cloned().unwrap_or_default()
+}
+
+/// The log that the metadata names. A method calls this once.
+pub(super) fn log<'a, T>(
+    logs: &'a LogRegistry,
+    request: &Request<T>,
+) -> impl Future<Output = Result<LogHandle, Status>> + use<'a, T> {
+    let name =
+        request.extensions().get::<Caller>().map(|caller| caller.log.clone()).unwrap_or_default();
+    let id = request.metadata().get(LOG_ID).map(|id| log_id(id.to_str().unwrap_or("?")));
+    async move { logs.get(&name, id.transpose()?.flatten()).await.map_err(|error| status(&error)) }
+}
+
+/// The name and the id in a message, if the caller may do this with that log.
+pub(super) fn named(
+    admission: &Admission,
+    caller: &Caller,
+    (name, id): (&str, &str),
+    action: Action,
+) -> Result<(LogName, Option<LogId>), Status> {
+    let name = log_name(admission, name)?;
+    caller.require(&name, action).map_err(|refusal| access::status(&refusal))?;
+    Ok((name, log_id(id)?))
+}
+
+pub(super) fn log_name(admission: &Admission, name: &str) -> Result<LogName, Status> {
+    if name.is_empty() {
+        Ok(LogName::default())
+    } else {
+        admission.log_name(name).map_err(|error| status(&error))
+    }
+}
+
+fn log_id(id: &str) -> Result<Option<LogId>, Status> {
+    let bad = || {
+        invalid(
+            "bad_log_name",
+            "the id of a log has 16 hex digits",
+            "take it from GetLog or ListLogs",
+        )
+    };
+    (!id.is_empty()).then(|| LogId::parse(id).ok_or_else(bad)).transpose()
+}
+
+/// The producer of a call: the one in its message, or its idempotency key.
+pub(super) fn producer<T>(
+    request: &Request<T>,
+    of_message: Option<&v1::Producer>,
+) -> Result<Option<Producer>, Status> {
+    let subject = request.extensions().get::<Caller>().map_or("", Caller::name);
+    let producer = match (of_message, request.metadata().get(IDEMPOTENCY_KEY)) {
+        (None, None) => return Ok(None),
+        (None, Some(key)) => Producer::key(subject, key.as_bytes()),
+        (Some(v1::Producer { id, epoch, sequence, not_before }), None) => {
+            let producer = Producer::new(subject, id, (*epoch).into(), (*sequence).into());
+            producer.map(|producer| producer.not_before(not_before.map(Offset)))
+        }
+        (Some(_), Some(_)) => Err(ProducerError::Invalid("a batch has one of them, not both")),
+    };
+    producer.map(Some).map_err(bad_producer)
+}
+
+/// Rejects an idempotency key on a stream, whose batches the server forms.
+pub(super) fn expect_no_key<T>(request: &Request<T>) -> Result<(), Status> {
+    match request.metadata().contains_key(IDEMPOTENCY_KEY) {
+        true => Err(bad_producer(ProducerError::Invalid("a stream has none; use ProduceBatch"))),
+        false => Ok(()),
+    }
+}
+
+fn bad_producer(error: ProducerError) -> Status {
+    status(&LogError::from(error).into())
+}

@@ -1,0 +1,51 @@
+//! What a handler knows of an admitted request: its caller, and the log that its path names.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use axum::extract::Request;
+use percent_encoding::percent_decode_str;
+
+use super::app::App;
+use super::query::{LOG_ID, NAMED_PREFIX};
+use super::request_error::RequestError;
+use crate::log::{LogId, LogName};
+use crate::server::admission::Caller;
+use crate::service::{LogHandle, ServiceError};
+
+/// An admitted request.
+#[derive(Clone, Debug)]
+pub(super) struct Context {
+    pub(super) app: Arc<App>,
+    pub(super) caller: Caller,
+    /// The id that the log has to have.
+    pub(super) log_id: Option<LogId>,
+}
+
+impl Context {
+    pub(super) const fn name(&self) -> &LogName {
+        &self.caller.log
+    }
+
+    /// The log that the request is for. A handler calls this once.
+    pub(super) async fn log(&self) -> Result<LogHandle, ServiceError> {
+        self.app.logs.get(self.name(), self.log_id).await
+    }
+}
+
+/// The name of the log in a path; `None` on the routes of the default log.
+pub(super) fn log_name(request: &Request) -> Option<Cow<'_, str>> {
+    let name = request.uri().path().strip_prefix(NAMED_PREFIX)?.split('/').next()?;
+    Some(percent_decode_str(name).decode_utf8_lossy())
+}
+
+/// The parameter `log_id`. The handler checks the rest of the query.
+pub(super) fn log_id(request: &Request) -> Result<Option<LogId>, RequestError> {
+    let query = request.uri().query().filter(|_| request.uri().path().starts_with(NAMED_PREFIX));
+    let pairs =
+        query.unwrap_or_default().split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+    let mut ids = pairs.filter(|(name, _)| percent_decode_str(name).eq(LOG_ID.bytes()));
+    let bad =
+        || RequestError::BadParameter { name: LOG_ID, reason: "must be 16 hex digits".to_owned() };
+    ids.next().map(|(_, id)| LogId::parse(id).ok_or_else(bad)).transpose()
+}

@@ -1,0 +1,180 @@
+//! `/v1/logs/{log}/cursors`: the committed offsets of consumers.
+
+use axum::extract::Request;
+use axum::response::Response;
+use hyper::StatusCode;
+use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::super::context::Context;
+use super::super::document::document;
+use super::super::problem::Problem;
+use super::super::query::{Query, number};
+use super::super::request_error::RequestError;
+use super::json_body;
+use crate::log::{Cursor, CursorStatus, CursorUpdate, Expected, Offset};
+use crate::server::admission::Action;
+use crate::text::time::display_time;
+
+const EXPECT: &str = "expect_offset";
+
+/// The cursors of a log.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct Cursors {
+    /// Sorted by name.
+    cursors: Vec<CursorDocument>,
+}
+
+/// A consumer's committed offset.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Cursor)]
+pub(in crate::server::http) struct CursorDocument {
+    name: String,
+    /// The next offset to read.
+    offset: u64,
+    /// The number of records from the cursor to the end of the log.
+    lag: u64,
+    note: String,
+    /// Whether retention and truncation keep the records from `offset` on.
+    hold: bool,
+    /// When it was last set, in RFC 3339.
+    updated: String,
+}
+
+impl From<CursorStatus> for CursorDocument {
+    fn from(CursorStatus { cursor, lag }: CursorStatus) -> CursorDocument {
+        let Cursor { name, offset, note, updated_us, hold } = cursor;
+        CursorDocument {
+            name,
+            offset: offset.0,
+            lag,
+            note,
+            hold,
+            updated: display_time(updated_us),
+        }
+    }
+}
+
+/// Where to move a cursor. What is left out stays as it is.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::server::http) struct SetCursor {
+    /// The next offset to read; at most the next offset of the log.
+    offset: u64,
+    /// Any text, up to 4 KiB.
+    note: Option<String>,
+    /// Whether retention and truncation keep the records from `offset` on. `true` needs the permission `admin`.
+    hold: Option<bool>,
+}
+
+/// List the cursors of a log
+#[utoipa::path(
+    method(get, head),
+    path = "/v1/logs/{log}/cursors",
+    tag = "cursors",
+    responses(
+        (status = 200, description = "All cursors of the log", body = Cursors, content_type = "application/json"),
+        (status = 404, description = "There is no such log"),
+    ),
+)]
+pub(super) async fn list_cursors(context: Context, request: Request) -> Result<Response, Problem> {
+    Query::of(&request, &[])?;
+    let cursors = context.app.logs.set()?.cursors(context.name(), context.log_id, None).await?;
+    Ok(document(&Cursors { cursors: cursors.into_iter().map(CursorDocument::from).collect() })?)
+}
+
+/// Read a cursor
+#[utoipa::path(
+    method(get, head),
+    path = "/v1/logs/{log}/cursors/{cursor}",
+    tag = "cursors",
+    params(("cursor" = String, Path, description = "The cursor's name")),
+    responses(
+        (status = 200, description = "The cursor", body = CursorDocument, content_type = "application/json"),
+        (status = 404, description = "There is no such log or cursor"),
+    ),
+)]
+pub(super) async fn get_cursor(context: Context, request: Request) -> Result<Response, Problem> {
+    Query::of(&request, &[])?;
+    let only = Some(cursor_name(&request)?);
+    let mut found = context.app.logs.set()?.cursors(context.name(), context.log_id, only).await?;
+    Ok(document(&found.pop().map(CursorDocument::from))?)
+}
+
+/// Create or move a cursor
+#[utoipa::path(
+    put,
+    path = "/v1/logs/{log}/cursors/{cursor}",
+    tag = "cursors",
+    params(
+        ("cursor" = String, Path, description = "The cursor's name: 1 to 255 bytes without control characters"),
+        ("expect_offset" = Option<String>, Query, description = "Compare-and-set: the offset at which the cursor has to be, or `none` if it must not exist"),
+    ),
+    request_body(content = SetCursor, content_type = "application/json"),
+    responses(
+        (status = 200, description = "The cursor, which is durable", body = CursorDocument, content_type = "application/json"),
+        (status = 400, description = "The name, the body or a parameter is invalid"),
+        (status = 404, description = "There is no such log"),
+        (status = 412, description = "The cursor is not where it was expected"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 416, description = "The offset is past the end of the log"),
+    ),
+)]
+pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Response, Problem> {
+    let name = cursor_name(&request);
+    let (body, query) = json_body::read(&context, request, &[EXPECT]).await?;
+    let SetCursor { offset, note, hold } =
+        json_body::parse(&body, r#"one JSON object, such as {"offset":7}"#)?;
+    if hold == Some(true) {
+        context.caller.require(context.name(), Action::Admin)?;
+    }
+    let update = CursorUpdate {
+        name: name?,
+        offset: Offset(offset),
+        expected: expected(&query)?,
+        note,
+        hold,
+    };
+    let updates = vec![(context.name().clone(), context.log_id, update)];
+    let mut set = context.app.logs.set()?.set_cursors(updates).await?;
+    Ok(document(&set.pop().map(CursorDocument::from))?)
+}
+
+/// Delete a cursor
+#[utoipa::path(
+    delete,
+    path = "/v1/logs/{log}/cursors/{cursor}",
+    tag = "cursors",
+    params(
+        ("cursor" = String, Path, description = "The cursor's name"),
+        ("expect_offset" = Option<String>, Query, description = "The offset at which the cursor has to be"),
+    ),
+    responses(
+        (status = 204, description = "Deleted"),
+        (status = 404, description = "There is no such log or cursor"),
+        (status = 412, description = "The cursor is not where it was expected"),
+    ),
+)]
+pub(super) async fn delete_cursor(
+    context: Context,
+    request: Request,
+) -> Result<StatusCode, Problem> {
+    let (name, expected) = (cursor_name(&request)?, expected(&Query::of(&request, &[EXPECT])?)?);
+    context.app.logs.set()?.delete_cursor(context.name(), context.log_id, name, expected).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn cursor_name(request: &Request) -> Result<String, RequestError> {
+    let name = percent_decode_str(request.uri().path().rsplit('/').next().unwrap_or_default());
+    let bad = |_| RequestError::BadParameter { name: "cursor", reason: "is not UTF-8".to_owned() };
+    Ok(name.decode_utf8().map_err(bad)?.into_owned())
+}
+
+fn expected(query: &Query) -> Result<Expected, RequestError> {
+    let parse = |text: &str| match text {
+        "none" => Ok(Expected::Absent),
+        _ => number(text).map(|offset| Expected::At(Offset(offset))),
+    };
+    Ok(query.get(EXPECT, parse)?.unwrap_or_default())
+}

@@ -1,0 +1,154 @@
+//! `/v1/logs`: lists, creates, configures and deletes named logs.
+
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::super::context::Context;
+use super::super::document::document;
+use super::super::problem::Problem;
+use super::super::query::{Query, positive};
+use super::super::request_error::RequestError;
+use super::json_body;
+use super::settings::Settings;
+use crate::log::{LogName, LogSummary, SettingsChange};
+
+const SETTINGS: &str = r#"one JSON object, such as {"retain_age":"7d"}"#;
+
+/// A page of logs.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct Logs {
+    /// Sorted by name.
+    logs: Vec<ListedLog>,
+    /// The `after` for the next page; `null` if there is none.
+    next_after: Option<String>,
+}
+
+/// A log in a list.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct ListedLog {
+    name: String,
+    /// A log that is deleted and created again has another id.
+    log_id: String,
+    settings: Settings,
+    lowest_offset: u64,
+    next_offset: u64,
+    /// 0 if the log can't be read, and its offsets are unknown.
+    segments: u64,
+    bytes: u64,
+    /// Why the log can't be read, or rejects appends; `null` if all is well.
+    problem: Option<String>,
+}
+
+impl From<LogSummary> for ListedLog {
+    fn from(log: LogSummary) -> ListedLog {
+        ListedLog {
+            name: log.name.to_string(),
+            log_id: log.id.to_string(),
+            settings: log.settings.into(),
+            lowest_offset: log.lowest.0,
+            next_offset: log.next.0,
+            segments: log.n_segments,
+            bytes: log.size_bytes,
+            problem: log.problem,
+        }
+    }
+}
+
+/// List the logs
+///
+/// Shows those on which the caller has any permission.
+#[utoipa::path(
+    method(get, head),
+    path = "/v1/logs",
+    tag = "logs",
+    params(
+        ("after" = Option<String>, Query, description = "The list begins after this name"),
+        ("limit" = Option<u64>, Query, minimum = 1, description = "The most logs: 1,000 by default, and at most"),
+    ),
+    responses(
+        (status = 200, description = "A page of logs", body = Logs, content_type = "application/json"),
+        (status = 400, description = "A parameter is invalid"),
+    ),
+)]
+pub(super) async fn list_logs(context: Context, request: Request) -> Result<Response, Problem> {
+    let query = Query::of(&request, &["after", "limit"])?;
+    let after = query.get("after", |name| LogName::new(name).map_err(|error| error.to_string()))?;
+    let Context { app, caller, .. } = context;
+    let limit = query.get("limit", positive)?;
+    let (logs, next_after) = app.logs.page(after, limit, move |name| caller.may_see(name)).await?;
+    let logs = logs.into_iter().map(ListedLog::from).collect();
+    Ok(document(&Logs { logs, next_after: next_after.map(|name| name.to_string()) })?)
+}
+
+/// Create a log
+///
+/// Needs the permission `admin`. The body may be left out.
+#[utoipa::path(
+    put,
+    path = "/v1/logs/{log}",
+    tag = "logs",
+    request_body(content = Option<Settings>, content_type = "application/json"),
+    responses(
+        (status = 201, description = "Created", body = ListedLog, content_type = "application/json"),
+        (status = 400, description = "The name or a setting is invalid"),
+        (status = 409, description = "The log exists, or there are too many"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 507, description = "The disk is full or nearly full"),
+    ),
+)]
+pub(super) async fn create_log(context: Context, request: Request) -> Result<Response, Problem> {
+    let body = json_body::read(&context, request, &[]).await?.0;
+    if context.log_id.is_some() {
+        let reason = "the server chooses the id of a new log".to_owned();
+        return Err(RequestError::BadParameter { name: "log_id", reason }.into());
+    }
+    let settings =
+        if body.is_empty() { Settings::default() } else { json_body::parse(&body, SETTINGS)? };
+    let settings = SettingsChange::from(settings).settings();
+    let created = context.app.logs.set()?.create(context.name(), settings).await?;
+    Ok((StatusCode::CREATED, document(&ListedLog::from(created))?).into_response())
+}
+
+/// Change the settings of a log
+///
+/// Needs the permission `admin`.
+#[utoipa::path(
+    patch,
+    path = "/v1/logs/{log}",
+    tag = "logs",
+    request_body(content = Settings, content_type = "application/json"),
+    responses(
+        (status = 200, description = "The log with its new settings", body = ListedLog, content_type = "application/json"),
+        (status = 400, description = "A setting is invalid, or this is the default log"),
+        (status = 404, description = "There is no such log"),
+        (status = 415, description = "The body is not application/json"),
+    ),
+)]
+pub(super) async fn configure_log(context: Context, request: Request) -> Result<Response, Problem> {
+    let body = json_body::read(&context, request, &[]).await?.0;
+    let change = json_body::parse::<Settings>(&body, SETTINGS)?.into();
+    let log = context.app.logs.set()?.configure(context.name(), context.log_id, change).await?;
+    Ok(document(&ListedLog::from(log))?)
+}
+
+/// Delete a log
+///
+/// Needs the permission `admin`. Its records and cursors can't be restored.
+#[utoipa::path(
+    delete,
+    path = "/v1/logs/{log}",
+    tag = "logs",
+    responses(
+        (status = 204, description = "Deleted"),
+        (status = 400, description = "This is the default log"),
+        (status = 404, description = "There is no such log"),
+    ),
+)]
+pub(super) async fn delete_log(context: Context, request: Request) -> Result<StatusCode, Problem> {
+    Query::of(&request, &[])?;
+    context.app.logs.set()?.delete(context.name(), context.log_id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,103 @@
+//! The settings of a named log, as JSON.
+
+use std::fmt;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use utoipa::ToSchema;
+
+use crate::log::{LogSettings, SettingsChange};
+use crate::text::settings::{UNLIMITED, age_text, parse_retain_age, parse_retain_bytes};
+use crate::text::values::parse_bytes;
+
+/// The settings of a named log. Where one is `null`, the server's flag applies. A change keeps those that it leaves out.
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(in crate::server::http) struct Settings {
+    /// The age at which records are removed, such as `7d`; or `unlimited`.
+    #[serde(deserialize_with = "age", serialize_with = "write_age")]
+    #[schema(value_type = Option<String>)]
+    retain_age: Setting,
+    /// The size beyond which the oldest segments are removed: a number, text such as `10GiB`, or `unlimited`.
+    #[serde(deserialize_with = "retained_bytes", serialize_with = "write_bytes")]
+    #[schema(value_type = Option<Value>)]
+    retain_bytes: Setting,
+    /// The size at which a new segment is started: a number, or text such as `64MiB`.
+    #[serde(deserialize_with = "bytes", serialize_with = "write_bytes")]
+    #[schema(value_type = Option<Value>)]
+    segment_bytes: Setting,
+    /// The longest record, at most the server's own limit: a number, or text such as `64KiB`.
+    #[serde(deserialize_with = "bytes", serialize_with = "write_bytes")]
+    #[schema(value_type = Option<Value>)]
+    max_record_bytes: Setting,
+}
+
+/// `None` if it is left out, `Some(None)` if it is `null`.
+type Setting = Option<Option<u64>>;
+
+impl From<LogSettings> for Settings {
+    fn from(settings: LogSettings) -> Settings {
+        let [retain_age, retain_bytes, segment_bytes, max_record_bytes] =
+            SettingsChange::to(settings).0;
+        Settings { retain_age, retain_bytes, segment_bytes, max_record_bytes }
+    }
+}
+
+impl From<Settings> for SettingsChange {
+    fn from(settings: Settings) -> SettingsChange {
+        let Settings { retain_age, retain_bytes, segment_bytes, max_record_bytes } = settings;
+        SettingsChange([retain_age, retain_bytes, segment_bytes, max_record_bytes])
+    }
+}
+
+/// Parses a number or a string as the flag of the same name does.
+fn setting<'de, D: Deserializer<'de>>(
+    json: D,
+    parse: fn(&str) -> Result<u64, String>,
+) -> Result<Setting, D::Error> {
+    struct Scalar(fn(&str) -> Result<u64, String>);
+
+    impl de::Visitor<'_> for Scalar {
+        type Value = Setting;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a whole number, a string or null")
+        }
+
+        fn visit_unit<E>(self) -> Result<Setting, E> {
+            Ok(Some(None))
+        }
+
+        fn visit_u64<E: de::Error>(self, number: u64) -> Result<Setting, E> {
+            self.visit_str(&number.to_string())
+        }
+
+        fn visit_str<E: de::Error>(self, text: &str) -> Result<Setting, E> {
+            self.0(text).map(|value| Some(Some(value))).map_err(E::custom)
+        }
+    }
+
+    json.deserialize_any(Scalar(parse))
+}
+
+fn age<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
+    setting(json, |text| parse_retain_age(text).map(LogSettings::age_to_ms))
+}
+
+fn retained_bytes<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
+    setting(json, parse_retain_bytes)
+}
+
+fn bytes<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
+    setting(json, parse_bytes)
+}
+
+fn write_age<S: Serializer>(age_ms: &Setting, json: S) -> Result<S::Ok, S::Error> {
+    age_ms.flatten().map(age_text).serialize(json)
+}
+
+fn write_bytes<S: Serializer>(bytes: &Setting, json: S) -> Result<S::Ok, S::Error> {
+    match bytes.flatten() {
+        Some(u64::MAX) => UNLIMITED.serialize(json),
+        bytes => bytes.serialize(json),
+    }
+}

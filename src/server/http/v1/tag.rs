@@ -1,0 +1,63 @@
+//! Record tags. A restored log keeps its id, so only the content of a record can show a poller that it has another log.
+
+use std::fmt;
+
+use crc_fast::{CrcAlgorithm, Digest};
+
+use crate::service::{LogHandle, Offset, Record, ServiceError};
+
+/// The CRC-64 of a record's timestamp, key, headers and value. Clients keep tags, so it never changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Tag(u64);
+
+impl Tag {
+    pub(super) fn of(record: &Record) -> Tag {
+        let mut digest = Digest::new(CrcAlgorithm::Crc64Nvme);
+        digest.update(&record.timestamp_us.unwrap_or(0).to_be_bytes());
+        let mut add = |part: Option<&[u8]>| {
+            digest.update(&part.map_or(u64::MAX, |part| part.len() as u64).to_be_bytes());
+            digest.update(part.unwrap_or_default());
+        };
+        add(record.key.as_deref());
+        for header in &record.headers {
+            add(Some(header.name.as_bytes()));
+            add(Some(&header.value));
+        }
+        add(Some(&record.value));
+        Tag(digest.finalize())
+    }
+
+    pub(super) fn parse(text: &str) -> Result<Tag, String> {
+        let is_hex = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let tag = u64::from_str_radix(text, 16).ok().filter(|_| is_hex);
+        tag.map(Tag).ok_or_else(|| "a tag has 16 hex digits, as a record's field `tag`".to_owned())
+    }
+
+    /// The tag of the record at `offset`; `None` if that was removed, lost or damaged.
+    pub(super) async fn at(log: &LogHandle, offset: Offset) -> Result<Option<Tag>, ServiceError> {
+        match log.read(offset).await {
+            Ok(record) => Ok(Some(Tag::of(&record))),
+            Err(ServiceError::OutOfRange { lowest, .. }) if offset < lowest => Ok(None),
+            Err(ServiceError::Lost { .. } | ServiceError::Corrupt(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether the log has another record at `offset`, or ends before it.
+    pub(super) async fn is_replaced(
+        self,
+        log: &LogHandle,
+        offset: Offset,
+    ) -> Result<bool, ServiceError> {
+        match Tag::at(log, offset).await {
+            Err(ServiceError::OutOfRange { .. }) => Ok(true),
+            found => Ok(found?.is_some_and(|tag| tag != self)),
+        }
+    }
+}
+
+impl fmt::Display for Tag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}

@@ -1,0 +1,75 @@
+//! Monitors the disk of a server's logs: rejects appends while it is nearly full, and resumes logs after a full disk.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::slot::Slot;
+use crate::log::LogError;
+use crate::service::disk::DiskLevel;
+use crate::service::{DiskWatch, ServiceError};
+
+#[derive(Debug)]
+pub(super) struct DiskMonitor {
+    watch: DiskWatch,
+    level: watch::Sender<DiskLevel>,
+    /// Whether there was a warning that the disk can't be measured. It is given once, not at each check.
+    has_warned_of_gauge: bool,
+    /// Whether it was reported that appends stay rejected until a restart.
+    has_reported_failure: bool,
+}
+
+impl DiskMonitor {
+    pub(super) const fn new(watch: DiskWatch, level: watch::Sender<DiskLevel>) -> DiskMonitor {
+        DiskMonitor { watch, level, has_warned_of_gauge: false, has_reported_failure: false }
+    }
+
+    /// Measures the disk once, and acts on the result.
+    pub(super) fn check(&mut self, slot: &Arc<Slot>) {
+        match (self.watch.gauge)() {
+            Ok(disk) => {
+                self.has_warned_of_gauge = false;
+                self.level.send_if_modified(|level| level.note(disk, self.watch.watermarks));
+            }
+            // Without a measurement nothing changes: neither rejecting nor accepting appends is known to be right.
+            Err(error) if !self.has_warned_of_gauge => {
+                self.has_warned_of_gauge = true;
+                tracing::warn!(%error, "can't tell how full the disk is");
+            }
+            Err(_) => {}
+        }
+        if self.level.borrow().rejection.is_none() {
+            let named = slot.owner.iter().flat_map(|owner| owner.open_slots());
+            [Arc::clone(slot)].into_iter().chain(named).for_each(|slot| self.resume(&slot));
+        }
+    }
+
+    /// Lets a log accept appends again after a full disk, if there is free space now.
+    fn resume(&mut self, slot: &Slot) {
+        if !matches!(slot.info().refusal, Some(ServiceError::DiskFull(_))) {
+            return;
+        }
+        let resumed = slot.if_open(|log| {
+            let resumed = log.resume();
+            slot.publish(log);
+            resumed
+        });
+        let log = slot.label();
+        match resumed {
+            Some(Ok(())) => {
+                self.has_reported_failure = false;
+                tracing::info!(log, "there is free space on the disk: appends are accepted again");
+            }
+            None | Some(Err(LogError::DiskFull { .. })) => {}
+            Some(Err(error)) if !self.has_reported_failure => {
+                self.has_reported_failure = true;
+                tracing::error!(
+                    log,
+                    %error,
+                    "there is free space on the disk, but the log can't accept appends again by itself: restart the server"
+                );
+            }
+            Some(Err(_)) => {}
+        }
+    }
+}

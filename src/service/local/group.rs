@@ -1,0 +1,171 @@
+//! Appends one group to a log: decides the batches of producers, writes the others, and delivers the results.
+//!
+//! Invariant: no result is delivered before the group's sync, since a duplicate or a rejection may rest on a batch of
+//! the same group.
+
+use std::sync::Arc;
+
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+
+use super::slot::Slot;
+use crate::log::{Appended, Log, LogError, Offset, WriteBuffer};
+use crate::service::append_span::AppendSpan;
+use crate::service::meter::{AppendStats, Meter};
+use crate::service::producer::rebuild::rebuild;
+use crate::service::producer::table::{Decision, ProducerTable};
+use crate::service::queue::Job;
+use crate::service::{NewRecord, Receipt, ServiceError};
+
+/// The jobs of a group, their outcomes, and what counts them.
+type Results = (Vec<Job>, Vec<Result<Receipt, LogError>>, Meter);
+
+/// Writes groups, for all storage threads.
+#[derive(Debug)]
+pub(super) struct GroupWriter {
+    /// A task that delivers results: waking each caller from a storage thread takes a system call, which would delay
+    /// the next group. `None` without a runtime.
+    task: Option<mpsc::UnboundedSender<Results>>,
+    dedup_bytes: u64,
+}
+
+/// What was decided about a batch, before the write.
+enum Plan {
+    /// It is the group's batch of this number.
+    Added(usize),
+    /// It repeats the group's batch of this number.
+    Repeats(usize),
+    /// It repeats a batch of an earlier group.
+    Stored(Appended),
+    Rejected(LogError),
+}
+
+impl GroupWriter {
+    pub(super) fn start(dedup_bytes: u64) -> GroupWriter {
+        // The channel is bounded by the queue budget: the jobs in it still hold their share.
+        let (sender, mut results) = mpsc::unbounded_channel();
+        let task = Handle::try_current().ok().map(|runtime| {
+            runtime.spawn(async move {
+                while let Some(results) = results.recv().await {
+                    deliver(results);
+                }
+            });
+            sender
+        });
+        GroupWriter { task, dedup_bytes }
+    }
+
+    pub(super) fn write(&self, slot: &Arc<Slot>, mut jobs: Vec<Job>, buffer: &mut WriteBuffer) {
+        let commit = AppendSpan::commit(jobs.iter_mut().map(|job| &mut job.span));
+        let mut unanswered = Some((jobs, commit));
+        let opened = slot.with_log(|log| {
+            let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
+            let results =
+                commit.in_scope(|| self.append(log, &mut slot.producers(), &jobs, buffer));
+            drop(commit);
+            tracing::debug!(batches = jobs.len(), "appended a group");
+            self.send((jobs, results, slot.meter.clone()));
+            slot.publish(log);
+            Ok(())
+        });
+        if let (Err(error), Some((jobs, _))) = (opened, unanswered) {
+            let results = vec![Err(error); jobs.len()];
+            self.send((jobs, results, Meter::default()));
+        }
+    }
+
+    fn send(&self, results: Results) {
+        match &self.task {
+            // Sending fails if the runtime is shutting down and has dropped the task.
+            Some(task) => task.send(results).unwrap_or_else(|unsent| deliver(unsent.0)),
+            None => deliver(results),
+        }
+    }
+
+    fn append(
+        &self,
+        log: &Log,
+        producers: &mut ProducerTable,
+        jobs: &[Job],
+        buffer: &mut WriteBuffer,
+    ) -> Vec<Result<Receipt, LogError>> {
+        let (mut plans, mut staged) =
+            (Vec::with_capacity(jobs.len()), Vec::with_capacity(jobs.len()));
+        let (mut next, mut records) = (log.next_offset(), Vec::new());
+        let written = log.append_with(buffer, |group| {
+            for job in jobs {
+                let decision = match group.failure() {
+                    Some(failure) => Err(failure.clone()),
+                    None => self.decide(log, producers, job, next),
+                };
+                plans.push(match decision {
+                    Ok(Decision::Append) => {
+                        records.clear();
+                        records.extend(job.batch.records.iter().map(NewRecord::borrowed));
+                        let stamp = job.producer.map(|(producer, _)| producer.stamp);
+                        let added = group.add(records.iter(), job.batch.expected_offset, 0, stamp);
+                        if let (Some(added), Some((producer, content))) = (added, job.producer) {
+                            producers.note(producer.stamp, content, added.first_offset);
+                        }
+                        next = added.map_or(next, |added| added.last_offset.next());
+                        staged.push(added.map(|added| added.first_offset));
+                        Plan::Added(staged.len() - 1)
+                    }
+                    Ok(Decision::Duplicate(first)) => duplicate(log, job, first, &staged),
+                    Err(error) => Plan::Rejected(error),
+                });
+            }
+        });
+        let mut of_staged = written.iter().zip(&staged).filter(|(_, staged)| staged.is_some());
+        let failure = of_staged.find_map(|(result, _)| result.as_ref().err());
+        if failure.is_some() {
+            // It has batches that the log lacks.
+            *producers = ProducerTable::new(log.next_offset());
+        }
+        let receipt = |is_duplicate| move |appended| Receipt { appended, is_duplicate };
+        let outcome = |plan| match plan {
+            Plan::Added(number) => written[number].clone().map(receipt(false)),
+            Plan::Repeats(number) => written[number].clone().map(receipt(true)),
+            Plan::Stored(appended) => Ok(receipt(true)(appended)),
+            Plan::Rejected(error) => Err(failure.cloned().unwrap_or(error)),
+        };
+        plans.into_iter().map(outcome).collect()
+    }
+
+    fn decide(
+        &self,
+        log: &Log,
+        producers: &mut ProducerTable,
+        job: &Job,
+        next: Offset,
+    ) -> Result<Decision, LogError> {
+        let Some((producer, content)) = &job.producer else { return Ok(Decision::Append) };
+        if producers.needs_rebuild(producer, next) {
+            rebuild(producers, log, self.dedup_bytes)?;
+        }
+        Ok(producers.decide(producer, *content, next)?)
+    }
+}
+
+/// The plan for a batch whose first attempt begins at `first_offset`.
+fn duplicate(log: &Log, job: &Job, first_offset: Offset, staged: &[Option<Offset>]) -> Plan {
+    if let Some(number) = staged.iter().position(|staged| *staged == Some(first_offset)) {
+        return Plan::Repeats(number);
+    }
+    let last_offset = first_offset.plus(job.batch.records.len() as u64 - 1);
+    Plan::Stored(Appended { first_offset, last_offset, durability: log.config().sync.durability() })
+}
+
+fn deliver((jobs, results, meter): Results) {
+    let is_new =
+        |result: &Result<Receipt, _>| result.as_ref().is_ok_and(|receipt| !receipt.is_duplicate);
+    let appended = jobs.iter().zip(&results).filter(|(_, result)| is_new(result));
+    meter.appended(appended.map(|(job, _)| AppendStats {
+        n_records: job.batch.records.len() as u64,
+        content_bytes: job.size.content_bytes,
+        started: job.started,
+    }));
+    for (job, result) in jobs.into_iter().zip(results) {
+        job.answer.give_receipt(result.map_err(ServiceError::from));
+    }
+}

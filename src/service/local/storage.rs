@@ -1,0 +1,74 @@
+//! What all logs of a standalone server share: the queue budget, the storage threads, the disk, background threads.
+
+use std::io;
+
+use tokio::sync::watch;
+use tokio::task;
+
+use super::group::GroupWriter;
+use super::pool::Pool;
+use super::slot::Slot;
+use crate::log::LogError;
+use crate::service::ServiceError;
+use crate::service::disk::DiskLevel;
+use crate::service::periodic::Background;
+use crate::service::queue::{LocalLogConfig, QueueBudget};
+
+/// The default of how much of a log is read to recognize retries from before it was opened.
+pub(in crate::service) const DEFAULT_DEDUP_BYTES: u64 = 64 << 20;
+
+#[derive(Debug)]
+pub(in crate::service) struct Storage {
+    pub(super) budget: QueueBudget,
+    pub(super) pool: Pool<Slot>,
+    pub(in crate::service) disk: watch::Sender<DiskLevel>,
+    pub(in crate::service) background: Background,
+}
+
+impl Storage {
+    pub(in crate::service) fn start(
+        config: &LocalLogConfig,
+        dedup_bytes: u64,
+    ) -> io::Result<Storage> {
+        let writer = GroupWriter::start(dedup_bytes);
+        let write = move |slot: &_, group, buffer: &mut _| writer.write(slot, group, buffer);
+        Ok(Storage {
+            budget: QueueBudget::new(config),
+            pool: Pool::start(config.max_group_bytes, Box::new(write))?,
+            disk: watch::Sender::default(),
+            background: Background::default(),
+        })
+    }
+
+    /// Rejects further appends, finishes those that wait, and then calls `close_logs` on a thread that may block. A
+    /// second call returns at once.
+    pub(in crate::service) async fn close(
+        &self,
+        close_logs: impl FnOnce() -> Result<(), LogError> + Send + 'static,
+    ) -> Result<(), ServiceError> {
+        self.budget.close();
+        let (threads, background) = (self.pool.close(), self.background.take());
+        if threads.is_empty() {
+            return Ok(());
+        }
+        blocking(move || {
+            // A panic of a storage thread ends the process.
+            threads.into_iter().for_each(|thread| drop(thread.join()));
+            let closed = close_logs();
+            // Dropping a thread waits for its work, which a closed log soon ends.
+            drop(background);
+            closed
+        })
+        .await
+    }
+}
+
+/// Runs work that may wait for the disk on one of the runtime's blocking threads.
+pub(in crate::service) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
+) -> Result<T, ServiceError> {
+    match task::spawn_blocking(work).await {
+        Ok(done) => done.map_err(ServiceError::from),
+        Err(error) => Err(ServiceError::Internal { message: error.to_string() }),
+    }
+}

@@ -1,0 +1,36 @@
+//! The limits of a server's logs.
+
+use crate::log::{DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS};
+use crate::service::local::storage::DEFAULT_DEDUP_BYTES;
+use crate::service::{LocalLogConfig, Retention};
+
+/// The limits of a [`LocalLogSet`](super::LocalLogSet).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LocalLogSetConfig {
+    /// The limits of the appends that wait, for all logs together.
+    pub queue: LocalLogConfig,
+    /// The retention of the default log, and of named logs without settings of their own. Default none.
+    pub retention: Retention,
+    /// The most named logs. Default 10,000.
+    pub max_logs: u64,
+    /// The number of named logs beyond which the least recently used is closed. Default 1,024.
+    pub max_open_logs: usize,
+    /// The most bytes of a log that holding cursors keep from being removed. Default 10 GiB.
+    pub hold_bytes: u64,
+    /// How much of a log's end is read to recognize retries from before it was opened. Default 64 MiB.
+    pub dedup_bytes: u64,
+}
+
+impl Default for LocalLogSetConfig {
+    fn default() -> Self {
+        LocalLogSetConfig {
+            queue: LocalLogConfig::default(),
+            retention: Retention::default(),
+            max_logs: DEFAULT_MAX_LOGS,
+            max_open_logs: 1024,
+            hold_bytes: DEFAULT_HOLD_BYTES,
+            dedup_bytes: DEFAULT_DEDUP_BYTES,
+        }
+    }
+}

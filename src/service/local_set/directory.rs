@@ -1,0 +1,155 @@
+//! A server's directory: its view of the catalog, changes that share a write, and which named logs are open.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use arc_swap::ArcSwapOption;
+use tokio::sync::oneshot;
+use tokio::task;
+
+use super::config::LocalLogSetConfig;
+use crate::log::{
+    Catalog, Change, Cursor, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
+    SyncPolicy, held_before,
+};
+use crate::service::local::slot::{Slot, SlotOwner};
+use crate::service::meter::Meter;
+
+type Changed = Result<Vec<Cursor>, LogError>;
+type Waiting = (Change, oneshot::Sender<Changed>);
+
+/// What slots need of the directory. It doesn't own them.
+#[derive(Debug)]
+pub(super) struct Directory {
+    pub(super) logs: LogSet,
+    /// That of the default log.
+    pub(super) log_config: LogConfig,
+    pub(super) config: LocalLogSetConfig,
+    /// The catalog when it was last read. Other processes change only its cursors. `None` if reading it failed.
+    catalog: ArcSwapOption<Catalog>,
+    /// Makes reading the catalog and storing it one step, so that an old one never replaces a newer one.
+    refreshing: Mutex<()>,
+    /// The changes that wait for the next write; `None` while nothing is being written.
+    changes: Mutex<Option<Vec<Waiting>>>,
+    open: Mutex<Vec<Weak<Slot>>>,
+}
+
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Directory {
+    pub(super) fn new(logs: LogSet, log_config: LogConfig, config: LocalLogSetConfig) -> Directory {
+        let (catalog, refreshing, changes, open) = Default::default();
+        Directory { logs, log_config, config, catalog, refreshing, changes, open }
+    }
+
+    /// The catalog in memory. Never blocks.
+    pub(super) fn cached(&self) -> Option<Arc<Catalog>> {
+        self.catalog.load_full()
+    }
+
+    /// The catalog with all logs, but maybe with old cursors.
+    pub(super) fn catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        self.cached().map_or_else(|| self.refresh(), Ok)
+    }
+
+    /// Reads the catalog, with the cursors that other processes have set.
+    pub(super) fn refresh(&self) -> Result<Arc<Catalog>, LogError> {
+        let _refreshing = locked(&self.refreshing);
+        let read = self.logs.list();
+        self.catalog.store(read.as_ref().ok().cloned());
+        read
+    }
+
+    /// Applies a change durably. Those that wait together share one write.
+    pub(super) fn commit(self: &Arc<Self>, change: Change) -> oneshot::Receiver<Changed> {
+        let (sender, result) = oneshot::channel();
+        let mut changes = locked(&self.changes);
+        if changes.is_none() {
+            let directory = Arc::clone(self);
+            task::spawn_blocking(move || while directory.write_changes() {});
+        }
+        changes.get_or_insert_default().push((change, sender));
+        result
+    }
+
+    pub(super) fn commit_blocking(self: &Arc<Self>, change: Change) -> Result<(), LogError> {
+        self.commit(change).blocking_recv().unwrap_or(Err(LogError::Closed)).map(drop)
+    }
+
+    /// Writes the changes that wait. Returns whether there were any.
+    fn write_changes(&self) -> bool {
+        let mut waiting = locked(&self.changes);
+        let (changes, senders): (Vec<_>, Vec<_>) = waiting.take().into_iter().flatten().unzip();
+        if changes.is_empty() {
+            return false;
+        }
+        *waiting = Some(Vec::new());
+        drop(waiting);
+        let results = self.logs.catalog().file.change_all(&changes);
+        let results = results.unwrap_or_else(|error| vec![Err(error); changes.len()]);
+        // After a failure the next call reads it again.
+        let _ = self.refresh();
+        for (sender, result) in senders.into_iter().zip(results) {
+            let _ = sender.send(result);
+        }
+        true
+    }
+
+    /// The configuration of a named log. The limit on requests follows from the default log's records, so no other
+    /// log takes larger ones.
+    pub(super) fn config_of(&self, settings: &LogSettings, meter: &Meter) -> LogConfig {
+        let config = settings.apply_to(&self.log_config);
+        LogConfig {
+            max_record_bytes: config.max_record_bytes.min(self.log_config.max_record_bytes),
+            // One thread syncs all logs at intervals.
+            sync: if config.sync == SyncPolicy::Always { config.sync } else { SyncPolicy::Never },
+            observer: meter.observer(),
+            ..config
+        }
+    }
+
+    /// Counts a log as open, and closes the least recently used ones beyond the limit.
+    fn make_room_for(&self, slot: &Arc<Slot>) {
+        let mut others = self.open_slots();
+        others.retain(|other| !Arc::ptr_eq(other, slot));
+        let n_excess = (others.len() + 1).saturating_sub(self.config.max_open_logs.max(1));
+        others.sort_by_cached_key(|other| other.last_use());
+        let forget =
+            |slot: &Slot| locked(&self.open).retain(|open| !std::ptr::eq(open.as_ptr(), slot));
+        others.iter().filter(|other| other.evict(|| forget(other))).take(n_excess).for_each(drop);
+        forget(slot);
+        locked(&self.open).push(Arc::downgrade(slot));
+    }
+}
+
+impl SlotOwner for Directory {
+    fn open(&self, slot: &Arc<Slot>) -> Result<Log, LogError> {
+        let catalog = self.catalog()?;
+        let entry = catalog.find(&slot.name, Some(slot.id))?;
+        self.make_room_for(slot);
+        self.logs.open_entry(entry, self.config_of(&entry.settings, &slot.meter))
+    }
+
+    fn peek(&self, slot: &Slot) -> Result<LogReader, LogError> {
+        self.logs.catalog().read(self.catalog()?.find(&slot.name, Some(slot.id))?)
+    }
+
+    fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError> {
+        let hold = self.refresh()?.find(&slot.name, Some(slot.id))?.hold();
+        let segments = slot.segments();
+        let held = held_before(&segments, before, hold, self.config.hold_bytes);
+        let mut removed = segments.iter().take_while(|segment| segment.next_offset <= held);
+        if let Some(hold) = hold.filter(|hold| removed.any(|segment| segment.next_offset > *hold)) {
+            let log = slot.name.as_str();
+            tracing::warn!(log, %hold, "a holding cursor is more than --hold-bytes behind: records are removed unread");
+        }
+        Ok(held)
+    }
+
+    fn open_slots(&self) -> Vec<Arc<Slot>> {
+        let mut open = locked(&self.open);
+        open.retain(|slot| slot.strong_count() > 0);
+        open.iter().filter_map(Weak::upgrade).collect()
+    }
+}

@@ -1,0 +1,67 @@
+//! Conversions between logs and cursors and their gRPC messages.
+
+use crate::log::{Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, Offset};
+use crate::wire::v1;
+
+impl From<LogSettings> for v1::LogSettings {
+    fn from(settings: LogSettings) -> v1::LogSettings {
+        let [retain_age_ms, retain_bytes, segment_bytes, max_record_bytes] = settings.to_numbers();
+        v1::LogSettings { retain_age_ms, retain_bytes, segment_bytes, max_record_bytes }
+    }
+}
+
+impl From<v1::LogSettings> for LogSettings {
+    fn from(settings: v1::LogSettings) -> LogSettings {
+        let v1::LogSettings { retain_age_ms, retain_bytes, segment_bytes, max_record_bytes } =
+            settings;
+        LogSettings::from_numbers([retain_age_ms, retain_bytes, segment_bytes, max_record_bytes])
+    }
+}
+
+impl From<LogSummary> for v1::LogSummary {
+    fn from(log: LogSummary) -> v1::LogSummary {
+        v1::LogSummary {
+            name: log.name.to_string(),
+            log_id: log.id.to_string(),
+            settings: Some(log.settings.into()),
+            lowest_offset: log.lowest.0,
+            next_offset: log.next.0,
+            n_segments: log.n_segments,
+            size_bytes: log.size_bytes,
+            problem: log.problem.unwrap_or_default(),
+        }
+    }
+}
+
+impl v1::LogSummary {
+    /// `None` if the name or the id isn't valid.
+    pub(crate) fn parse(self) -> Option<LogSummary> {
+        Some(LogSummary {
+            name: LogName::new(&self.name).ok()?,
+            id: LogId::parse(&self.log_id)?,
+            settings: self.settings.unwrap_or_default().into(),
+            lowest: Offset(self.lowest_offset),
+            next: Offset(self.next_offset),
+            n_segments: self.n_segments,
+            size_bytes: self.size_bytes,
+            problem: Some(self.problem).filter(|problem| !problem.is_empty()),
+        })
+    }
+}
+
+impl From<CursorStatus> for v1::Cursor {
+    fn from(CursorStatus { cursor, lag }: CursorStatus) -> v1::Cursor {
+        let Cursor { name, offset, note, updated_us, hold } = cursor;
+        v1::Cursor { name, offset: offset.0, note, updated_us, hold, lag }
+    }
+}
+
+impl From<v1::Cursor> for CursorStatus {
+    fn from(cursor: v1::Cursor) -> CursorStatus {
+        let v1::Cursor { name, offset, note, updated_us, hold, lag } = cursor;
+        CursorStatus {
+            cursor: Cursor { name, offset: Offset(offset), note, updated_us, hold },
+            lag,
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! The rules of the producer table, row by row, and against a log that forgets nothing.
+
+use super::*;
+
+const NEXT: Offset = Offset(1000);
+
+fn producer(id: u64, epoch: u64, sequence: u64) -> Producer {
+    Producer::new("", &id.to_le_bytes(), epoch, sequence).expect("valid")
+}
+
+const fn content(n_records: u32) -> Content {
+    Content { n_records, checksum: 7 }
+}
+
+fn code(table: &ProducerTable, producer: Producer) -> Result<Decision, &'static str> {
+    table.decide(&producer, content(2), NEXT).map_err(|error| error.code())
+}
+
+#[test]
+fn a_known_producer_may_repeat_five_batches_or_continue() {
+    let mut table = ProducerTable::new(Offset(0));
+    for number in 0..6 {
+        table.note(producer(1, 3, 2 * number).stamp, content(2), Offset(10 * number));
+    }
+    for (epoch, sequence, expected) in [
+        (3, 10, Ok(Decision::Duplicate(Offset(50)))),
+        (3, 2, Ok(Decision::Duplicate(Offset(10)))),
+        (3, 12, Ok(Decision::Append)),
+        (4, 0, Ok(Decision::Append)),
+        (3, 0, Err("sequence_out_of_order")),
+        (3, 11, Err("sequence_out_of_order")),
+        (3, 13, Err("sequence_out_of_order")),
+        (4, 12, Err("sequence_out_of_order")),
+        (2, 0, Err("producer_fenced")),
+    ] {
+        assert_eq!(code(&table, producer(1, epoch, sequence)), expected, "{epoch}, {sequence}");
+    }
+    let reused = table.decide(&producer(1, 3, 10), content(3), NEXT);
+    assert_eq!(reused, Err(ProducerError::SequenceReused { first_offset: Offset(50) }));
+}
+
+#[test]
+fn sequences_wrap() {
+    let mut table = ProducerTable::new(Offset(5));
+    table.note(producer(1, 0, SEQUENCE_MODULUS - 1).stamp, content(2), Offset(5));
+    assert_eq!(code(&table, producer(1, 0, 1)), Ok(Decision::Append));
+}
+
+#[test]
+fn an_unknown_producer_is_rejected_if_it_may_have_been_forgotten() {
+    for (horizon, sequence, not_before, expected) in [
+        (0, 0, None, Ok(Decision::Append)),
+        (0, 2, None, Err("producer_unknown")),
+        (5, 2, None, Ok(Decision::Append)),
+        (5, 2, Some(5), Ok(Decision::Append)),
+        (5, 0, Some(4), Err("producer_unknown")),
+    ] {
+        let producer = producer(1, 0, sequence).not_before(not_before.map(Offset));
+        assert_eq!(code(&ProducerTable::new(Offset(horizon)), producer), expected, "{producer:?}");
+    }
+}
+
+/// A tiny table, which restarts and rebuilds from a few batches, gets retries of all earlier batches.
+#[test]
+fn with_not_before_no_retry_is_appended_twice() {
+    let tiny = |start| ProducerTable { capacities: [3, 3], ..ProducerTable::new(Offset(start)) };
+    let (mut random, mut n_duplicates, mut n_unknown) = (fastrand::Rng::with_seed(1), 0, 0);
+    let (mut table, mut log, mut sequences) = (tiny(0), Vec::<Producer>::new(), [0; 8]);
+    for _ in 0..20_000 {
+        let next = Offset(log.len() as u64);
+        if random.u8(..30) == 0 {
+            table = tiny(next.0);
+        }
+        let (id, is_retry) = (random.usize(..8), !log.is_empty() && random.bool());
+        let retried = log.len().saturating_sub(random.usize(1..20));
+        let batch = match is_retry {
+            true => log[retried],
+            false if id == 0 => Producer::key("", &next.0.to_le_bytes()).expect("valid"),
+            false => producer(id as u64, 0, sequences[id]),
+        };
+        let batch = batch.not_before(batch.not_before.or(Some(next)));
+        if table.needs_rebuild(&batch, next) {
+            let mut older = tiny(table.start.0.saturating_sub(6));
+            for at in older.start.0..table.start.0 {
+                older.note(log[at as usize].stamp, content(1), Offset(at));
+            }
+            table.prepend(older);
+        }
+        match table.decide(&batch, content(1), next) {
+            Ok(Decision::Append) => {
+                assert!(!is_retry, "batch {retried} is appended again at {next}");
+                table.note(batch.stamp, content(1), next);
+                log.push(batch);
+                sequences[id] += 1;
+            }
+            Ok(Decision::Duplicate(at)) => {
+                assert!(is_retry && at == Offset(retried as u64), "{at} for {retried}");
+                n_duplicates += 1;
+            }
+            Err(error) => {
+                assert!(is_retry, "a new batch is rejected: {error}");
+                n_unknown += 1;
+            }
+        }
+    }
+    assert!(n_duplicates > 1000 && n_unknown > 1000, "{n_duplicates}, {n_unknown}");
+}

@@ -1,0 +1,113 @@
+//! The logs that a server offers. Every protocol resolves a name to a [`LogHandle`] here, once for each request.
+
+use std::sync::Arc;
+
+use tokio::sync::SetOnce;
+
+use super::{ClusterInfo, CommitLog, LocalLogSet, LogHandle, ProgressNote, ServiceError};
+use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
+
+/// The default and the largest number of logs in a page.
+const MAX_PAGE_LOGS: u64 = 1000;
+
+/// The logs of a server. It listens while they are still being opened; until then, calls fail with `starting`.
+#[derive(Debug, Default)]
+pub(crate) struct LogRegistry {
+    opened: SetOnce<Opened>,
+    progress: ProgressNote,
+    is_replicated: bool,
+}
+
+#[derive(Debug)]
+struct Opened {
+    default: LogHandle,
+    /// `None` if there is only the default log.
+    set: Option<Arc<LocalLogSet>>,
+}
+
+impl LogRegistry {
+    /// A registry whose logs are being opened.
+    pub(crate) fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
+        LogRegistry { opened: SetOnce::new(), progress, is_replicated }
+    }
+
+    /// Offers one log. Only the first call of this or of [`LogRegistry::open_set`] counts.
+    pub(crate) fn open_log(&self, log: Arc<impl CommitLog>) {
+        let _ =
+            self.opened.set(Opened { default: LogHandle::new(LogId::default(), log), set: None });
+    }
+
+    /// Offers all logs of a directory.
+    pub(crate) fn open_set(&self, set: Arc<LocalLogSet>) {
+        let default = LogHandle::new(LogId::default(), Arc::new(set.default_log()));
+        let _ = self.opened.set(Opened { default, set: Some(set) });
+    }
+
+    fn now(&self) -> Result<&Opened, ServiceError> {
+        let opened = self.opened.get().ok_or_else(|| self.progress.refusal())?;
+        opened.default.starting().map_or(Ok(opened), Err)
+    }
+
+    pub(crate) fn default_log(&self) -> Result<&LogHandle, ServiceError> {
+        Ok(&self.now()?.default)
+    }
+
+    /// Named logs and cursors, if the server has them.
+    pub(crate) fn set(&self) -> Result<&LocalLogSet, ServiceError> {
+        Ok(self.now()?.set.as_deref().ok_or(LogError::UpgradeNeeded)?)
+    }
+
+    /// The log of this name, which has to have `id` if one is given.
+    pub(crate) async fn get(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<LogHandle, ServiceError> {
+        match id.filter(|id| *id != LogId::default()) {
+            None if name.is_default() => self.default_log().cloned(),
+            Some(_) if name.is_default() => {
+                Err(LogError::from(CatalogError::LogReplaced { name: name.to_string() }).into())
+            }
+            _ => {
+                let log = self.set()?.local_log(name, id).await?;
+                Ok(LogHandle::new(log.slot.id, Arc::new(log)))
+            }
+        }
+    }
+
+    /// A page of the logs that `is_visible` accepts, and the name after which the next page begins.
+    pub(crate) async fn page(
+        &self,
+        after: Option<LogName>,
+        limit: Option<u64>,
+        is_visible: impl Fn(&LogName) -> bool + Send + 'static,
+    ) -> Result<(Vec<LogSummary>, Option<LogName>), ServiceError> {
+        let limit = limit.unwrap_or(MAX_PAGE_LOGS).min(MAX_PAGE_LOGS) as usize;
+        let mut logs = self.set()?.list(after, limit + 1, is_visible).await?;
+        let has_more = logs.len() > limit;
+        logs.truncate(limit);
+        let next_after = logs.last().filter(|_| has_more).map(|last| last.name.clone());
+        Ok((logs, next_after))
+    }
+
+    /// Why clients should fail over. A named log's trouble is no reason: the others still work.
+    pub(crate) fn unready(&self) -> Option<ServiceError> {
+        self.default_log().map_or_else(Some, |log| log.unready())
+    }
+
+    /// Waits until the logs are open, and returns the default one.
+    pub(crate) async fn opened(&self) -> &LogHandle {
+        let default = &self.opened.wait().await.default;
+        default.opened().await;
+        default
+    }
+
+    pub(crate) fn cluster(&self) -> Option<ClusterInfo> {
+        self.default_log().ok()?.cluster()
+    }
+
+    /// Whether the logs are replicated. That is known before [`LogRegistry::cluster`] is.
+    pub(crate) fn is_replicated(&self) -> bool {
+        self.is_replicated || self.opened.get().is_some_and(|opened| opened.default.is_replicated())
+    }
+}

@@ -1,0 +1,165 @@
+//! The series that each log has, and those of cursors. The default log's have no label `log`.
+
+use std::fmt::{self, Debug, Formatter};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::MetricType;
+
+use super::collectors::{LogFigures, Probe, gauge};
+use super::log::LogMetrics;
+
+/// The named logs and the cursors of a server at one moment.
+#[derive(Debug, Default)]
+pub(crate) struct LogSetStats {
+    pub(crate) n_logs: u64,
+    pub(crate) n_open: u64,
+    pub(crate) is_catalog_damaged: bool,
+    pub(crate) logs: Vec<NamedLogStats>,
+    pub(crate) cursors: Vec<CursorStats>,
+}
+
+#[derive(Debug)]
+pub(crate) struct NamedLogStats {
+    pub(crate) name: String,
+    /// `None` if the log can't be read.
+    pub(crate) figures: Option<LogFigures>,
+    pub(crate) metrics: Option<Arc<LogMetrics>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct CursorStats {
+    /// `None` for the default log.
+    pub(crate) log: Option<String>,
+    pub(crate) name: String,
+    pub(crate) offset: u64,
+    pub(crate) lag_records: u64,
+}
+
+/// Where the values come from, once the logs are open.
+#[derive(Default)]
+pub(super) struct LogProbes {
+    pub(super) default: Option<Probe<Option<LogFigures>>>,
+    pub(super) set: Option<Probe<Option<LogSetStats>>>,
+}
+
+impl Debug for LogProbes {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str("LogProbes")
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct LogCollector {
+    pub(super) default: LogMetrics,
+    pub(super) probes: Arc<Mutex<LogProbes>>,
+}
+
+type Labels<'a> = Vec<(&'static str, &'a str)>;
+type Family<T> = (&'static str, &'static str, fn(&T) -> u64);
+
+const COUNTERS: [Family<LogMetrics>; 5] = [
+    ("proglog_append_records", "Records acknowledged", |log| log.append_records.get()),
+    ("proglog_append_bytes", "Bytes of values, keys and headers of acknowledged records", |log| {
+        log.append_bytes.get()
+    }),
+    ("proglog_read_records", "Records read", |log| log.read_records.get()),
+    ("proglog_read_bytes", "Bytes of values, keys and headers of records read", |log| {
+        log.read_bytes.get()
+    }),
+    (
+        "proglog_corrupt_records",
+        "Damage: places found when opening, and records found by reads",
+        |log| log.corrupt_records.get(),
+    ),
+];
+
+const GAUGES: [Family<LogFigures>; 4] = [
+    ("proglog_lowest_offset", "The log start offset", |log| log.lowest_offset),
+    ("proglog_next_offset", "The offset the next append will get", |log| log.next_offset),
+    ("proglog_segments", "Segments of the log", |log| log.n_segments),
+    ("proglog_store_bytes", "Bytes of frames in the stores", |log| log.store_bytes),
+];
+
+const CURSORS: [Family<CursorStats>; 2] = [
+    ("proglog_cursor_offset", "The next offset that a cursor reads", |cursor| cursor.offset),
+    ("proglog_cursor_lag_records", "Records from a cursor to the end of its log", |cursor| {
+        cursor.lag_records
+    }),
+];
+
+impl Collector for LogCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let probes = self.probes.lock().unwrap_or_else(PoisonError::into_inner);
+        let default = probes.default.as_ref().and_then(|probe| probe());
+        let set = probes.set.as_ref().and_then(|probe| probe());
+        let named = set.iter().flat_map(|set| &set.logs);
+        let named =
+            named.map(|log| (vec![("log", &*log.name)], log.figures, log.metrics.as_deref()));
+        let logs: Vec<_> =
+            [(Vec::new(), default, Some(&self.default))].into_iter().chain(named).collect();
+        for (name, help, value) in COUNTERS {
+            let series =
+                logs.iter().filter_map(|(labels, _, metrics)| Some((labels, value((*metrics)?))));
+            family(&mut encoder, (name, help), series, MetricType::Counter)?;
+        }
+        for (name, help, value) in GAUGES {
+            let series = logs
+                .iter()
+                .filter_map(|(labels, figures, _)| Some((labels, value(figures.as_ref()?))));
+            family(&mut encoder, (name, help), series, MetricType::Gauge)?;
+        }
+        let known =
+            logs.iter().filter(|(labels, figures, _)| figures.is_some() || !labels.is_empty());
+        let series = known.map(|(labels, figures, _)| {
+            (labels, figures.is_some_and(|log| log.is_writable).into())
+        });
+        let help =
+            "Whether appends are accepted: 1, or 0 after damage, a failure or with a full disk";
+        family(&mut encoder, ("proglog_writable", help), series, MetricType::Gauge)?;
+        set.as_ref().map_or(Ok(()), |set| encode_set(&mut encoder, set))
+    }
+}
+
+fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {
+    gauge(encoder, "proglog_logs", "Named logs", set.n_logs as f64)?;
+    gauge(encoder, "proglog_open_logs", "Named logs whose files are open", set.n_open as f64)?;
+    let help = "Whether the catalog can't be read, which stops named logs, cursors and retention";
+    gauge(encoder, "proglog_catalog_damaged", help, u8::from(set.is_catalog_damaged).into())?;
+    let labels = set.cursors.iter().map(|cursor| {
+        let log = cursor.log.as_deref().map(|log| ("log", log));
+        log.into_iter().chain([("cursor", &*cursor.name)]).collect()
+    });
+    let labels: Vec<Labels<'_>> = labels.collect();
+    CURSORS.into_iter().try_for_each(|(name, help, value)| {
+        family(
+            encoder,
+            (name, help),
+            labels.iter().zip(set.cursors.iter().map(value)),
+            MetricType::Gauge,
+        )
+    })
+}
+
+/// Writes a family, unless it has no series.
+fn family<'a>(
+    encoder: &mut DescriptorEncoder<'_>,
+    (name, help): (&str, &str),
+    series: impl Iterator<Item = (&'a Labels<'a>, u64)>,
+    kind: MetricType,
+) -> fmt::Result {
+    let (mut series, help) = (series.peekable(), format!("{help}."));
+    if series.peek().is_none() {
+        return Ok(());
+    }
+    let mut encoder = encoder.encode_descriptor(name, &help, None, kind)?;
+    let write = |encoder: &mut MetricEncoder<'_>, value: u64| match kind {
+        MetricType::Counter => encoder.encode_counter::<NoLabelSet, _, u64>(&value, None),
+        _ => encoder.encode_gauge(&(value as f64)),
+    };
+    series.try_for_each(|(labels, value)| match labels.is_empty() {
+        true => write(&mut encoder, value),
+        false => write(&mut encoder.encode_family(labels)?, value),
+    })
+}

@@ -1,0 +1,51 @@
+//! Limits of retention, as people write them.
+
+use std::time::Duration;
+
+use super::time::parse_duration;
+use super::values::parse_bytes;
+
+pub(crate) const UNLIMITED: &str = "unlimited";
+
+/// Values that keep everything, as other systems write them.
+const NO_LIMIT: [&str; 4] = [UNLIMITED, "none", "off", "-1"];
+
+/// Parses an age. The longest possible one stands for `unlimited`.
+pub(crate) fn parse_retain_age(text: &str) -> Result<Duration, String> {
+    if NO_LIMIT.contains(&text) {
+        return Ok(Duration::MAX);
+    }
+    match parse_duration(text) {
+        Ok(Duration::ZERO) => Err(nothing_kept(text)),
+        Err(_) if text == "0" => Err(nothing_kept(text)),
+        parsed => parsed,
+    }
+}
+
+/// Parses a size. The largest possible one stands for `unlimited`.
+pub(crate) fn parse_retain_bytes(text: &str) -> Result<u64, String> {
+    if NO_LIMIT.contains(&text) {
+        return Ok(u64::MAX);
+    }
+    match parse_bytes(text)? {
+        0 => Err(nothing_kept(text)),
+        bytes => Ok(bytes),
+    }
+}
+
+fn nothing_kept(text: &str) -> String {
+    format!(
+        "`{text}` would keep next to nothing: to keep all records leave it out, or use \
+         `unlimited`"
+    )
+}
+
+/// An age in milliseconds, in the largest unit that needs no rounding.
+pub(crate) fn age_text(age_ms: u64) -> String {
+    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
+    match units.into_iter().find(|(unit_ms, _)| age_ms.is_multiple_of(*unit_ms)) {
+        _ if age_ms == u64::MAX => UNLIMITED.to_owned(),
+        Some((unit_ms, unit)) => format!("{}{unit}", age_ms / unit_ms),
+        None => format!("{age_ms}ms"),
+    }
+}
