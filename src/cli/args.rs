@@ -7,8 +7,10 @@ use clap::{ArgAction, Args, Command as ClapCommand, CommandFactory, Parser, Subc
 use super::commands::append::AppendArgs;
 use super::commands::bench::BenchArgs;
 use super::commands::completions::CompletionsArgs;
+use super::commands::cursors::CursorsArgs;
 use super::commands::dump_index::DumpIndexArgs;
 use super::commands::info::InfoArgs;
+use super::commands::logs::LogsArgs;
 use super::commands::man::ManArgs;
 use super::commands::read::ReadArgs;
 use super::commands::repair::RepairArgs;
@@ -20,6 +22,7 @@ use super::reporting::context::Context;
 use super::reporting::logging::LogFormat;
 use super::reporting::output::OutputFormat;
 use super::server_commands::{ServerCommand, WatchCommand};
+use crate::log::LogName;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -49,6 +52,10 @@ pub(crate) struct GlobalArgs {
     /// The log's directory; `append` and `serve` create it
     #[arg(short, long, global = true, env = "PROGLOG_DIR", default_value = "./proglog-data")]
     pub(crate) dir: PathBuf,
+
+    /// A named log in the directory or on the server [default: the default log, @default]
+    #[arg(long, global = true, env = "PROGLOG_LOG", value_name = "NAME", value_parser = LogName::new)]
+    pub(crate) log: Option<LogName>,
 
     /// A TOML file with values for flags
     #[arg(long, global = true, env = "PROGLOG_CONFIG", value_name = "FILE")]
@@ -87,6 +94,8 @@ pub(crate) enum Command {
     Verify(VerifyArgs),
     Repair(RepairArgs),
     Truncate(TruncateArgs),
+    Logs(LogsArgs),
+    Cursors(CursorsArgs),
     Bench(BenchArgs),
     #[command(flatten)]
     Server(ServerCommand),
@@ -103,8 +112,25 @@ impl Command {
             Command::Append(args) => args.server.server = None,
             Command::Read(args) => args.server.server = None,
             Command::Info(args) => args.server.server = None,
+            Command::Logs(args) => args.server_mut().server = None,
+            Command::Cursors(args) => args.server_mut().server = None,
             Command::Bench(args) => args.forget_server(),
             _ => {}
+        }
+    }
+
+    /// Whether the command works on the segments of a log in a directory.
+    pub(crate) fn uses_segments(&self) -> bool {
+        match self {
+            Command::Append(args) => args.server.server.is_none(),
+            Command::Read(args) => args.server.server.is_none(),
+            Command::Info(args) => args.server.server.is_none(),
+            Command::Watch(command) => command.uses_segments(),
+            Command::DumpIndex(_)
+            | Command::Verify(_)
+            | Command::Repair(_)
+            | Command::Truncate(_) => true,
+            _ => false,
         }
     }
 
@@ -118,6 +144,8 @@ impl GlobalArgs {
     pub(crate) fn context(&self) -> Context {
         Context {
             dir: home::directory(&self.dir),
+            root: home::directory(&self.dir),
+            log: self.log.clone().unwrap_or_default(),
             output: self.output,
             progress: !self.no_progress && !self.quiet,
             quiet: self.quiet,
@@ -134,6 +162,9 @@ pub(crate) fn command() -> ClapCommand {
 mod tests {
     use super::*;
 
+    const LOG_SETTINGS: [&str; 4] =
+        ["retain-age", "retain-bytes", "segment-bytes", "max-record-bytes"];
+
     #[test]
     fn the_definitions_hold_together() {
         command().debug_assert();
@@ -146,9 +177,16 @@ mod tests {
 
     #[test]
     fn every_value_has_its_variable() {
+        // What these store mustn't come from the environment of a server, which has flags of the same names.
+        let is_stored =
+            |long: &str| LOG_SETTINGS.contains(&long) || ["expect", "note"].contains(&long);
         for command in all(&command()) {
             let values = command.get_arguments().filter(|arg| arg.get_action().takes_values());
             for (arg, long) in values.filter_map(|arg| Some((arg, arg.get_long()?))) {
+                if ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long) {
+                    assert_eq!(arg.get_env(), None, "{} --{long}", command.get_name());
+                    continue;
+                }
                 // `PROGLOG_KEY` is the key of records, so the key that signs tokens has another variable.
                 let name = if command.get_name() == "issue" && long == "key" {
                     "signing-key"

@@ -5,23 +5,25 @@ use std::io::{self, BufWriter};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{ArgMatches, FromArgMatches};
 
 use super::args::{Cli, Command, command};
 use super::commands::{
-    append, bench, completions, dump_index, info, man, read, repair, truncate, verify,
+    append, bench, completions, cursors, dump_index, info, logs, man, read, repair, truncate,
+    verify,
 };
 use super::parsing::guesses::Guess;
 use super::parsing::settings::ConfigFile;
 use super::parsing::short_help::with_help;
 use super::parsing::{log_target, missing, settings, usage_error};
-use super::reporting::context::Context;
+use super::reporting::context::{Context, LOG_COMMANDS};
 use super::reporting::exit::Exit;
 use super::reporting::failure::Failure;
 use super::reporting::logging;
 use super::reporting::output::OutputFormat;
 use super::reporting::streams::{print_of_clap, stderr, stdout};
-use super::system::{file_limit, log_files, signals};
+use super::system::{file_limit, log_files, named_log, signals};
 use crate::text::printable::Escaping;
 
 /// Runs `proglog` with the command line of this process, prints results and errors, and returns the exit code.
@@ -80,6 +82,17 @@ fn complete(
     file: Option<&ConfigFile>,
 ) -> anyhow::Result<Cli> {
     cli.command.choose(log_target::log_target(matches)?);
+    let name = matches.subcommand_name().unwrap_or_default();
+    if !LOG_COMMANDS.contains(&name) {
+        if matches.value_source("log") == Some(ValueSource::CommandLine) {
+            let hint = format!("it is for {}", LOG_COMMANDS.join(", "));
+            return Err(Failure::usage(format!("`{name}` doesn't take --log")).hint(hint).into());
+        }
+        cli.global.log = None;
+    }
+    if let Command::Logs(args) = &mut cli.command {
+        args.keep_only_given(matches);
+    }
     if let Command::Append(args) = &mut cli.command {
         args.note_environment(matches);
         args.meant_record = Guess::of_record(command(), words, &args.files);
@@ -143,7 +156,9 @@ fn output_format(words: &[OsString]) -> OutputFormat {
 }
 
 fn run(cli: Cli, words: &[OsString]) -> Exit {
-    let context = cli.global.context();
+    let mut context = cli.global.context();
+    let located =
+        if cli.command.uses_segments() { named_log::locate(&mut context) } else { Ok(()) };
     if log_files::written_by(io::stderr(), &context.dir).is_some() {
         // Even the message about that would damage the log.
         return Exit::Usage;
@@ -151,9 +166,12 @@ fn run(cli: Cli, words: &[OsString]) -> Exit {
     let level = logging::level(cli.global.verbose, cli.global.quiet);
     let traces = logging::start(level, cli.global.log_format, cli.command.notes_recovery());
     settings::warn_of_near_misses(command);
-    let exit = match dispatch(cli.command, &context) {
+    let exit = match located.and_then(|()| dispatch(cli.command, &context)) {
         Ok(exit) => exit,
-        Err(error) => report(error, context.output, words),
+        Err(error) => Failure::from_error(error).map_or(Exit::Done, |failure| {
+            let hint = failure.hint.as_deref().map(|hint| context.for_log(hint));
+            report(Failure { hint, ..failure }.into(), context.output, words)
+        }),
     };
     if let Some(traces) = traces {
         traces.finish();
@@ -186,6 +204,8 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Verify(args) => verify::run(args, context, &mut out),
         Command::Repair(args) => repair::run(args, context, &mut out),
         Command::Truncate(args) => truncate::run(args, context, &mut out),
+        Command::Logs(args) => logs::run(args, context, &mut out),
+        Command::Cursors(args) => cursors::run(args, context, &mut out),
         Command::Bench(args) => bench::run(args, context, &mut out),
         Command::Server(command) => command.run(context, &mut out),
         Command::Completions(args) => completions::run(&args, command(), &mut out.0),

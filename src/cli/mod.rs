@@ -7,7 +7,8 @@
 //! subcommands), `parsing` (flags, configuration, help), `system` (signals, files), `reporting` (output, errors).
 //!
 //! Invariants
-//! - `read`, `dump-index`, `info`, `top` and `verify` never write to a log and hold no lock. To find out whether a
+//! - `read`, `dump-index`, `info`, `top` and `verify` never write to a log and hold no lock, apart from the
+//!   catalog when `read` moves a cursor. To find out whether a
 //!   writer has the log open, they try its lock for a moment; a writer that starts at that moment waits for them.
 //! - A bare `io::Error` always comes from standard output. Any other is wrapped in a `Failure` where it happens.
 //! - A flag's value comes from the command line, else the environment, else the configuration file, else its default.

@@ -19,6 +19,10 @@ impl ServerCommand {
         match *self {}
     }
 
+    pub(crate) const fn uses_segments(&self) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn note_settings(
         &mut self,
         _: fn() -> Command,

@@ -38,6 +38,11 @@ impl WatchCommand {
         args.choose(target);
     }
 
+    pub(crate) const fn uses_segments(&self) -> bool {
+        let WatchCommand::Top(args) = self;
+        args.is_of_directory()
+    }
+
     pub(crate) fn run(self, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
         let WatchCommand::Top(args) = self;
         top::run(args, context, out)

@@ -71,13 +71,13 @@ pub(crate) fn note(text: &str) {
     println!("{PREFIX}{text}");
 }
 
-/// `PROGLOG_LOG=debug` shows what the nodes log.
+/// `PROGLOG_TRACE=debug` shows what the nodes log.
 #[test]
 #[ignore = "other tests run it with the name of a simulation"]
 fn one_simulation() {
     let name = std::env::var(NAME).expect("a name");
     let seed = std::env::var(SEED).expect("a seed").parse().expect("a number");
-    if let Some(level) = std::env::var("PROGLOG_LOG").ok().and_then(|l| l.parse().ok()) {
+    if let Some(level) = std::env::var("PROGLOG_TRACE").ok().and_then(|l| l.parse().ok()) {
         let level: LevelFilter = level;
         tracing_subscriber::fmt().with_max_level(level).with_ansi(false).init();
     }

@@ -12,7 +12,6 @@ mod server;
 mod tally;
 
 use std::io::{ErrorKind, Write};
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 pub(crate) use self::args::AppendArgs;
@@ -25,7 +24,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure::RAISE_RECORD_LIMIT;
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::recovery_notes;
-use crate::log::{Log, LogConfig, LogError, MAX_RECORD_BYTES_LIMIT, Offset};
+use crate::cli::system::named_log;
+use crate::log::{Log, LogConfig, LogError, LogSet, MAX_RECORD_BYTES_LIMIT, Offset};
 use crate::text::decode::InputFormat;
 
 /// Appends all inputs and prints a summary.
@@ -41,6 +41,11 @@ pub(crate) fn run(
     }
     if args.first_offset.is_some() && args.server.server.is_some() {
         return Err(Failure::usage("--first-offset is for a directory, not for a server").into());
+    }
+    if args.first_offset.is_some() && !context.log.is_default() {
+        return Err(
+            Failure::usage("--first-offset is for a default log: a named one begins at 0").into()
+        );
     }
     let inputs = Input::all(&args.files);
     inputs::check(&inputs).map_err(|failure| match &args.meant_record {
@@ -78,6 +83,9 @@ const WRITER_WAIT: Duration = Duration::from_secs(2);
 /// The hint for a record that is larger than any log accepts.
 const SPLIT_RECORD: &str = "no log accepts larger records: split it";
 
+const RAISE_NAMED_LIMIT: &str =
+    "if it is meant to fit, raise the limit with `proglog logs set NAME --max-record-bytes SIZE`";
+
 fn append_to_directory(
     args: AppendArgs,
     inputs: Vec<Input>,
@@ -85,8 +93,8 @@ fn append_to_directory(
     out: &mut impl Write,
 ) -> anyhow::Result<AppendOutcome> {
     let initial_offset = Offset(args.first_offset.unwrap_or_default());
-    let log = open_soon(&context.dir, &LogConfig { initial_offset, ..args.log.to_config() });
-    let log = log.map_err(|error| match error {
+    let opened = open_soon(context, &LogConfig { initial_offset, ..args.log.to_config() });
+    let (log, _lock) = opened.map_err(|error| match error {
         LogError::InUse { .. } => Failure::from(&error).hint(MANY_WRITERS),
         _ => Failure::from(&error),
     })?;
@@ -97,15 +105,20 @@ fn append_to_directory(
         }
         _ => Failure::from(&error),
     })?;
-    let is_highest = args.log.max_record_bytes == MAX_RECORD_BYTES_LIMIT;
+    let LogConfig { max_record_bytes, segment_bytes, .. } = *log.config();
+    let is_highest = max_record_bytes == MAX_RECORD_BYTES_LIMIT;
     let target = Target {
         sink: &log,
         last_timestamp_us: log.last_timestamp_us(),
         next_offset: Some(log.next_offset()),
-        max_record_bytes: args.log.max_record_bytes,
+        max_record_bytes,
         // A batch is never split between segments, so a larger one would exceed the size that was asked for.
-        max_batch_bytes: args.log.segment_bytes,
-        raise_limit: if is_highest { SPLIT_RECORD } else { RAISE_RECORD_LIMIT },
+        max_batch_bytes: segment_bytes,
+        raise_limit: match is_highest {
+            true => SPLIT_RECORD,
+            false if context.log.is_default() => RAISE_RECORD_LIMIT,
+            false => RAISE_NAMED_LIMIT,
+        },
     };
     let appended = append_all(args, inputs, &target, context, out);
     let closed = log.close();
@@ -128,11 +141,11 @@ fn continue_copy(first: Offset, next: Offset) -> String {
 }
 
 /// Opens the log. Short appends from scripts may come at the same time, so another writer may soon be done.
-fn open_soon(dir: &Path, config: &LogConfig) -> Result<Log, LogError> {
+fn open_soon(context: &Context, config: &LogConfig) -> Result<(Log, Option<LogSet>), LogError> {
     let deadline = Instant::now() + WRITER_WAIT;
     loop {
         // This waits a little by itself.
-        match Log::open(dir, config.clone()) {
+        match named_log::open(context, config) {
             Err(LogError::InUse { .. }) if Instant::now() < deadline => {}
             opened => return opened,
         }

@@ -13,6 +13,8 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::print_json;
+use crate::cli::system::named_log;
+use crate::log::LogError;
 
 const DETAILS: &str = "\
 Reads only the oldest and the newest record and the ends of each segment, so it is quick for a log of
@@ -40,15 +42,29 @@ pub(crate) struct InfoArgs {
 pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let info = match args.server.server.clone() {
         #[cfg(feature = "program")]
-        Some(address) if args.allow_unconfirmed => server::unconfirmed(&address, &args.server)?,
+        Some(address) if args.allow_unconfirmed => {
+            server::unconfirmed(&address, &context.log, &args.server)?
+        }
         #[cfg(feature = "program")]
-        Some(address) => server::info(&address, &args.server)?,
-        None => Info::of(&context.dir)?,
+        Some(address) => server::info(&address, &context.log, &args.server)?,
+        None => Info { other_logs: n_others(context), ..Info::of(&context.dir)? },
     };
+    let info = Info { log: (!context.log.is_default()).then(|| context.log.to_string()), ..info };
     if context.is_json() {
         print_json(out, &info)?;
     } else {
         info.print(out)?;
     }
     Ok(Exit::Done)
+}
+
+fn n_others(context: &Context) -> u64 {
+    match named_log::n_others(context) {
+        Err(error @ LogError::Catalog(_)) => {
+            context.note(&format!("{error}; `proglog verify` says what to do"))
+        }
+        Err(_) => {}
+        Ok(n_others) => return n_others,
+    }
+    0
 }

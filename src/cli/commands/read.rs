@@ -1,8 +1,10 @@
-//! `proglog read`: prints records, and with `--follow` waits for more. It never writes to the log and holds no lock, so
-//! it works while a writer runs.
+//! `proglog read`: prints records, and with `--follow` waits for more. It never writes to the log and holds no writer's
+//! lock, so it works while a writer runs.
 
 mod args;
 mod chomp;
+mod command;
+mod cursor;
 mod follow;
 mod printer;
 #[cfg(feature = "program")]
@@ -30,6 +32,13 @@ pub(crate) fn run(args: ReadArgs, context: &Context, out: &mut impl Write) -> an
     let format = args.format.clone().unwrap_or(by_output);
     check_delimiter(&args, &format)?;
     local_time::note(context, args.offset.time_points());
+    if let Some(name) = &args.cursor {
+        return cursor::read(name, &args, format, context, out);
+    }
+    if !args.command.is_empty() {
+        let hint = "name one with --cursor, or use a pipe";
+        return Err(Failure::usage("a command after `--` needs a cursor").hint(hint).into());
+    }
     if args.chomp {
         let delimiter = args.delimiter.unwrap_or(b'\n');
         return print(args, format, context, &mut ChompWriter::new(out, delimiter));

@@ -11,8 +11,8 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_json};
-use crate::cli::system::log_dir;
-use crate::log::{self, Consent, LogError, LogReader, Offset, RepairStep};
+use crate::cli::system::{log_dir, named_log};
+use crate::log::{self, Consent, LogConfig, LogError, LogReader, Offset, RepairStep};
 
 const DETAILS: &str = "\
 Without --yes it prints a plan and changes nothing.
@@ -76,6 +76,7 @@ fn carry_out(args: &RepairArgs, context: &Context) -> anyhow::Result<Outcome> {
         let left = log::plan_repair(&context.dir)?.steps;
         return Ok(Outcome { planned_only: true, done: Vec::new(), left, quarantine: None });
     }
+    let _lock = named_log::lock(context, &LogConfig::default())?;
     let consent = if args.accept_loss { Consent::AcceptLoss } else { Consent::Lossless };
     let repaired = match &args.quarantine {
         Some(quarantine) => log::repair_with_quarantine(&context.dir, consent, quarantine),

@@ -28,6 +28,7 @@ use crate::cli::parsing::log_target::LogTarget;
 use crate::cli::parsing::server_args::AuthArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
+use crate::cli::system::named_log;
 use crate::cli::system::signals::stop_flag;
 use crate::text::time::parse_duration;
 use crate::text::values::parse_positive;
@@ -101,6 +102,10 @@ impl TopArgs {
         }
     }
 
+    pub(crate) const fn is_of_directory(&self) -> bool {
+        self.http.is_none() && self.server.is_none()
+    }
+
     fn watch_target(&self, context: &Context) -> WatchTarget {
         match (&self.http, &self.server) {
             (Some(address), _) => WatchTarget::Http(address.clone()),
@@ -113,7 +118,7 @@ impl TopArgs {
 /// Watches until `--count` lines are printed, the reader of standard output is gone, or the user stops it.
 pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let target = args.watch_target(context);
-    let mut source = SampleSource::open(&target, &args.auth)?;
+    let mut source = SampleSource::open(&target, &context.log, &args.auth)?;
     let first = source.sample();
     let mut view = View::new(target, args.interval);
     // If the first sample fails, that is an error, unless the log is just being opened. Later failures are shown, since
@@ -122,11 +127,21 @@ pub(crate) fn run(args: TopArgs, context: &Context, out: &mut impl Write) -> any
         Err(failure) if failure.code != STARTING => return Err(failure.into()),
         first => first,
     });
+    let others =
+        context.log.is_default().then(|| named_log::mention(source.n_named(context))).flatten();
+    view.subtitle = match (&others, context.log.is_default()) {
+        (Some(others), _) => format!(", beside {others}"),
+        (None, true) => String::new(),
+        (None, false) => format!(", log {}", context.log),
+    };
     let stopping = stop_flag()?;
     let samples = sampler::start(source, args.interval)?;
     let is_dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
     let wants_lines = args.count.is_some() || context.is_json() || is_dumb;
     if wants_lines || !io::stdout().is_terminal() {
+        others
+            .iter()
+            .for_each(|others| context.note(&format!("this is the default log, beside {others}")));
         lines::run(&mut view, &samples, args.count, &stopping, context.is_json(), out)?;
     } else {
         terminal::run(&mut view, &samples, &stopping)?;

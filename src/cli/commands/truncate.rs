@@ -11,14 +11,16 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::recovery_notes;
-use crate::cli::system::log_dir;
-use crate::log::{Log, LogConfig, LogError, LogReader, Offset, SegmentInfo};
+use crate::cli::system::{log_dir, named_log};
+use crate::log::{Log, LogConfig, LogError, LogName, LogReader, Offset, SegmentInfo, held_before};
 use crate::text::time::now_us;
 use crate::text::time_point::TimePoint;
+use crate::text::values::parse_bytes;
 
 const DETAILS: &str = "\
 Only whole segments are removed: one that holds a record at OFFSET or later stays as it is, so some
-older records may stay, too.
+older records may stay, too. The next offset empties the log, and offsets continue. Records that a
+holding cursor hasn't read stay.
 
 Examples:
   proglog truncate --before 100000 --dry-run
@@ -33,6 +35,11 @@ pub(crate) struct TruncateArgs {
     /// Remove segments whose records are all before this offset or @TIME
     #[arg(long, env = "PROGLOG_BEFORE", value_name = "OFFSET|@TIME", value_parser = TruncatePoint::parse)]
     before: TruncatePoint,
+
+    /// Let holding cursors keep at most this much
+    #[arg(long, env = "PROGLOG_HOLD_BYTES", value_name = "SIZE", default_value = "10GiB")]
+    #[arg(value_parser = parse_bytes)]
+    hold_bytes: u64,
 
     /// Only show what would be removed
     #[arg(short = 'n', long)]
@@ -80,7 +87,7 @@ pub(crate) fn run(
     }
     let removed = if args.dry_run {
         let (log, before) = look(&args, context)?;
-        Removal::predict(&log.segments(), before)
+        Removal::predict(&log.segments(), unheld(&args, context, &log.segments(), before)?)
     } else {
         truncate(&args, context)?
     };
@@ -102,13 +109,31 @@ fn look(args: &TruncateArgs, context: &Context) -> anyhow::Result<(LogReader, Of
     Ok((log, before))
 }
 
+/// Lowers `before` as far as cursors hold records.
+fn unheld(
+    args: &TruncateArgs,
+    context: &Context,
+    segments: &[SegmentInfo],
+    before: Offset,
+) -> Result<Offset, LogError> {
+    let hold = named_log::find(context)?.1.hold();
+    let held = held_before(segments, before, hold, args.hold_bytes);
+    if let Some(hold) = hold.filter(|_| held < before) {
+        context.note(&format!(
+            "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
+        ));
+    }
+    Ok(held)
+}
+
 /// Adds a hint if a server has the log open, because then only that server can remove segments.
-fn explain(error: LogError, before: Offset) -> anyhow::Error {
+fn explain(error: LogError, log: &LogName, before: Offset) -> anyhow::Error {
     let LogError::InUse { dir } = &error else { return error.into() };
     let message =
         format!("{} is in use by another writer, and only that can remove segments", dir.display());
+    let path = if log.is_default() { "log".to_owned() } else { format!("logs/{log}") };
     let hint = format!(
-        "a running `proglog serve` does it after a request over HTTP, POST /v1/log/truncate with \
+        "a running `proglog serve` does it after a request over HTTP, POST /v1/{path}/truncate with \
          {{\"before\":{before}}}, or by itself if it was started with --retain-age or --retain-bytes; \
          if it is another command, wait until it ends"
     );
@@ -118,21 +143,22 @@ fn explain(error: LogError, before: Offset) -> anyhow::Error {
 fn truncate(args: &TruncateArgs, context: &Context) -> anyhow::Result<Removal> {
     // Look first: opening for writing would create a log that doesn't exist.
     let (_, before) = look(args, context)?;
-    let log = Log::open(&context.dir, LogConfig::default()).map_err(|e| explain(e, before))?;
+    let opened = named_log::open(context, &LogConfig::default());
+    let (log, _lock) = opened.map_err(|error| explain(error, &context.log, before))?;
     recovery_notes::print(context, log.recovery());
-    let removed = truncate_log(&log, args.before);
+    let removed = truncate_log(&log, args, context);
     let closed = log.close();
     let removed = removed?;
     closed?;
     Ok(removed)
 }
 
-fn truncate_log(log: &Log, before: TruncatePoint) -> Result<Removal, LogError> {
-    let before = before.resolve(|time| log.offset_at_time(time))?;
+fn truncate_log(log: &Log, args: &TruncateArgs, context: &Context) -> Result<Removal, LogError> {
+    let before = args.before.resolve(|time| log.offset_at_time(time))?;
     check(before, log.lowest_offset(), log.next_offset())?;
     let segments = log.segments();
-    log.truncate_before(before)?;
-    Ok(Removal::between(&segments, log.lowest_offset()))
+    let lowest = log.trim(unheld(args, context, &segments, before)?)?;
+    Ok(Removal::between(&segments, lowest))
 }
 
 /// Rejects an offset past the end of the log. It is probably a typing error, and would remove more than was meant.
@@ -153,10 +179,9 @@ struct Removal {
 }
 
 impl Removal {
-    /// What truncating before `before` removes. The newest segment always stays, because it takes the next append.
+    /// What truncating before `before` removes.
     fn predict(segments: &[SegmentInfo], before: Offset) -> Removal {
-        let candidates = segments.split_last().map_or(segments, |(_newest, older)| older);
-        let lowest = candidates
+        let lowest = segments
             .iter()
             .take_while(|segment| segment.next_offset <= before)
             .last()
@@ -231,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn only_segments_wholly_before_it_go_and_the_newest_stays() {
+    fn only_segments_wholly_before_it_go() {
         for (before, lowest, n_segments) in [
             (0, 10, 0),
             (10, 10, 0),
@@ -239,13 +264,14 @@ mod tests {
             (20, 20, 1),
             (29, 20, 1),
             (30, 30, 2),
-            (35, 30, 2),
+            (34, 30, 2),
         ] {
             let removed = Removal::predict(&segments(), Offset(before));
             assert_eq!((removed.lowest.0, removed.segments), (lowest, n_segments), "{before}");
             assert_eq!(removed.bytes, 112 * n_segments);
             assert_eq!(removed.records, 10 * n_segments);
         }
+        assert_eq!(Removal::predict(&segments(), Offset(35)).records, 25);
         assert_eq!(Removal::predict(&[], Offset(0)).segments, 0);
     }
 

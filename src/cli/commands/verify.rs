@@ -1,5 +1,7 @@
 //! `proglog verify`: reads the whole log and lists what is wrong; changes nothing.
 
+mod all;
+
 use std::io::Write;
 use std::path::Path;
 
@@ -11,7 +13,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::log_failure::replace_node;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::progress;
-use crate::cli::system::log_dir;
+use crate::cli::system::{log_dir, named_log};
 use crate::log::member::MemberLog;
 use crate::log::{self, Finding, FindingKind, Report, Verdict};
 
@@ -23,27 +25,48 @@ Exit codes: 0 intact (`sound`), 7 intact but needs recovery (the next writer doe
 
 Examples:
   proglog verify
+  proglog verify --all
   proglog --dir backup verify --output json | jq .findings";
 
 /// Check the whole log and list what is wrong; changes nothing
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
-pub(crate) struct VerifyArgs {}
+pub(crate) struct VerifyArgs {
+    /// Check the default log and all named logs
+    #[arg(long)]
+    all: bool,
+}
 
 /// Prints the findings, then a summary in one line.
 pub(crate) fn run(
-    _args: VerifyArgs,
+    args: VerifyArgs,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    if args.all {
+        return all::verify(context, out, verify);
+    }
+    let exit = verify(context, false, out)?;
+    // A damaged catalog fails here.
+    if let Some(others) = named_log::mention(named_log::n_others(context)?) {
+        context.note(&format!(
+            "only the default log was checked, and `proglog verify --all` checks all: {others}"
+        ));
+    }
+    Ok(exit)
+}
+
+/// Checks one log. `is_named` makes the output say which.
+fn verify(context: &Context, is_named: bool, out: &mut impl Write) -> anyhow::Result<Exit> {
     let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
     if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
         return Err(log_dir::failure(&context.dir).into());
     }
+    let log = is_named.then(|| context.log.as_str());
     if context.is_json() {
-        print_json(out, &VerifyDocument::new(&report))?;
+        print_json(out, &VerifyDocument { log, ..VerifyDocument::new(&report) })?;
     } else {
-        print_text(&report, out)?;
+        print_text(&report, &log.map(|log| format!("{log}: ")).unwrap_or_default(), out)?;
         advise(&report, context);
     }
     Ok(match report.verdict() {
@@ -85,11 +108,11 @@ const fn word(verdict: Verdict) -> &'static str {
     }
 }
 
-fn print_text(report: &Report, out: &mut impl Write) -> std::io::Result<()> {
+fn print_text(report: &Report, prefix: &str, out: &mut impl Write) -> std::io::Result<()> {
     for finding in &report.findings {
         writeln!(
             out,
-            "segment {}, position {}, offset {}: {}: {}",
+            "{prefix}segment {}, position {}, offset {}: {}: {}",
             finding.segment,
             finding.position,
             finding.offset,
@@ -97,7 +120,7 @@ fn print_text(report: &Report, out: &mut impl Write) -> std::io::Result<()> {
             crate::text::printable::printable(&finding.message)
         )?;
     }
-    writeln!(out, "{}", sentence(report))?;
+    writeln!(out, "{prefix}{}", sentence(report))?;
     out.flush()
 }
 
@@ -145,6 +168,8 @@ fn advise(report: &Report, context: &Context) {
 /// The report as JSON.
 #[derive(Serialize)]
 struct VerifyDocument<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    log: Option<&'a str>,
     verdict: &'static str,
     segments: u64,
     records: u64,
@@ -171,6 +196,7 @@ struct FindingDocument<'a> {
 impl<'a> VerifyDocument<'a> {
     fn new(report: &'a Report) -> VerifyDocument<'a> {
         VerifyDocument {
+            log: None,
             verdict: match report.verdict() {
                 Verdict::NeedsRecovery => "needs_recovery",
                 verdict => word(verdict),

@@ -29,9 +29,8 @@ pub(crate) enum LogTarget {
 /// it names two servers, or a server and a flag that only applies to a directory.
 pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     let Some((name, subcommand)) = matches.subcommand() else { return Ok(LogTarget::AsNamed) };
-    let is_bench = name == "bench";
-    let matches =
-        if is_bench { subcommand.subcommand().map_or(subcommand, |(_, m)| m) } else { subcommand };
+    let leaf = subcommand.subcommand().filter(|_| ["bench", "logs", "cursors"].contains(&name));
+    let matches = leaf.map_or(subcommand, |(_, matches)| matches);
     let source = |id: &str| {
         let is_there = matches.ids().any(|known| known.as_str() == id);
         if is_there { matches.value_source(id) } else { None }
@@ -51,7 +50,11 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
         (false, false) => LogTarget::AsNamed,
     };
     let server = if has_http && target != LogTarget::Server { "http" } else { "server" };
-    let conflicting: &[&str] = if is_bench { &OF_A_LOCAL_BENCH } else { &OF_A_DIRECTORY };
+    let conflicting: &[&str] = match name {
+        "bench" => &OF_A_LOCAL_BENCH,
+        "logs" => &["dir"],
+        _ => &OF_A_DIRECTORY,
+    };
     match conflicting.iter().copied().find(is_said) {
         Some(id) => Err(conflict(server, id)),
         None => Ok(target),

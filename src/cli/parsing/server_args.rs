@@ -12,6 +12,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::{BlockingClient, runtime};
 use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig, Token};
+use crate::log::LogName;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
 use crate::text::time::parse_duration;
 use crate::text::values::parse_positive;
@@ -27,7 +28,7 @@ pub(crate) struct ServerArgs {
     pub(crate) server: Option<String>,
 
     /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
-    /// forever; 3s for `cluster`]
+    /// forever; 3s for `logs`, `cursors` and `cluster`]
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
     retry_for: Option<Duration>,
 
@@ -135,6 +136,7 @@ impl ServerArgs {
     pub(crate) fn connect(
         &self,
         address: &str,
+        log: &LogName,
         follows: bool,
         times: &[u64],
     ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
@@ -142,8 +144,12 @@ impl ServerArgs {
         let total = self.retry_for.unwrap_or(default);
         let retry = RetryConfig { total, ..RetryConfig::default() };
         let config = ClientConfig { retry, ..self.auth.config()? };
-        let connected =
-            BlockingClient::connect(address, config, self.retry_for.unwrap_or_default(), times);
+        let connected = BlockingClient::connect(
+            (address, log),
+            config,
+            self.retry_for.unwrap_or_default(),
+            times,
+        );
         connected.map_err(|mut failure| {
             if failure.code == "unavailable" && self.retry_for.is_none() {
                 let hint = failure.hint.get_or_insert_default();

@@ -5,12 +5,21 @@ use std::path::PathBuf;
 
 use super::output::OutputFormat;
 use super::streams::stderr;
+use crate::log::LogName;
 use crate::text::printable::printable;
+
+/// The subcommands that take `--log`.
+pub(crate) const LOG_COMMANDS: [&str; 9] =
+    ["append", "read", "info", "verify", "repair", "truncate", "dump-index", "top", "cursors"];
 
 /// The values of the global flags.
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
+    /// The directory with the segments: that of `--dir`, or of the named log in it.
     pub(crate) dir: PathBuf,
+    /// The directory that `--dir` names.
+    pub(crate) root: PathBuf,
+    pub(crate) log: LogName,
     pub(crate) output: OutputFormat,
     /// Whether progress bars are allowed. They also need a terminal.
     pub(crate) progress: bool,
@@ -23,8 +32,22 @@ impl Context {
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
             // If standard error is closed, there is no way to report that.
-            let _ = stderr().write_all(format!("note: {}\n", printable(text)).as_bytes());
+            let _ = stderr()
+                .write_all(format!("note: {}\n", printable(&self.for_log(text))).as_bytes());
         }
+    }
+
+    /// Adds `--log` to the commands that a text suggests, which would otherwise be for the default log.
+    pub(crate) fn for_log(&self, text: &str) -> String {
+        if self.log.is_default() {
+            return text.to_owned();
+        }
+        LOG_COMMANDS.into_iter().fold(text.to_owned(), |text, command| {
+            text.replace(
+                &format!("`proglog {command}"),
+                &format!("`proglog --log={} {command}", self.log),
+            )
+        })
     }
 
     /// Whether the user would see a progress bar.

@@ -49,12 +49,14 @@ impl Exit {
             Exit::Done => "done; also if the reader of standard output has closed it",
             Exit::Failed => {
                 "failed: an error of the input, the system or the network; also if `acl check` denies, \
-                 `token inspect --key` rejects, or `cluster status --check` finds a problem"
+                 `token inspect --key` rejects, `cluster status --check` finds a problem, or the command of `read` fails"
             }
             Exit::Usage => "usage: the command line, the environment or the configuration file",
             Exit::Damaged => "damaged data was found, and not printed as if it were intact",
             Exit::NotInLog => "the offset is not in the log",
-            Exit::Precondition => "a precondition does not hold, such as --expect-offset",
+            Exit::Precondition => {
+                "a precondition does not hold, such as --expect-offset, or that a named log exists"
+            }
             Exit::InUse => "another writer has the directory",
             Exit::NeedsRecovery => "the data is intact but needs recovery (torn tail, stale index)",
             Exit::HungUp => {

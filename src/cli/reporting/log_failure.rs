@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::exit::Exit;
 use super::failure::Failure;
 use super::output::quoted;
-use crate::log::LogError;
+use crate::log::{CatalogError, LogError};
 
 /// What to do about a record that is over a limit which this command line can raise.
 pub(crate) const RAISE_RECORD_LIMIT: &str = "raise --max-record-bytes if it is meant to fit";
@@ -18,7 +18,12 @@ impl From<&LogError> for Failure {
         let (code, fields) = (error.code(), fields(error));
         let hint = hint(error).or_else(|| hint_by_code(code, &fields));
         Failure {
-            exit: exit_by_code(code),
+            // A directory that doesn't exist has the same code as a named log that doesn't.
+            exit: if matches!(error, LogError::NoSuchLog { .. }) {
+                Exit::Failed
+            } else {
+                exit_by_code(code)
+            },
             code: code.into(),
             message: error.to_string(),
             hint,
@@ -31,10 +36,24 @@ impl From<&LogError> for Failure {
 pub(crate) fn exit_by_code(code: &str) -> Exit {
     match code {
         "offset_out_of_range" | "lost" | "log_replaced" | "no_such_segment" => Exit::NotInLog,
-        "corrupt" | "damaged" | "gap_too_wide" | "member_damaged" => Exit::Damaged,
+        "corrupt" | "damaged" | "gap_too_wide" | "member_damaged" | "catalog_damaged"
+        | "log_missing" => Exit::Damaged,
         "in_use" => Exit::InUse,
-        "offset_mismatch" | "committed" | "cluster_member" => Exit::Precondition,
-        "config" => Exit::Usage,
+        "offset_mismatch"
+        | "committed"
+        | "cluster_member"
+        | "no_such_log"
+        | "log_exists"
+        | "too_many_logs"
+        | "catalog_full"
+        | "no_such_cursor"
+        | "cursor_mismatch"
+        | "upgrade_needed"
+        | "sequence_reused"
+        | "producer_unknown"
+        | "producer_fenced"
+        | "sequence_out_of_order" => Exit::Precondition,
+        "config" | "bad_log_name" | "bad_log_settings" | "bad_cursor" => Exit::Usage,
         _ => Exit::Failed,
     }
 }
@@ -47,6 +66,14 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
             Some("the log is empty".into())
         }
         "offset_out_of_range" => Some("`proglog info` shows what the log holds".into()),
+        "no_such_log" => Some(
+            "`proglog logs list` shows the logs, and `proglog logs create NAME` creates one".into(),
+        ),
+        "log_exists" => Some("`proglog logs set` changes its settings".into()),
+        "no_such_cursor" => Some("`proglog cursors list` shows those of the log".into()),
+        "cursor_mismatch" => {
+            Some("another reader has changed it; `proglog cursors list` shows where it is".into())
+        }
         "offset_mismatch" => {
             let (expected, next) = (fields.get("expected")?.as_u64()?, next?.as_u64()?);
             Some(match expected < next {
@@ -89,6 +116,18 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::MemberDamaged { path, .. } => return path.ancestors().nth(2).map(replace_node),
         LogError::HasRecords { .. } => {
             "keep that directory, and give the node another one that is empty; `proglog append` brings the records over"
+        }
+        LogError::Catalog(CatalogError::Damaged { .. }) => {
+            "no record is lost, and --dir reads each log in its directory beside that file. Restore the file from a \
+             backup. Or stop the server, move its folder `logs` aside, run `proglog logs create NAME` for each log, and \
+             replace the files of each new directory by the old ones; settings and cursors have to be set again"
+        }
+        LogError::Catalog(CatalogError::LogMissing { .. }) => {
+            "restore that directory from a backup, or give the log up with `proglog logs delete NAME --yes`"
+        }
+        LogError::Catalog(CatalogError::TooManyLogs { .. }) => "delete a log, or raise --max-logs",
+        LogError::Catalog(CatalogError::Full { .. }) => {
+            "delete cursors or logs, or shorten the notes of cursors"
         }
         LogError::Replaced { .. } => {
             "see what it holds with `proglog info`, then read again: `--offset start` begins with its first \

@@ -8,6 +8,8 @@ use clap::ValueEnum;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 
+use crate::text::printable::printable;
+
 /// How results and errors are printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
@@ -34,6 +36,35 @@ pub(crate) fn is_reader_gone() -> bool {
 pub(crate) fn print_json(out: &mut impl Write, document: &impl Serialize) -> io::Result<()> {
     serde_json::to_writer(&mut *out, document)?;
     out.write_all(b"\n")?;
+    out.flush()
+}
+
+/// For fields that are left out of JSON if they are 0.
+pub(crate) const fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
+/// Prints rows in aligned columns. Columns are aligned to the right if their heading begins with a space.
+pub(crate) fn print_table<const N: usize>(
+    out: &mut impl Write,
+    headings: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) -> io::Result<()> {
+    let rows = rows.map(|row| row.map(|cell| printable(&cell).into_owned()));
+    let rows: Vec<_> =
+        [headings.map(|heading| heading.trim().to_owned())].into_iter().chain(rows).collect();
+    let widths: [usize; N] =
+        std::array::from_fn(|n| rows.iter().map(|row| row[n].chars().count()).max().unwrap_or(0));
+    for row in &rows {
+        let cells = row.iter().zip(widths).zip(headings).map(|((cell, width), heading)| {
+            if heading.starts_with(' ') {
+                format!("{cell:>width$}")
+            } else {
+                format!("{cell:width$}")
+            }
+        });
+        writeln!(out, "{}", cells.collect::<Vec<_>>().join("  ").trim_end())?;
+    }
     out.flush()
 }
 

@@ -8,6 +8,8 @@ use tokio::runtime::{Builder, Runtime};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
+use crate::log::{LogError, LogName, Offset};
+use crate::text::read_range::Extent;
 
 /// A client and the runtime that its calls run on.
 pub(crate) struct BlockingClient {
@@ -16,13 +18,17 @@ pub(crate) struct BlockingClient {
 }
 
 impl BlockingClient {
+    pub(crate) const fn new(runtime: Runtime, client: Client) -> BlockingClient {
+        BlockingClient { runtime, client }
+    }
+
     /// Connects, and requests the state of the log and its offsets at `times`. The inner result is the server's
     /// response, which may be a rejection.
     ///
     /// While the server can't be reached, this first request is retried for `patience`. Zero reports a mistyped address
     /// at once.
     pub(crate) fn connect(
-        address: &str,
+        (address, log): (&str, &LogName),
         config: ClientConfig,
         retry_for: Duration,
         times: &[u64],
@@ -31,7 +37,7 @@ impl BlockingClient {
         let is_hasty = retry_for < config.retry.total;
         let retry = RetryConfig { total: retry_for, ..config.retry.clone() };
         let client = runtime.block_on(async { Client::lazy(address, config) });
-        let client = client.map_err(|error| Failure::from(&error))?;
+        let client = client.map_err(|error| Failure::from(&error))?.log(log);
         let mut response = runtime.block_on(client.with_retry(retry).info(times));
         // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
         // retry timeout applies.
@@ -51,6 +57,40 @@ impl BlockingClient {
 
     pub(crate) fn block_on<F: Future>(&self, future: F) -> F::Output {
         self.runtime.block_on(future)
+    }
+
+    pub(crate) fn call<T>(
+        &self,
+        call: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, Failure> {
+        self.block_on(call).map_err(|error| Failure::from(&error))
+    }
+
+    pub(crate) fn bounds(&self, times: Vec<u64>) -> Result<ServerBounds, Failure> {
+        Ok(ServerBounds { status: self.call(self.client.info(&times))?, times })
+    }
+}
+
+/// The bounds of a server's log, and its offsets at the times in `--offset`.
+pub(crate) struct ServerBounds {
+    pub(crate) times: Vec<u64>,
+    pub(crate) status: LogStatus,
+}
+
+impl Extent for ServerBounds {
+    fn lowest(&self) -> Offset {
+        self.status.lowest
+    }
+
+    fn next(&self) -> Offset {
+        self.status.next
+    }
+
+    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        let mut offsets = self.times.iter().zip(&self.status.offsets_at);
+        let found = offsets.find(|(time, _)| **time == timestamp_us);
+        // The server was asked about every time, so one of them fits.
+        Ok(found.map_or(self.status.next, |(_, offset)| *offset))
     }
 }
 

@@ -4,9 +4,11 @@
 //! - `log_dir` recognizes a log directory; `log_files` keeps a log's files from being used as input or output.
 //! - `blocking_client` wraps the async gRPC client for synchronous commands.
 
+pub(super) mod cursor_store;
 pub(super) mod file_limit;
 pub(super) mod log_dir;
 pub(super) mod log_files;
+pub(super) mod named_log;
 pub(super) mod signals;
 
 #[cfg(feature = "program")]

@@ -21,8 +21,7 @@ const MAX_BATCH_BYTES: u64 = 2 << 20;
 /// The error code for an authenticated client that lacks the permission.
 const PERMISSION_DENIED: &str = "permission_denied";
 
-const RAISE_LIMIT: &str =
-    "start the server with a greater --max-record-bytes if it is meant to fit";
+const RAISE_LIMIT: &str = "if it is meant to fit, raise --max-record-bytes of the server, or of the named log if that has its own";
 
 const ASSUMED_LIMIT: &str =
     "this is the default limit: only clients that may read can see the server's own";
@@ -35,7 +34,7 @@ pub(super) fn append(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<AppendOutcome> {
-    let (server, status) = args.server.connect(address, false, &[])?;
+    let (server, status) = args.server.connect(address, &context.log, false, &[])?;
     let next_offset = status.as_ref().ok().map(|status| status.next);
     let (max_record_bytes, raise_limit, last_timestamp_us) = match status {
         Ok(status) => {

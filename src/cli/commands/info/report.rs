@@ -5,8 +5,8 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes};
-use crate::cli::system::log_dir;
+use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero};
+use crate::cli::system::{log_dir, named_log};
 use crate::log::member::MemberLog;
 use crate::log::{Checksums, LogReader, Recovery};
 use crate::text::printable::printable;
@@ -19,6 +19,9 @@ pub(super) struct Info {
     pub(super) dir: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) server: Option<String>,
+    /// The name, unless it is the default log.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) log: Option<String>,
     pub(super) lowest_offset: u64,
     pub(super) next_offset: u64,
     pub(super) records: u64,
@@ -31,6 +34,9 @@ pub(super) struct Info {
     pub(super) state: &'static str,
     pub(super) damaged: u64,
     pub(super) writer: bool,
+    /// The number of named logs beside the default one.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) other_logs: u64,
     #[serde(flatten)]
     pub(super) serving: Option<Serving>,
 }
@@ -60,6 +66,8 @@ impl Info {
         Ok(Info {
             dir: Some(dir.display().to_string()),
             server: None,
+            log: None,
+            other_logs: 0,
             lowest_offset: lowest.0,
             next_offset: next.0,
             records: next.since(lowest),
@@ -84,7 +92,6 @@ impl Info {
             (None, server) => ("server", server.clone().unwrap_or_default()),
         };
         let rows = [
-            place,
             ("lowest offset", self.lowest_offset.to_string()),
             ("next offset", self.next_offset.to_string()),
             ("records", self.records.to_string()),
@@ -96,8 +103,11 @@ impl Info {
             ("state", self.state_sentence()),
             ("writer", if self.writer { "at work" } else { "none" }.to_owned()),
         ];
+        let log = self.log.clone().map(|name| ("log", name));
+        let others = named_log::mention(self.other_logs).map(|text| ("other logs", text));
         let serving = self.serving.iter().flat_map(Serving::rows);
-        for (name, value) in rows.into_iter().chain(serving) {
+        for (name, value) in [place].into_iter().chain(log).chain(rows).chain(serving).chain(others)
+        {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
         }
         out.flush()

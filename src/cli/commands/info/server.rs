@@ -4,28 +4,38 @@ use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::client::LogStatus;
-use crate::log::Checksums;
+use crate::log::{Checksums, LogName};
 use crate::service::{NO_LEADER, TAKES_NO_PART};
 use crate::text::time::display_time;
 
 const UNCONFIRMED_HINT: &str = "`proglog cluster status` says why; --allow-unconfirmed shows this node's own offsets, which may be stale";
 
 /// Asks the server for the state of its log.
-pub(super) fn info(address: &str, args: &ServerArgs) -> Result<Info, Failure> {
-    let (server, status) = args.connect(address, false, &[])?;
+pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<Info, Failure> {
+    let (server, status) = args.connect(address, log, false, &[])?;
     let status = status.map_err(|error| match error.code() {
         NO_LEADER | TAKES_NO_PART | "catching_up" => Failure::from(&error).hint(UNCONFIRMED_HINT),
         _ => Failure::from(&error),
     })?;
     // With several addresses, the one that responded.
     let responder = server.block_on(server.client.server());
-    Ok(Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false))
+    // A cluster, and a server of version 0.1, list none.
+    let logs = log.is_default().then(|| server.block_on(server.client.list_logs()).ok()).flatten();
+    let other_logs = logs.iter().flatten().filter(|log| !log.name.is_default()).count() as u64;
+    Ok(Info {
+        other_logs,
+        ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
+    })
 }
 
 /// Asks a node for its own state, without a read index.
-pub(super) fn unconfirmed(address: &str, args: &ServerArgs) -> Result<Info, Failure> {
+pub(super) fn unconfirmed(
+    address: &str,
+    log: &LogName,
+    args: &ServerArgs,
+) -> Result<Info, Failure> {
     let (runtime, client) = args.client(address)?;
-    let status = runtime.block_on(client.unconfirmed_info());
+    let status = runtime.block_on(client.log(log).unconfirmed_info());
     let status = status.map_err(|error| Failure::from(&error))?;
     let responder = runtime.block_on(client.server());
     Ok(Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true))
@@ -35,6 +45,8 @@ impl Info {
     fn of_server(address: String, log: &LogStatus, unconfirmed: bool) -> Info {
         Info {
             dir: None,
+            log: None,
+            other_logs: 0,
             server: Some(address),
             lowest_offset: log.lowest.0,
             next_offset: log.next.0,

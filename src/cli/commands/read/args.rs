@@ -1,9 +1,12 @@
 //! The flags and help of `read`.
 
+use std::ffi::OsString;
+
 use clap::Args;
 
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
+use crate::log::Cursor;
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::values::parse_delimiter;
@@ -36,10 +39,16 @@ Examples:
   proglog read --chomp > lines  the same, if the last line had no end
   proglog read -n 1 --format raw > photo.jpg
   proglog read --follow --server localhost:8400
+  proglog read --cursor backup >> lines     only what is new since the last time
+  proglog read --cursor mailer -- ./send    the cursor moves only if ./send succeeds
 
 `value` prints a line end after each record, even if the last line had none when it was appended;
 --chomp leaves out the last one. `raw` prints only the bytes. With --skip-corrupt the exit code is still
-3 if something was skipped.";
+3 if something was skipped.
+
+With --cursor, the start of --offset counts only for a new cursor. After a crash records may come again,
+but none is skipped. A pipe hides the failure of its reader, so let proglog run a COMMAND instead. It
+isn't run if nothing is new, and with --follow it is run each time that there are new records.";
 
 /// Print records from an offset on
 #[derive(Args, Clone, Debug)]
@@ -76,6 +85,14 @@ pub(crate) struct ReadArgs {
     #[arg(long)]
     pub(super) skip_corrupt: bool,
 
+    /// Start at this cursor, and move it past the records once they are written; creates it if need be
+    #[arg(long, env = "PROGLOG_CURSOR", value_name = "NAME", value_parser = Cursor::parse_name)]
+    pub(super) cursor: Option<String>,
+
     #[command(flatten)]
     pub(crate) server: ServerArgs,
+
+    /// With --cursor: a command that gets the records as its input; the cursor moves only if it exits with 0
+    #[arg(last = true, value_name = "COMMAND")]
+    pub(super) command: Vec<OsString>,
 }

@@ -2,7 +2,7 @@
 //! standard output is gone, or a signal comes.
 
 use std::io::Write;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::printer::{Printer, Progress};
@@ -10,7 +10,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::signals::stop_flag;
-use crate::log::{LogError, LogReader, Scan};
+use crate::log::{LogError, LogReader, Offset, Scan};
 
 /// How long to wait for a record before checking whether to stop.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -25,6 +25,20 @@ fn removed(error: LogError) -> anyhow::Error {
         .field("dir", dir.display().to_string())
         .hint("run it again once there is a log; `--offset start` begins with its first record")
         .into()
+}
+
+/// Waits for the record at `offset`. `false` if the reader of standard output is gone, or a signal comes first.
+pub(super) fn wait_for(
+    log: &LogReader,
+    offset: Offset,
+    stopping: &AtomicBool,
+) -> anyhow::Result<bool> {
+    while !log.wait_for(offset, CHECK_INTERVAL).map_err(removed)? {
+        if stopping.load(Ordering::SeqCst) || is_reader_gone() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Prints existing and new records. The output is flushed whenever no more are there.

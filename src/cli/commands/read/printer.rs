@@ -40,6 +40,8 @@ pub(crate) struct Printer<'a, W> {
     pub(crate) skips_corrupt: bool,
     pub(crate) progress: ProgressBar,
     pub(crate) n_printed: u64,
+    /// The offset before which everything is printed, or reported as missing.
+    pub(crate) position: Offset,
     /// Whether a damaged record was skipped.
     pub(crate) skipped: bool,
 }
@@ -78,7 +80,7 @@ impl<W: Write> Printer<'_, W> {
     pub(super) fn print_one(&mut self, record: &RecordRef<'_>) -> io::Result<()> {
         self.format.write(record, self.delimiter, self.out)?;
         self.remaining = self.remaining.map(|remaining| remaining - 1);
-        self.n_printed += 1;
+        (self.n_printed, self.position) = (self.n_printed + 1, record.offset.next());
         // The first one makes the bar appear.
         if self.n_printed % RECORDS_PER_STEP == 1 || record.value.len() >= LONG_RECORD_BYTES {
             self.progress.set_position(self.n_printed);

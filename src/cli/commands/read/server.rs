@@ -15,12 +15,13 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::is_reader_gone;
+use crate::cli::system::blocking_client::{BlockingClient, ServerBounds};
 use crate::cli::system::signals::stop_flag;
 use crate::client::{LogStatus, Records, RecordsOptions};
-use crate::log::{LogError, Offset};
+use crate::log::Offset;
 use crate::service::{Chunk, Missing};
 use crate::text::format::RecordFormat;
-use crate::text::read_range::{Extent, ReadRange, resolve};
+use crate::text::read_range::{ReadRange, resolve};
 use crate::text::time::now_us;
 
 /// Prints the requested records.
@@ -31,14 +32,9 @@ pub(super) fn print(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    if format.has_position() {
-        let message = "%p is a position in a file, which a server doesn't report";
-        return Err(Failure::usage(message).hint("read the server's directory instead").into());
-    }
     let now_us = now_us();
     let times = args.offset.times(now_us);
-    let (server, status) = args.server.connect(&in_any_order(address), args.follow, &times)?;
-    let status = status.map_err(|error| Failure::from(&error))?;
+    let (server, status) = connect(address, args, &format, context, &times)?;
     let bounds = ServerBounds { times, status };
     let next = bounds.status.next;
     let range = resolve(args.offset, &bounds, true, now_us).map_err(|error| advise(&error))?;
@@ -58,34 +54,59 @@ pub(super) fn print(
     Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
 }
 
+/// Connects, and asks for the state of the log and its offsets at `times`.
+pub(super) fn connect(
+    address: &str,
+    args: &ReadArgs,
+    format: &RecordFormat,
+    context: &Context,
+    times: &[u64],
+) -> Result<(BlockingClient, LogStatus), Failure> {
+    if format.has_position() {
+        let message = "%p is a position in a file, which a server doesn't report";
+        return Err(Failure::usage(message).hint("read the server's directory instead"));
+    }
+    let (server, status) =
+        args.server.connect(&in_any_order(address), &context.log, args.follow, times)?;
+    Ok((server, status.map_err(|error| Failure::from(&error))?))
+}
+
+/// Prints the range of a printer, which has an end.
+pub(super) fn print_range<W: Write>(
+    server: &BlockingClient,
+    args: &ReadArgs,
+    printer: &mut Printer<'_, W>,
+) -> anyhow::Result<()> {
+    let options =
+        RecordsOptions { follow: false, ..options(args, printer.range, Offset(u64::MAX)) };
+    let mut records = server.client.records(printer.range.from, options);
+    if let Some(time_us) = printer.start_time_us {
+        records = records.since(time_us);
+    }
+    server.block_on(print_all(&mut records, printer))
+}
+
+/// Waits for the record at `offset`. `false` if the reader of standard output is gone, or a signal comes first.
+pub(super) fn wait_for(
+    server: &BlockingClient,
+    offset: Offset,
+    stopping: &AtomicBool,
+) -> Result<bool, Failure> {
+    let options = RecordsOptions {
+        follow: true,
+        max_records: 1,
+        skip_corrupt: true,
+        ..RecordsOptions::default()
+    };
+    let mut records = server.client.records(offset, options);
+    Ok(server.block_on(next_chunk(&mut records, stopping))?.is_some())
+}
+
 /// Shuffles the addresses to balance readers across the nodes.
 fn in_any_order(addresses: &str) -> String {
     let mut addresses: Vec<&str> = addresses.split(',').collect();
     addresses.sort_by_cached_key(|_| RandomState::new().hash_one(0));
     addresses.join(",")
-}
-
-/// The bounds of a server's log, and its offsets at the times in `--offset`.
-struct ServerBounds {
-    times: Vec<u64>,
-    status: LogStatus,
-}
-
-impl Extent for ServerBounds {
-    fn lowest(&self) -> Offset {
-        self.status.lowest
-    }
-
-    fn next(&self) -> Offset {
-        self.status.next
-    }
-
-    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        let mut offsets = self.times.iter().zip(&self.status.offsets_at);
-        let found = offsets.find(|(time, _)| **time == timestamp_us);
-        // The server was asked about every time, so one of them fits.
-        Ok(found.map_or(self.status.next, |(_, offset)| *offset))
-    }
 }
 
 /// The request for records. Without `--follow` it names the current end, which then stays the same if the connection

@@ -40,6 +40,7 @@ pub(super) fn printer<'a, W: Write>(
         skips_corrupt: args.skip_corrupt,
         progress: progress_bar(context, args.follow, range, args.count, next),
         n_printed: 0,
+        position: range.from,
         skipped: false,
     }
 }

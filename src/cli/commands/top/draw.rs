@@ -115,7 +115,7 @@ impl Screen<'_, '_> {
         let title = Span::styled("proglog top", self.palette.title());
         let time = display_time(view.at_us);
         let time = time.split('T').nth(1).and_then(|time| time.split('.').next()).unwrap_or("");
-        let target = Span::raw(format!("  {}", view.target));
+        let target = Span::raw(format!("  {}{}", view.target, view.subtitle));
         let how = Span::raw(format!("  every {:?}, {time} UTC, q ends", view.interval));
         self.line(Line::from(vec![title, target, how]));
     }

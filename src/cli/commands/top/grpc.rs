@@ -8,6 +8,7 @@ use super::sample::{Counters, Health, Sample};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::{Client, ClientConfig, LogStatus, RetryConfig};
+use crate::log::LogName;
 
 /// The time limit for one sample.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -19,13 +20,22 @@ pub(super) struct GrpcSource {
 }
 
 impl GrpcSource {
-    pub(super) fn connect(address: &str, config: ClientConfig) -> Result<GrpcSource, Failure> {
+    pub(super) fn connect(
+        address: &str,
+        log: &LogName,
+        config: ClientConfig,
+    ) -> Result<GrpcSource, Failure> {
         // The next sample is the next attempt.
         let retry = RetryConfig { total: Duration::ZERO, ..RetryConfig::default() };
         let config = ClientConfig { retry, call_timeout: CALL_TIMEOUT, ..config };
         let runtime = runtime()?;
         let client = runtime.block_on(Client::connect(address, config));
-        Ok(GrpcSource { runtime, client: client.map_err(|error| Failure::from(&error))? })
+        Ok(GrpcSource { runtime, client: client.map_err(|error| Failure::from(&error))?.log(log) })
+    }
+
+    pub(super) fn n_named(&self) -> Option<u64> {
+        let logs = self.runtime.block_on(self.client.list_logs()).ok()?;
+        Some(logs.iter().filter(|log| !log.name.is_default()).count() as u64)
     }
 
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {

@@ -26,6 +26,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::{ClientConfig, ClientError, Token, authority, innermost};
+use crate::log::LogName;
 use crate::net;
 use crate::security::tls::{self, Alpn, TlsConnector};
 
@@ -58,6 +59,7 @@ struct Server {
     authority: Authority,
     tls: Option<TlsConnector>,
     token: Option<Token>,
+    log: LogName,
 }
 
 struct HttpResponse {
@@ -74,12 +76,21 @@ struct Problem {
 }
 
 impl HttpSource {
-    pub(super) fn new(address: &str, config: &ClientConfig) -> Result<HttpSource, Failure> {
+    pub(super) fn new(
+        address: &str,
+        log: &LogName,
+        config: &ClientConfig,
+    ) -> Result<HttpSource, Failure> {
         let connector = config.tls.as_ref().map(|tls| tls.connector(config.connect_timeout));
         let tls = connector.map(|connector| connector.speaking(Alpn::Http1));
         let server = |address: &str| {
             let authority = authority(address.trim(), config)?;
-            Ok(Server { authority, tls: tls.clone(), token: config.token.clone() })
+            Ok(Server {
+                authority,
+                tls: tls.clone(),
+                token: config.token.clone(),
+                log: log.clone(),
+            })
         };
         let servers: Result<_, ClientError> = address.split(',').map(server).collect();
         let servers = servers.map_err(|error| match error {
@@ -87,6 +98,14 @@ impl HttpSource {
             _ => Failure::from(&error),
         })?;
         Ok(HttpSource { runtime: runtime()?, servers, kept: None, may_ask_about: true })
+    }
+
+    pub(super) fn n_named(&mut self) -> Option<u64> {
+        let HttpSource { runtime, servers, kept, .. } = self;
+        let metrics = runtime
+            .block_on(async { timeout(SAMPLE_TIMEOUT, servers[0].get(kept, "/metrics")).await });
+        MetricValues::parse(&String::from_utf8_lossy(&metrics.ok()?.ok()?.body))
+            .count("proglog_logs")
     }
 
     /// Takes a sample of the server that was watched before, or else of the first one that responds.
@@ -140,7 +159,9 @@ async fn scrape(
         return Err(server.rejected(&metrics));
     }
     // A node without a leader is worth watching, too.
-    let path = "/v1/log?allow_unconfirmed=true";
+    let path =
+        if server.log.is_default() { "log".to_owned() } else { format!("logs/{}", server.log) };
+    let path = &format!("/v1/{path}?allow_unconfirmed=true");
     let about = if *may_ask_about { Some(server.get(kept, path).await?) } else { None };
     let is_denied = |about: &HttpResponse| {
         about.status == StatusCode::FORBIDDEN || about.status == StatusCode::UNAUTHORIZED
@@ -149,11 +170,18 @@ async fn scrape(
     let description = about.as_ref().filter(|about| about.status == StatusCode::OK);
     let description = description.and_then(|about| serde_json::from_slice(&about.body).ok());
     let text = String::from_utf8_lossy(&metrics.body);
-    let scraped = MetricValues::parse(&text);
+    let scraped = MetricValues::parse(&text).of_log(&server.log);
     scraped.sample(description).ok_or_else(|| {
         match about.as_ref().and_then(HttpResponse::problem) {
             _ if !scraped.is_of_proglog() => server.is_another(),
-            Some(problem) if problem.code == STARTING => problem.into_failure(),
+            Some(problem) if problem.code == STARTING || !server.log.is_default() => {
+                problem.into_failure()
+            }
+            None if !server.log.is_default() => {
+                let message = format!("the server has no metrics for log {}", server.log);
+                Failure::new(Exit::Failed, "no_metrics", message)
+                    .hint("only the first 1,000 logs have them; use --server")
+            }
             _ => server.has_no_log(),
         }
     })
@@ -290,7 +318,8 @@ mod tests {
         let listeners = Listeners { http: Some(listener), grpc: None };
         let config = ServerConfig::for_records_of(1000);
         let served = runtime.spawn(run(listeners, Arc::new(log), config, shutdown));
-        let mut source = HttpSource::new(&address, &ClientConfig::default()).expect("a source");
+        let mut source = HttpSource::new(&address, &LogName::default(), &ClientConfig::default())
+            .expect("a source");
         let failure = source.sample().expect_err("there is nothing to see");
         assert_eq!(failure.code, STARTING);
         source.may_ask_about = false;

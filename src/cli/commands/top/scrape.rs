@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::latency::{Bucket, Buckets};
 use super::sample::{Counters, Disk, Health, Sample, ServerMetrics};
+use crate::log::LogName;
 
 /// The values of a server's metrics, by series: the name with its labels, as the server writes it.
 #[derive(Debug)]
@@ -37,6 +38,22 @@ impl MetricValues<'_> {
             Some((name, value.parse().ok()?))
         };
         MetricValues(lines.filter_map(series).collect())
+    }
+
+    /// Puts the series of a named log in the place of the default log's.
+    pub(super) fn of_log(mut self, log: &LogName) -> Self {
+        if !log.is_default() {
+            let label = format!("{{log=\"{log}\"}}");
+            let own = self
+                .0
+                .iter()
+                .filter_map(|(series, value)| Some((series.strip_suffix(&label)?, *value)));
+            let own: Vec<_> = own.collect();
+            // So that there is no sample if it has none.
+            self.0.remove("proglog_next_offset");
+            self.0.extend(own);
+        }
+        self
     }
 
     pub(super) fn is_of_proglog(&self) -> bool {
@@ -103,7 +120,7 @@ impl MetricValues<'_> {
         self.0.get(series).copied()
     }
 
-    fn count(&self, series: &str) -> Option<u64> {
+    pub(super) fn count(&self, series: &str) -> Option<u64> {
         self.value(series).map(|value| value as u64)
     }
 

@@ -8,7 +8,10 @@ use super::grpc::GrpcSource;
 use super::http::HttpSource;
 use super::sample::Sample;
 use crate::cli::parsing::server_args::AuthArgs;
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::system::named_log;
+use crate::log::LogName;
 
 /// The log that is watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,16 +50,30 @@ impl fmt::Display for WatchTarget {
 }
 
 impl SampleSource {
-    pub(super) fn open(target: &WatchTarget, auth: &AuthArgs) -> Result<SampleSource, Failure> {
+    pub(super) fn open(
+        target: &WatchTarget,
+        log: &LogName,
+        auth: &AuthArgs,
+    ) -> Result<SampleSource, Failure> {
         Ok(match target {
             WatchTarget::Directory(dir) => SampleSource::Directory(DirectorySource::open(dir)?),
             WatchTarget::Http(address) => {
-                SampleSource::Http(HttpSource::new(address, &auth.config()?)?)
+                SampleSource::Http(HttpSource::new(address, log, &auth.config()?)?)
             }
             WatchTarget::Grpc(address) => {
-                SampleSource::Grpc(GrpcSource::connect(address, auth.config()?)?)
+                SampleSource::Grpc(GrpcSource::connect(address, log, auth.config()?)?)
             }
         })
+    }
+
+    /// The number of named logs that the user may see; 0 if that can't be found out.
+    pub(super) fn n_named(&mut self, context: &Context) -> u64 {
+        match self {
+            SampleSource::Directory(_) => named_log::n_others(context).ok(),
+            SampleSource::Http(source) => source.n_named(),
+            SampleSource::Grpc(source) => source.n_named(),
+        }
+        .unwrap_or(0)
     }
 
     /// Takes one sample.

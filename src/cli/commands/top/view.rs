@@ -17,6 +17,8 @@ const HISTORY: usize = 512;
 #[derive(Debug)]
 pub(super) struct View {
     pub(super) target: WatchTarget,
+    /// Follows the target in the title: the log, or that there are others.
+    pub(super) subtitle: String,
     pub(super) interval: Duration,
     /// When the last sample was taken, in Unix microseconds.
     pub(super) at_us: u64,
@@ -34,6 +36,7 @@ impl View {
     pub(super) fn new(target: WatchTarget, interval: Duration) -> View {
         View {
             target,
+            subtitle: String::new(),
             interval,
             at_us: now_us(),
             sample: None,

@@ -1,0 +1,200 @@
+//! `read --cursor`: prints what is new, in rounds, and moves the cursor after each.
+//!
+//! Invariant: the cursor moves only past records that were written, and by compare-and-set, so that of two readers only
+//! one moves it.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::args::ReadArgs;
+use super::chomp::ChompWriter;
+use super::command::CommandInput;
+use super::follow;
+use super::setup::{printer, start_time};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::quoted;
+use crate::cli::system::cursor_store::CursorStore;
+use crate::cli::system::signals::stop_flag;
+use crate::log::{CursorUpdate, Expected, Offset};
+use crate::text::format::RecordFormat;
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::ReadRange;
+use crate::text::time::now_us;
+
+/// A reader of one cursor.
+struct Consumer<'a> {
+    name: &'a str,
+    args: &'a ReadArgs,
+    format: RecordFormat,
+    context: &'a Context,
+    store: CursorStore,
+    /// Where the cursor is stored; `None` until it is created.
+    stored: Option<Offset>,
+    /// What is left to read.
+    range: ReadRange,
+    remaining: Option<u64>,
+    /// Records before this time are skipped, if it is the start of a new cursor.
+    start_time_us: Option<u64>,
+    has_skipped: bool,
+}
+
+/// Prints the records from the cursor on, or feeds them to the command.
+pub(super) fn read(
+    name: &str,
+    args: &ReadArgs,
+    format: RecordFormat,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let store = match &args.server.server {
+        #[cfg(feature = "program")]
+        Some(address) => {
+            CursorStore::Server(super::server::connect(address, args, &format, context, &[])?.0)
+        }
+        _ => CursorStore::in_directory(context)?,
+    };
+    let stored = store.list(Some(name))?.pop().map(|status| status.cursor.offset);
+    // The start of `--offset` may be gone by now.
+    let range =
+        store.resolve(if stored.is_some() { without_start(args.offset) } else { args.offset })?;
+    let range = ReadRange { from: stored.unwrap_or(range.from), ..range };
+    let start_time_us = start_time(args.offset, now_us()).filter(|_| stored.is_none());
+    let (remaining, has_skipped) = (args.count, false);
+    let mut consumer = Consumer {
+        name,
+        args,
+        format,
+        context,
+        store,
+        stored,
+        range,
+        remaining,
+        start_time_us,
+        has_skipped,
+    };
+    // After a failure the next run has to start here, too, wherever `--offset` points by then.
+    consumer.commit()?;
+    let stopping = args.follow.then(stop_flag).transpose()?;
+    consumer.round(out)?;
+    while let Some(stopping) = &stopping
+        && consumer.wait(stopping)?
+    {
+        consumer.round(out)?;
+    }
+    Ok(if consumer.has_skipped { Exit::Damaged } else { Exit::Done })
+}
+
+const fn without_start(spec: OffsetSpec) -> OffsetSpec {
+    match spec {
+        OffsetSpec::Range { to, .. } => OffsetSpec::Range { from: None, to },
+        OffsetSpec::Times { to, .. } => OffsetSpec::Times { from: None, to },
+        _ => OffsetSpec::Start,
+    }
+}
+
+impl Consumer<'_> {
+    /// Handles the records that are there now. After a failed read, those before it still count.
+    fn round(&mut self, out: &mut impl Write) -> anyhow::Result<()> {
+        let end = self.end()?;
+        let printed = if self.args.command.is_empty() {
+            let printed = self.print(end, out);
+            // After a failed write it is unknown what was written.
+            if printed.as_ref().is_err_and(|error| error.is::<io::Error>()) {
+                return printed;
+            }
+            out.flush()?;
+            sync_output()?;
+            printed
+        } else {
+            let mut input = CommandInput::new(&self.args.command);
+            let printed = self.print(end, &mut input);
+            input.finish()?;
+            printed
+        };
+        self.commit()?;
+        printed
+    }
+
+    fn commit(&mut self) -> Result<(), Failure> {
+        // A new cursor that waits for its start time isn't stored yet: it would forget that time.
+        let has_started = self.start_time_us.is_none_or(|time_us| time_us <= now_us());
+        if has_started && self.stored != Some(self.range.from) {
+            let update = CursorUpdate::new(self.name, self.range.from);
+            self.store.set(update.expecting(Expected::unchanged(self.stored)))?;
+            self.stored = Some(self.range.from);
+        }
+        Ok(())
+    }
+
+    /// Where this round ends. Fails if the cursor isn't in the log: it is never moved silently.
+    fn end(&self) -> Result<Offset, Failure> {
+        self.store.resolve(OffsetSpec::From(self.range.from.0)).map_err(|failure| match failure.exit {
+            Exit::NotInLog => failure.hint(format!(
+                "that is where the cursor is; to give up what is gone, move it: `proglog cursors set {} start`",
+                quoted(self.name.as_ref())
+            )),
+            _ => failure,
+        })?;
+        let next = self.store.resolve(OffsetSpec::End)?.from;
+        Ok(self.range.to.map_or(next, |to| to.min(next)).max(self.range.from))
+    }
+
+    fn print(&mut self, end: Offset, out: &mut impl Write) -> anyhow::Result<()> {
+        let delimiter = self.args.delimiter.unwrap_or(b'\n');
+        let mut chomped;
+        let mut out: &mut dyn Write = if self.args.chomp {
+            chomped = ChompWriter::new(out, delimiter);
+            &mut chomped
+        } else {
+            out
+        };
+        let range = ReadRange { from: self.range.from, to: Some(end) };
+        let mut printer =
+            printer(self.args, self.format.clone(), self.context, &mut out, (range, end));
+        (printer.remaining, printer.start_time_us) = (self.remaining, self.start_time_us);
+        let printed = match &self.store {
+            CursorStore::Directory { log, .. } => log
+                .scan(range.from)
+                .map_err(Into::into)
+                .and_then(|mut scan| printer.print(&mut scan).map(drop)),
+            #[cfg(feature = "program")]
+            CursorStore::Server(server) => {
+                super::server::print_range(server, self.args, &mut printer)
+            }
+        };
+        printer.progress.finish_and_clear();
+        // Records at the end may be missing, so that nothing was printed for them.
+        let is_at_end = printed.is_ok() && printer.remaining != Some(0);
+        self.range.from = if is_at_end { end } else { printer.position };
+        self.start_time_us = self.start_time_us.filter(|_| printer.n_printed == 0);
+        (self.remaining, self.has_skipped) =
+            (printer.remaining, self.has_skipped || printer.skipped);
+        printed
+    }
+
+    /// Waits for another record. `false` if there is to be no further round.
+    fn wait(&self, stopping: &AtomicBool) -> anyhow::Result<bool> {
+        let ReadRange { from, to } = self.range;
+        if self.remaining == Some(0)
+            || to.is_some_and(|to| from >= to)
+            || stopping.load(Ordering::SeqCst)
+        {
+            return Ok(false);
+        }
+        match &self.store {
+            CursorStore::Directory { log, .. } => follow::wait_for(log, from, stopping),
+            #[cfg(feature = "program")]
+            CursorStore::Server(server) => Ok(super::server::wait_for(server, from, stopping)?),
+        }
+    }
+}
+
+/// Syncs standard output if it is a file, so that no power cut keeps the cursor and loses the records.
+fn sync_output() -> io::Result<()> {
+    let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    if output.metadata()?.is_file() { output.sync_data() } else { Ok(()) }
+}

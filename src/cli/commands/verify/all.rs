@@ -1,0 +1,59 @@
+//! `verify --all`: checks the catalog, and each log of a directory.
+
+use std::io::Write;
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::streams::stderr;
+use crate::log::{CatalogReader, LogEntry, LogError, LogReader};
+
+/// Checks each log with `verify_one`, even after one has failed. The exit code is the worst one.
+pub(super) fn verify<W: Write>(
+    context: &Context,
+    out: &mut W,
+    verify_one: fn(&Context, bool, &mut W) -> anyhow::Result<Exit>,
+) -> anyhow::Result<Exit> {
+    let reader = CatalogReader::open(&context.root)?;
+    let (catalog, mut exits) = (reader.load()?, Vec::new());
+    for entry in catalog.logs() {
+        let context =
+            Context { dir: reader.path_of(entry), log: entry.name.clone(), ..context.clone() };
+        let verified = reader.locate(entry).map_err(Into::into).and_then(|_| {
+            let exit = verify_one(&context, true, out)?;
+            note_cursors(entry, &context)?;
+            Ok(exit)
+        });
+        exits.push(match verified.map_err(Failure::from_error) {
+            Ok(exit) => exit,
+            Err(Some(failure)) => failure.report(context.output, &mut stderr()),
+            // Nobody reads the output, but the exit code still counts.
+            Err(None) => Exit::Failed,
+        });
+    }
+    for path in reader.unlisted()? {
+        context.note(&format!(
+            "{} isn't in the catalog; --dir reads it, and you may remove it",
+            path.display()
+        ));
+    }
+    let worst = [Exit::Damaged, Exit::Failed, Exit::NeedsRecovery]
+        .into_iter()
+        .find(|exit| exits.contains(exit));
+    Ok(worst.or_else(|| exits.into_iter().find(|exit| *exit != Exit::Done)).unwrap_or(Exit::Done))
+}
+
+/// Reports cursors beyond the end of their log, as after segments were restored from an older backup.
+fn note_cursors(entry: &LogEntry, context: &Context) -> Result<(), LogError> {
+    if entry.cursors().next().is_none() {
+        return Ok(());
+    }
+    let next = LogReader::open(&context.dir)?.next_offset();
+    for cursor in entry.cursors().filter(|cursor| cursor.offset > next) {
+        let (name, log, offset) = (&cursor.name, &entry.name, cursor.offset);
+        context.note(&format!(
+            "cursor {name:?} of log {log} is at {offset}, but the log ends before {next}"
+        ));
+    }
+    Ok(())
+}
