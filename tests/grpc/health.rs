@@ -31,7 +31,7 @@ fn asking(service: &str) -> HealthCheckRequest {
 async fn health_follows_the_log_and_the_server() {
     let server = Server::start().await;
     let mut health = HealthClient::new(server.channel().await);
-    for service in ["", "log.v1.Log"] {
+    for service in ["", "log.v1.Log", "log.v1.Logs"] {
         let response = health.check(asking(service)).await.expect("checked").into_inner();
         assert_eq!(response.status(), ServingStatus::Serving, "{service}");
     }
