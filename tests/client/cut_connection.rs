@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use proglog::client::{Client, ClientError};
 use proglog::service::Offset;
-use tokio::io::copy_bidirectional;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 
@@ -58,4 +58,38 @@ async fn a_connection_cut_before_the_response_is_resolved_by_an_expected_offset(
     let fake = Fake::with([Fate::DoneSilently]);
     assert_eq!(append(&fake, Some(0)).await.expect("appended"), Offset(0));
     assert_eq!(fake.values(), ["a", "b"]);
+}
+
+#[tokio::test]
+async fn a_batch_whose_response_is_lost_is_stored_once_by_a_server_with_producers() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (server, watcher, _) = crate::logs::serve(&dir).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    let target = server.grpc;
+    tokio::spawn(async move {
+        // Responses pass until the batch is in the log, so its acknowledgement never does.
+        let (mut client, _) = listener.accept().await.expect("a client");
+        let mut server = TcpStream::connect(target).await.expect("a server");
+        let ((mut requests, mut to_client), (mut responses, mut to_server)) =
+            (client.split(), server.split());
+        let respond = async {
+            let mut bytes = [0; 4096];
+            while let Ok(n_bytes @ 1..) = responses.read(&mut bytes).await
+                && watcher.read(Offset(0)).await.is_err()
+            {
+                to_client.write_all(&bytes[..n_bytes]).await.expect("forwarded");
+            }
+        };
+        tokio::select! { _ = tokio::io::copy(&mut requests, &mut to_server) => {}, () = respond => {} }
+        drop((client, server));
+        let (mut client, _) = listener.accept().await.expect("a retry");
+        let mut server = TcpStream::connect(target).await.expect("a server");
+        let _ = copy_bidirectional(&mut client, &mut server).await;
+    });
+    let client = Client::connect(&address, patient()).await.expect("a server");
+    for first in [0, 2] {
+        let appended = client.append(batch(&["a", "b"], None)).await.expect("appended");
+        assert_eq!(appended.first_offset, Offset(first));
+    }
 }

@@ -4,6 +4,7 @@
 //! - `appender`: single records leave in batches, in order and within bounds
 //! - `read`: reading and tailing, over as many connections as it takes
 //! - `replaced_log`: a server that comes back with another log
+//! - `logs`: named logs and cursors
 //! - `servers`: a cluster, with discovery and failover
 //! - `connecting`: servers that hang, are gone, or belong to another cluster
 //! - `proxies`: error pages, and responses that are cut off
@@ -22,6 +23,7 @@ mod connecting;
 mod cut_connection;
 mod fake_service;
 mod kill;
+mod logs;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../support/nodes.rs"]
 mod nodes;

@@ -33,7 +33,7 @@ const LOST_SERVER: [Page; 6] = [
     (200, "application/grpc", b"\0\0\0\0\x09half"),
 ];
 
-/// Passes each call to a server, and replaces its response if a page is queued.
+/// Passes each call to a server, and replaces its response if a page is queued. The probe for producers is exempt.
 #[derive(Clone, Default)]
 struct Proxy {
     server: Fake,
@@ -56,7 +56,11 @@ impl Proxy {
     }
 
     async fn respond(self, request: Request<Incoming>) -> Result<Response<Body>, Infallible> {
+        let is_probe = request.uri().path() == "/log.v1.Logs/ListLogs";
         let response = LogServer::new(self.server).oneshot(request).await;
+        if is_probe {
+            return response;
+        }
         let page = self.pages.lock().expect("no panic").pop_front();
         let Some((status, content_type, body)) = page else { return response };
         let page = Response::builder().status(status).header("content-type", content_type);

@@ -1,0 +1,53 @@
+//! Named logs and cursors, with `proglog serve`.
+
+use std::process::Command;
+
+use proglog::client::Client;
+use proglog::log::{LogName, LogSettings};
+use proglog::service::Offset;
+use proglog::wire::v1::{self, logs_client::LogsClient};
+
+use crate::server::{batch, patient};
+use crate::serving::Serving;
+
+pub(crate) async fn serve(dir: &tempfile::TempDir) -> (Serving, Client, LogName) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
+    command.arg("--dir").arg(dir.path()).args(["--quiet", "serve"]);
+    let server =
+        Serving::start(command.args(["--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"]));
+    let client = Client::connect(&server.grpc.to_string(), patient()).await.expect("a server");
+    let name = LogName::new("orders").expect("a name");
+    client.create_log(&name, LogSettings::default()).await.expect("created");
+    (server, client, name)
+}
+
+#[tokio::test]
+async fn a_client_never_reaches_a_log_that_was_created_again() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (_server, client, name) = serve(&dir).await;
+    let old = client.log(&name);
+    old.append(batch(&["a"], None)).await.expect("appended");
+    client.delete_log(&name).await.expect("deleted");
+    client.create_log(&name, LogSettings::default()).await.expect("created");
+    assert_eq!(old.append(batch(&["b"], None)).await.expect_err("replaced").code(), "log_replaced");
+    let appended = client.log(&name).append(batch(&["c"], None)).await.expect("appended");
+    assert_eq!(appended.first_offset, Offset(0));
+}
+
+#[tokio::test]
+async fn cursors_of_several_logs_are_set_all_or_none() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (server, client, name) = serve(&dir).await;
+    let mut logs = LogsClient::connect(format!("http://{}", server.grpc)).await.expect("a server");
+    for (expected, n_cursors) in
+        [(Some(v1::cursor_update::Expected::ExpectedOffset(0)), 0), (None, 1)]
+    {
+        let first = v1::CursorUpdate { cursor: "c".into(), ..Default::default() };
+        let second = v1::CursorUpdate { log: "orders".into(), expected, ..first.clone() };
+        let set = logs.set_cursors(v1::SetCursorsRequest { cursors: vec![first, second] }).await;
+        assert_eq!(set.is_ok(), expected.is_none(), "{set:?}");
+        for log in [client.clone(), client.log(&name)] {
+            assert_eq!(log.cursors().await.expect("listed").len(), n_cursors);
+        }
+    }
+}
