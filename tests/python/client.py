@@ -127,6 +127,18 @@ def following_many(log):
     assert all(offsets == list(range(start, start + n_records)) for offsets in got.values()), got
 
 
+def named_logs(logs):
+    logs.CreateLog(pb.CreateLogRequest(log="orders"), timeout=DEADLINE_S)
+    request = pb.ProduceBatchRequest(records=[pb.Record(value=b"once")], producer=pb.Producer(id=b"python"))
+    for is_retry in (False, True):
+        appended = logs.ProduceBatch(request, metadata=[("proglog-log", "orders")], timeout=DEADLINE_S)
+        assert (appended.first_offset, appended.duplicate) == (0, is_retry), appended
+    update = pb.SetCursorsRequest(cursors=[pb.CursorUpdate(log="orders", cursor="billing", expect_none=True)])
+    assert logs.SetCursors(update, timeout=DEADLINE_S).cursors[0].lag == 1
+    assert refusal(lambda: logs.SetCursors(update, timeout=DEADLINE_S))[1] == "CURSOR_MISMATCH"
+    logs.DeleteLog(pb.DeleteLogRequest(log="orders"), timeout=DEADLINE_S)
+
+
 def compression(address):
     for algorithm in (grpc.Compression.Gzip, grpc.Compression.NoCompression):
         with grpc.insecure_channel(address, compression=algorithm) as channel:
@@ -143,7 +155,7 @@ def health_and_reflection(channel):
         answer = health.Check(health_pb2.HealthCheckRequest(service=service), timeout=DEADLINE_S)
         assert answer.status == health_pb2.HealthCheckResponse.SERVING, answer
     services = ProtoReflectionDescriptorDatabase(channel).get_services()
-    assert "log.v1.Log" in services and "grpc.health.v1.Health" in services, services
+    assert {"log.v1.Log", "log.v1.Logs", "grpc.health.v1.Health"} <= set(services), services
 
 
 def main():
@@ -153,13 +165,14 @@ def main():
         refusals(log)
         a_stream_acknowledges_all_before_what_it_refuses(log, 500)
         following_many(log)
+        named_logs(rpc.LogsStub(channel))
         health_and_reflection(channel)
         about = log.GetLog(pb.GetLogRequest(timestamps_us=[0, 1 << 60]), timeout=DEADLINE_S)
         assert (about.lowest_offset, about.next_offset) == (0, 720), about
         assert list(about.offsets_at) == [0, 720], about
         assert about.checksums == pb.CHECKSUMS_ALL and not about.HasField("refusal"), about
     compression(sys.argv[2])
-    print("our client: batches, refusals, streams, following, compression, health, reflection")
+    print("our client: batches, refusals, streams, following, logs, compression, health, reflection")
 
 
 main()
