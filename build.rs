@@ -17,10 +17,39 @@ fn generate() -> Result<(), Box<dyn Error>> {
     let descriptors_path = std::path::Path::new(&out).join("descriptors.bin");
     std::fs::write(descriptors_path, prost::Message::encode_to_vec(&descriptors))?;
     let codec = "crate::wire::codec::BoundedCodec";
-    tonic_prost_build::configure().bytes(".").codec_path(codec).compile_fds(descriptors)?;
+    let configure = || tonic_prost_build::configure().bytes(".").codec_path(codec);
+    let extended_dir = std::path::Path::new(&out).join("extended");
+    std::fs::create_dir_all(&extended_dir)?;
+    let (mut public, mut extended) = (descriptors.clone(), descriptors);
+    let mut build = configure().out_dir(extended_dir);
+    let external = |name: &str| (format!(".log.v1.{name}"), format!("crate::wire::v1::{name}"));
+    for file in public.file.iter_mut().filter(|file| file.package() == "log.v1") {
+        let mut shared = Vec::from_iter(file.enum_type.iter().map(|kind| external(kind.name())));
+        for message in &mut file.message_type {
+            match ADDED_FIELDS.iter().find(|(name, _)| *name == message.name()) {
+                Some((_, added)) => message.field.retain(|field| field.name() != *added),
+                None => shared.push(external(message.name())),
+            }
+        }
+        build = shared.into_iter().fold(build, |build, (from, to)| build.extern_path(from, to));
+    }
+    for file in &mut extended.file {
+        file.service.retain(|service| service.name() != "Cluster");
+    }
+    build.compile_fds(extended)?;
+    configure().compile_fds(public)?;
     generate_for_peers()?;
     Ok(())
 }
+
+/// The last field of messages that were released without it. A new field breaks a program that builds or destructures
+/// the struct, so `wire::v1` lacks these, and `wire::extended` has them.
+#[cfg(feature = "program")]
+const ADDED_FIELDS: [(&str, &str); 3] = [
+    ("ProduceBatchRequest", "producer"),
+    ("ProduceBatchResponse", "duplicate"),
+    ("GetLogResponse", "log_id"),
+];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.
 #[cfg(feature = "program")]

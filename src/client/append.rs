@@ -13,7 +13,7 @@ use super::binding::Producers;
 use super::connection::Connection;
 use super::{Client, ClientError, RecordsOptions};
 use crate::service::{Appended, Batch, NewRecord, Offset, Record, UPGRADE_NEEDED};
-use crate::wire::v1;
+use crate::wire::extended as v1;
 
 /// How often a batch starts over with another producer. Once is enough, unless the server is broken.
 const MAX_RESTARTS: u32 = 3;

@@ -1,7 +1,9 @@
 //! The status of a server's log.
 
+use prost::Message;
+
 use crate::service::{Checksums, Durability, Ends, Offset};
-use crate::wire::v1;
+use crate::wire::extended as v1;
 
 /// The offsets, the size and the limits of a server's log, and whether it accepts appends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +30,13 @@ pub struct LogStatus {
     pub offsets_at: Vec<Offset>,
     /// The number of places where the log was found damaged when it was opened.
     pub n_damaged: u64,
+}
+
+impl From<crate::wire::v1::GetLogResponse> for LogStatus {
+    fn from(response: crate::wire::v1::GetLogResponse) -> LogStatus {
+        let extended = v1::GetLogResponse::decode(&*response.encode_to_vec());
+        extended.expect("the same message with one more field").into()
+    }
 }
 
 impl From<v1::GetLogResponse> for LogStatus {

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use super::status::with_code;
-use super::v1;
+use super::{extended, v1};
 use crate::text::json_record::MAX_DOCUMENT_RECORDS as MAX_RECORDS;
 
 /// The most headers of all records of a request together.
@@ -160,6 +160,14 @@ struct HeaderCount {
     headers: Vec<()>,
 }
 
+impl MessageLimits for extended::ProduceBatchRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        v1::ProduceBatchRequest::check(message)
+    }
+}
+
+impl MessageLimits for extended::ProduceBatchResponse {}
+impl MessageLimits for extended::GetLogResponse {}
 impl MessageLimits for v1::ProduceResponse {}
 impl MessageLimits for v1::ProduceBatchResponse {}
 impl MessageLimits for v1::ConsumeRequest {}
@@ -197,8 +205,7 @@ mod tests {
             ..v1::Record::default()
         };
         let records = vec![record; n_records];
-        v1::ProduceBatchRequest { records, expected_offset: Some(7), producer: None }
-            .encode_to_vec()
+        v1::ProduceBatchRequest { records, expected_offset: Some(7) }.encode_to_vec()
     }
 
     #[test]

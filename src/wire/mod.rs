@@ -19,6 +19,9 @@ pub(crate) const LOG_NAME: &str = "proglog-log";
 pub(crate) const LOG_ID: &str = "proglog-log-id";
 
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
+///
+/// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
+/// `ProduceBatchResponse.duplicate` and `GetLogResponse.log_id` are missing here; [`crate::client::Client`] uses them.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {
     tonic::include_proto!("log.v1");
@@ -26,6 +29,20 @@ pub mod v1 {
     /// The encoded `google.protobuf.FileDescriptorSet` of these messages, for reflection.
     pub const FILE_DESCRIPTOR_SET: &[u8] =
         include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+}
+
+/// [`v1`] with all fields, for the server and the client.
+#[allow(
+    dead_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated; the .proto file has the documentation"
+)]
+pub(crate) mod extended {
+    pub(crate) use super::v1::*;
+
+    include!(concat!(env!("OUT_DIR"), "/extended/log.v1.rs"));
 }
 
 /// The messages and the gRPC service of `proto/cluster/v1/peers.proto`, generated.

@@ -97,12 +97,7 @@ impl Fake {
         }
         let durability = v1::Durability::Fsync.into();
         let last_offset = records.len() as u64 - 1;
-        Ok(v1::ProduceBatchResponse {
-            first_offset: next,
-            last_offset,
-            durability,
-            duplicate: false,
-        })
+        Ok(v1::ProduceBatchResponse { first_offset: next, last_offset, durability })
     }
 }
 

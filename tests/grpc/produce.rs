@@ -67,7 +67,7 @@ async fn rejections_have_a_code_a_reason_and_numbers() {
     rejected(&empty.expect_err("an empty batch"), Code::InvalidArgument, "EMPTY_BATCH");
 
     let records = vec![v1::Record::default(); 100_001];
-    let request = v1::ProduceBatchRequest { records, expected_offset: None, producer: None };
+    let request = v1::ProduceBatchRequest { records, expected_offset: None };
     let too_many = client.produce_batch(request).await.expect_err("too many records");
     rejected(&too_many, Code::InvalidArgument, "BATCH_TOO_LARGE");
 
@@ -77,7 +77,7 @@ async fn rejections_have_a_code_a_reason_and_numbers() {
     let numbers = rejected(&single, Code::InvalidArgument, "TIMESTAMP_AHEAD");
     assert_eq!(numbers["timestamp_us"], (u64::MAX / 2).to_string());
     let records = vec![record("x"), ahead];
-    let batch = v1::ProduceBatchRequest { records, expected_offset: None, producer: None };
+    let batch = v1::ProduceBatchRequest { records, expected_offset: None };
     let batch = client.produce_batch(batch).await.expect_err("one of them is");
     rejected(&batch, Code::InvalidArgument, "TIMESTAMP_AHEAD");
     // Records of a stream before the rejected one are appended.

@@ -112,7 +112,7 @@ pub(crate) fn produce(value: &str) -> v1::ProduceRequest {
 /// Appends `n_records` records in one batch. Each has its number as its value.
 pub(crate) async fn fill(client: &mut Client, n_records: usize) {
     let records = (0..n_records).map(|number| record(&number.to_string())).collect();
-    let request = v1::ProduceBatchRequest { records, expected_offset: None, producer: None };
+    let request = v1::ProduceBatchRequest { records, expected_offset: None };
     client.produce_batch(request).await.expect("appended");
 }
 

@@ -5,7 +5,7 @@ use tonic::Status;
 use super::status::{invalid, with_record_number};
 use crate::server::limits::timestamps::check_unit;
 use crate::service::{Batch, NewRecord, Offset};
-use crate::wire::v1;
+use crate::wire::extended as v1;
 
 /// The batch of a `ProduceRequest`.
 pub(super) fn of_one(request: v1::ProduceRequest) -> Result<Batch, Status> {

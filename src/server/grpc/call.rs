@@ -29,8 +29,8 @@ use crate::server::panics::catch_panic;
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::LogRegistry;
 use crate::wire::LOG_NAME;
-use crate::wire::v1::log_server::LogServer;
-use crate::wire::v1::logs_server::LogsServer;
+use crate::wire::extended::log_server::LogServer;
+use crate::wire::extended::logs_server::LogsServer;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");

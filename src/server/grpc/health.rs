@@ -14,8 +14,8 @@ use super::long_calls::LongCall;
 use super::status::status;
 use crate::server::Shutdown;
 use crate::service::{LogRegistry, ServiceError};
-use crate::wire::v1::log_server::LogServer;
-use crate::wire::v1::logs_server::LogsServer;
+use crate::wire::extended::log_server::LogServer;
+use crate::wire::extended::logs_server::LogsServer;
 
 /// Implements the health service for one log.
 pub(super) struct HealthService {

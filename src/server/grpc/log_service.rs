@@ -25,7 +25,7 @@ use crate::service::{
     Batch, BatchSize, LogHandle, LogRegistry, Offset, Producer, Receipt, Record, ServerInfo,
     ServerRole, ServiceError,
 };
-use crate::wire::{ALLOW_UNCONFIRMED, v1};
+use crate::wire::{ALLOW_UNCONFIRMED, extended as v1};
 
 /// The metadata key that marks a response whose offsets may be stale.
 const UNCONFIRMED: &str = "proglog-unconfirmed";

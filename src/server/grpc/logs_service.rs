@@ -12,8 +12,8 @@ use crate::log::{
 };
 use crate::server::admission::Action;
 use crate::service::{LocalLogSet, ServiceError};
-use crate::wire::v1::log_server::Log;
-use crate::wire::v1::{self, cursor_update};
+use crate::wire::extended::log_server::Log;
+use crate::wire::extended::{self as v1, cursor_update};
 
 type Responded<T> = Result<Response<T>, Status>;
 
