@@ -43,6 +43,11 @@ fn directories_that_are_repaired() {
 }
 
 #[test]
+fn catalogs() {
+    play_back("catalog", super::catalog);
+}
+
+#[test]
 fn json_lines() {
     play_back("json_lines", super::json_lines);
 }

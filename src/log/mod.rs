@@ -49,6 +49,9 @@ mod writing;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../../fuzz/properties/frame.rs"]
 pub(crate) mod fuzzing;
+#[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
+#[path = "../../fuzz/properties/catalog.rs"]
+pub(crate) mod fuzzing_catalog;
 
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{SettingsChange, held_before};

@@ -9,7 +9,7 @@
 //! - A listed log has a directory with a segment: that is created first, and removed last.
 //! - A directory is removed only if the catalog marks its id as deleted.
 
-mod codec;
+pub(in crate::log) mod codec;
 mod cursor;
 mod entry;
 mod file;
