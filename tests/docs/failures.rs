@@ -2,7 +2,9 @@
 
 use std::iter::successors;
 
-use proglog::log::{CorruptReason, Corruption, LogError, Position};
+use proglog::log::{
+    CatalogError, CorruptReason, Corruption, LogConfig, LogError, Position, ProducerError,
+};
 use proglog::service::{Offset, RecoveryProgress, ServiceError};
 
 /// Returns each kind of error once, except for `OutOfRange`: an offset below the log and one past its end have
@@ -11,7 +13,35 @@ pub(crate) fn all() -> impl Iterator<Item = ServiceError> {
     let (lowest, next) = (Offset(2), Offset(5));
     let below = ServiceError::OutOfRange { offset: Offset(1), lowest, next };
     let past = ServiceError::OutOfRange { offset: Offset(9), lowest, next };
-    [below].into_iter().chain(successors(Some(past), following))
+    [below].into_iter().chain(successors(Some(past), following)).chain(of_logs_and_producers())
+}
+
+fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
+    let (name, offset) = (String::new, Offset(2));
+    let invalid = LogConfig { segment_bytes: 0, ..LogConfig::default() }.validate();
+    let of_logs = [
+        CatalogError::BadLogName { name: name(), reason: "" },
+        CatalogError::BadLogSettings(invalid.expect_err("no segment is that small")),
+        CatalogError::BadCursor { name: name(), reason: "" },
+        CatalogError::NoSuchLog { name: name() },
+        CatalogError::LogExists { name: name() },
+        CatalogError::LogReplaced { name: name() },
+        CatalogError::TooManyLogs { max: 1 },
+        CatalogError::Full { max: 1 },
+        CatalogError::Damaged { path: "catalog".into(), reason: "" },
+        CatalogError::LogMissing { name: name(), dir: "logs".into() },
+        CatalogError::NoSuchCursor { name: name() },
+        CatalogError::CursorMismatch { name: name(), expected: Some(offset), actual: Some(offset) },
+    ];
+    let of_producers = [
+        ProducerError::Invalid(""),
+        ProducerError::SequenceReused { first_offset: offset },
+        ProducerError::Unknown { next: offset },
+        ProducerError::Fenced { epoch: 1 },
+        ProducerError::OutOfOrder { sequence: 2, expected: 1 },
+    ];
+    let errors = of_logs.map(LogError::from).into_iter().chain(of_producers.map(LogError::from));
+    errors.chain([LogError::UpgradeNeeded]).map(ServiceError::from)
 }
 
 /// Returns the example after `error`. The match has no wildcard, so a new kind can't be forgotten.

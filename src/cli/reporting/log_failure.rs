@@ -118,7 +118,7 @@ fn hint(error: &LogError) -> Option<String> {
             "keep that directory, and give the node another one that is empty; `proglog append` brings the records over"
         }
         LogError::Catalog(CatalogError::Damaged { .. }) => {
-            "no record is lost, and --dir reads each log in its directory beside that file. Restore the file from a \
+            "the catalog has no records: `proglog -d DIR/logs/NAME@ID read` reads a log without it. Restore it from a \
              backup. Or stop the server, move its folder `logs` aside, run `proglog logs create NAME` for each log, and \
              replace the files of each new directory by the old ones; settings and cursors have to be set again"
         }

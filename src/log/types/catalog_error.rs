@@ -16,7 +16,6 @@ const MAX_QUOTED_CHARS: usize = 64;
 pub enum CatalogError {
     /// The name isn't valid, or not for this request.
     #[error("{name:?} can't be used as the name of a log: {reason}")]
-    #[non_exhaustive]
     BadLogName {
         /// The start of the name.
         name: String,
@@ -28,7 +27,6 @@ pub enum CatalogError {
     BadLogSettings(ConfigError),
     /// The name or the note of a cursor isn't valid.
     #[error("cursor {name:?} isn't valid: {reason}")]
-    #[non_exhaustive]
     BadCursor {
         /// The start of the name.
         name: String,
@@ -37,42 +35,36 @@ pub enum CatalogError {
     },
     /// The log was never created, or has been deleted.
     #[error("there is no log `{name}`")]
-    #[non_exhaustive]
     NoSuchLog {
         /// The name that was requested.
         name: String,
     },
     /// The name is taken.
     #[error("log `{name}` exists already")]
-    #[non_exhaustive]
     LogExists {
         /// The name that was requested.
         name: String,
     },
     /// The log with this name has another id than the request names.
     #[error("log `{name}` has another id: it was deleted and created again")]
-    #[non_exhaustive]
     LogReplaced {
         /// The name that was requested.
         name: String,
     },
     /// The limit on the number of logs is reached.
     #[error("there are {max} named logs already, which is the limit")]
-    #[non_exhaustive]
     TooManyLogs {
         /// The limit in force.
         max: u64,
     },
     /// The catalog has no space for the change.
     #[error("the catalog of logs and cursors would exceed its limit of {max} bytes")]
-    #[non_exhaustive]
     Full {
         /// The limit in force.
         max: u64,
     },
     /// The catalog can't be read, so named logs, cursors and holds are unknown.
     #[error("the catalog {} is damaged: {reason}", path.display())]
-    #[non_exhaustive]
     Damaged {
         /// The path of the file.
         path: PathBuf,
@@ -81,7 +73,6 @@ pub enum CatalogError {
     },
     /// The catalog lists a log whose segments are gone.
     #[error("the segments of log `{name}` are missing from {}", dir.display())]
-    #[non_exhaustive]
     LogMissing {
         /// The log's name.
         name: String,
@@ -90,14 +81,12 @@ pub enum CatalogError {
     },
     /// The log has no cursor of this name.
     #[error("there is no cursor {name:?}")]
-    #[non_exhaustive]
     NoSuchCursor {
         /// The name that was requested.
         name: String,
     },
     /// Compare-and-set failed: the cursor isn't where the request expects it.
     #[error("cursor {name:?} {}, but was expected {}", is_at(*actual), to_be_at(*expected))]
-    #[non_exhaustive]
     CursorMismatch {
         /// The cursor's name.
         name: String,

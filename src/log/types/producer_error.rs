@@ -15,28 +15,24 @@ pub enum ProducerError {
     #[error(
         "this key or sequence was used for other records, which begin at offset {first_offset}"
     )]
-    #[non_exhaustive]
     SequenceReused {
         /// Where those records begin.
         first_offset: Offset,
     },
     /// The log doesn't know the producer, so it can't tell whether it has the batch.
     #[error("the log doesn't know this producer, so it can't rule out a duplicate")]
-    #[non_exhaustive]
     Unknown {
         /// The offset that the next append gets.
         next: Offset,
     },
     /// Fencing: the producer has appended with a higher epoch.
     #[error("the producer is fenced: it has appended with the higher epoch {epoch}")]
-    #[non_exhaustive]
     Fenced {
         /// Its current epoch.
         epoch: u16,
     },
     /// The sequence is neither the next one nor that of a recent batch.
     #[error("sequence {sequence} is out of order: the producer's next one is {expected}")]
-    #[non_exhaustive]
     OutOfOrder {
         /// The sequence of the batch.
         sequence: u32,
