@@ -1,4 +1,4 @@
-# What `promtool test rules` expects of the cluster's alerts in deploy/helm/proglog/files/alerts.yml. Three servers: a, b, c.
+# What `promtool test rules` expects of the alerts in deploy/helm/proglog/files/alerts.yml. Three servers: a, b, c.
 rule_files: [../../deploy/helm/proglog/files/alerts.yml]
 evaluation_interval: 15s
 tests:
@@ -47,3 +47,20 @@ tests:
           - {labels: '{alertname="ProglogPeerStuck"}', value: 1}
           - {labels: '{alertname="ProglogLeaderChanges"}', value: 1}
           - {labels: '{alertname="ProglogPeerShutOut"}', value: 1}
+  - name: only a cursor that lags and doesn't move raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'proglog_cursor_offset{log="orders", cursor="dead"}', values: '7x70'}
+      - {series: 'proglog_cursor_lag_records{log="orders", cursor="dead"}', values: '3+1x70'}
+      - {series: 'proglog_cursor_offset{log="orders", cursor="busy"}', values: '0+9x70'}
+      - {series: 'proglog_cursor_lag_records{log="orders", cursor="busy"}', values: '50x70'}
+      - {series: 'proglog_cursor_offset{cursor="idle"}', values: '7x70'}
+      - {series: 'proglog_cursor_lag_records{cursor="idle"}', values: '0x70'}
+    alert_rule_test:
+      - eval_time: 61m
+        alertname: ProglogCursorStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, log: orders, cursor: dead}
+            exp_annotations:
+              summary: "Cursor dead of orders doesn't move, and lags by 4 records or more"
+              description: "Check its consumer, or delete the cursor if there is none."

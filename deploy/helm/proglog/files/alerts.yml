@@ -7,7 +7,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} rejects appends"
+          summary: "{{ $labels.instance }} rejects appends{{ with $labels.log }} to {{ . }}{{ end }}"
           description: "GET /readyz says why. Reads continue."
       - alert: ProglogDown
         expr: up{job=~"proglog(/.*)?"} == 0
@@ -33,8 +33,21 @@ groups:
         expr: proglog_corrupt_records_total > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has found corrupt records"
-          description: "`proglog verify` says where. On a standalone server, `proglog repair` says what can be done. Replace a cluster's node once `proglog cluster status` shows that the others are healthy."
+          summary: "{{ $labels.instance }} has found corrupt records{{ with $labels.log }} in {{ . }}{{ end }}"
+          description: "`proglog verify --all` says where. On a standalone server, `proglog repair` says what can be done. Replace a cluster's node once `proglog cluster status` shows that the others are healthy."
+      - alert: ProglogCatalogDamaged
+        expr: proglog_catalog_damaged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} can't read its catalog: named logs, cursors and retention have stopped"
+          description: "`proglog verify` says what to do."
+      - alert: ProglogCursorStalled
+        expr: min_over_time(proglog_cursor_lag_records[1h]) > 0 and changes(proglog_cursor_offset[1h]) == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Cursor {{ $labels.cursor }}{{ with $labels.log }} of {{ . }}{{ end }} doesn't move, and lags by {{ $value }} records or more"
+          description: "Check its consumer, or delete the cursor if there is none."
       - alert: ProglogCertificateExpires
         expr: proglog_tls_cert_expiry_seconds - time() < 14 * 86400
         for: 1h
