@@ -132,7 +132,7 @@ fn usage_failure(error: &clap::Error) -> Failure {
         _ => usage_error::message(error),
     };
     let text = error.to_string();
-    let tip = text.split("\n\n").find_map(|part| part.trim().strip_prefix("tip: "));
+    let tip = text.lines().find_map(|line| line.trim().strip_prefix("tip: "));
     Failure::usage(message).hint(tip.unwrap_or("`proglog --help` lists commands and options"))
 }
 
