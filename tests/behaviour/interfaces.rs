@@ -14,9 +14,11 @@ use hyper::Request;
 use hyper_util::rt::TokioIo;
 use proglog::client::{Client, ClientConfig, ClientError, RecordsOptions};
 use proglog::cluster::NodeConfig;
-use proglog::log::{Append, Log, LogConfig, LogError, NewRecord, Offset};
+use proglog::log::{Append, Log, LogConfig, LogError, LogName, LogSettings, NewRecord, Offset};
 use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{self, Batch, CommitLog, LocalLog, LocalLogConfig, ServiceError};
+use proglog::service::{
+    self, Batch, CommitLog, LocalLog, LocalLogConfig, LocalLogSet, ServiceError,
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
@@ -115,10 +117,16 @@ impl Interface for Library {
 pub(crate) enum Role {
     /// Has its log for itself.
     Alone,
+    /// Has several logs, and is asked for a named one.
+    Named,
     /// Leads a cluster of two.
     Leader,
     /// Follows in a cluster of two.
     Follower,
+}
+
+fn name() -> LogName {
+    LogName::new("orders").expect("a name")
 }
 
 /// Removes the records below an offset.
@@ -142,6 +150,9 @@ impl Server {
             let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
             return Server::of(Arc::new(log), Box::new(dir)).await;
         }
+        if role == Role::Named {
+            return Server::of_named_log().await;
+        }
         let nodes =
             Nodes::bootstrap_with(&["a", "b"], |node| NodeConfig { log: config(), ..node }).await;
         let leader = nodes.leader().await;
@@ -149,14 +160,37 @@ impl Server {
         Server::of(nodes.log(number), Box::new(nodes)).await
     }
 
+    async fn of_named_log() -> Server {
+        let dir = tempfile::tempdir().expect("a directory");
+        let log = Log::open(&dir.path().join("log"), config()).expect("a log");
+        let logs = Arc::new(LocalLogSet::start(log, Default::default(), None).expect("threads"));
+        logs.create(&name(), LogSettings::default()).await.expect("created");
+        let log = logs.get(&name(), None).await.expect("a log");
+        let serve = |listeners, config, shutdown| {
+            tokio::spawn(server::Server::for_logs(logs, config).run(listeners, shutdown));
+        };
+        Server::with(Arc::new(log), serve, Box::new(dir)).await
+    }
+
     async fn of<L: CommitLog>(log: Arc<L>, kept: Box<dyn Any + Send + Sync>) -> Server {
+        let serve = |listeners, config, shutdown| {
+            tokio::spawn(server::run(listeners, Arc::clone(&log), config, shutdown));
+        };
+        Server::with(Arc::clone(&log), serve, kept).await
+    }
+
+    async fn with<L: CommitLog>(
+        log: Arc<L>,
+        serve: impl FnOnce(Listeners, ServerConfig, server::Shutdown),
+        kept: Box<dyn Any + Send + Sync>,
+    ) -> Server {
         let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let (http, grpc) = (bind().await, bind().await);
         let addresses = [&http, &grpc].map(|listener| listener.local_addr().expect("an address"));
         let (trigger, shutdown) = server::shutdown();
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
         let config = ServerConfig::for_records_of(MAX_RECORD_BYTES as u64);
-        tokio::spawn(server::run(listeners, Arc::clone(&log), config, shutdown));
+        serve(listeners, config, shutdown);
         let truncate: Truncate = Box::new(move |offset| {
             let log = Arc::clone(&log);
             Box::pin(async move {
@@ -169,11 +203,17 @@ impl Server {
 }
 
 /// Version 1 of the HTTP interface.
-pub(crate) struct Http(Server);
+pub(crate) struct Http(Server, Role);
 
 impl Http {
     pub(crate) async fn open(role: Role) -> Http {
-        Http(Server::start(role).await)
+        Http(Server::start(role).await, role)
+    }
+
+    /// The path for this log of what has `path` for the default log.
+    fn path(&self, path: &str) -> String {
+        let rest = path.strip_prefix("/v1/log").or(path.strip_prefix("/v1")).expect("version 1");
+        if self.1 == Role::Named { format!("/v1/logs/{}{rest}", name()) } else { path.to_owned() }
     }
 
     async fn call(&self, request: Request<Full<Bytes>>) -> Coded<Bytes> {
@@ -190,12 +230,13 @@ impl Http {
     }
 
     async fn get(&self, path: &str, accept: &str) -> Coded<Bytes> {
-        let request = Request::get(path).header("host", "localhost").header("accept", accept);
+        let request =
+            Request::get(self.path(path)).header("host", "localhost").header("accept", accept);
         self.call(request.body(Full::default()).expect("a request")).await
     }
 
     async fn post(&self, path: &str, document: &Value) -> Coded<Bytes> {
-        let request = Request::post(path).header("host", "localhost");
+        let request = Request::post(self.path(path)).header("host", "localhost");
         let request = request.header("content-type", "application/json");
         self.call(request.body(document.to_string().into()).expect("a request")).await
     }
@@ -265,7 +306,8 @@ impl Grpc {
     pub(crate) async fn open(role: Role) -> Grpc {
         let server = Server::start(role).await;
         let client = Client::connect(&server.grpc.to_string(), ClientConfig::default()).await;
-        Grpc { server, client: client.expect("connected") }
+        let client = client.expect("connected");
+        Grpc { server, client: if role == Role::Named { client.log(&name()) } else { client } }
     }
 
     async fn collect(

@@ -1,5 +1,5 @@
-//! One list of what a log does, checked through the library, HTTP and gRPC, the latter two also on the leader and on a
-//! follower of a cluster. An interface that behaves differently fails by name.
+//! One list of what a log does, checked through the library, HTTP and gRPC, the latter two also on a named log, and on the
+//! leader and a follower of a cluster. An interface that behaves differently fails by name.
 //!
 //! - `rules`: what holds for each of them
 //! - `interfaces`: the three interfaces, as the rules use them
@@ -32,6 +32,22 @@ macro_rules! through_each_interface {
                 #[tokio::test]
                 async fn $rule() {
                     crate::rules::$rule(&crate::Grpc::open(crate::Role::Alone).await).await;
+                }
+            )*
+        }
+        mod http_of_named_log {
+            $(
+                #[tokio::test]
+                async fn $rule() {
+                    crate::rules::$rule(&crate::Http::open(crate::Role::Named).await).await;
+                }
+            )*
+        }
+        mod grpc_of_named_log {
+            $(
+                #[tokio::test]
+                async fn $rule() {
+                    crate::rules::$rule(&crate::Grpc::open(crate::Role::Named).await).await;
                 }
             )*
         }

@@ -10,22 +10,27 @@
 //! - `own_files`: a log's files as input or output, and the modes of new ones
 //! - `messages`: foreign text, typos, and advice
 //! - `server`: `--server`, the same words for a log elsewhere
+//! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
 //! - `token`: tokens, and keys that nobody else may read
 //! - `top` and `terminal`: metrics as lines, and what is drawn on a terminal
 //! - `deploy`: the files of `deploy/` fit the program
 //!
-//! `support` gives each test a directory.
+//! `support` gives each test a directory, `http` sends requests.
 
 mod cluster;
+mod cursors;
 mod damage;
 mod deploy;
 mod directories;
 mod exposure;
+mod http;
+mod logs;
 mod messages;
 mod nonblocking_streams;
 mod own_files;
+mod retries;
 mod server;
 #[path = "../support/serving/mod.rs"]
 mod serving;

@@ -119,7 +119,7 @@ fn a_record_too_large_for_the_server_is_named() {
     assert_eq!(rejected.exit, Some(1));
     let said = "standard input, line 3: the line is longer than 4193280 bytes";
     assert!(rejected.stderr.contains(said), "{}", rejected.stderr);
-    assert!(rejected.stderr.contains("start the server with"), "{}", rejected.stderr);
+    assert!(rejected.stderr.contains("--max-record-bytes of the server"), "{}", rejected.stderr);
     assert_eq!(run(&serving, "read").stdout, "a\nb\n");
 }
 

@@ -36,12 +36,12 @@ impl Place {
         self.dir.path().join("log")
     }
 
-    /// Returns a command with `--dir` that isn't started yet.
+    /// Returns a command that isn't started yet, with `--dir` unless it has `--server`.
     pub(crate) fn command<I: AsRef<OsStr>>(&self, words: impl IntoIterator<Item = I>) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
-        command.arg("--dir").arg(self.log()).args(words).current_dir(self.dir.path());
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        command
+        let words = Vec::from_iter(words.into_iter().map(|word| word.as_ref().to_owned()));
+        let is_remote = words.iter().any(|word| word == "--server");
+        let dir = ["--dir".into(), self.log().into_os_string()];
+        self.bare_command(dir.into_iter().filter(|_| !is_remote).chain(words))
     }
 
     /// Returns a command without `--dir` that isn't started yet.

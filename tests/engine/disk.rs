@@ -369,6 +369,13 @@ impl FileSystem for Disk {
         Ok(())
     }
 
+    fn remove_dir(&self, dir: &Path) -> io::Result<()> {
+        self.enter(Call::Remove)?;
+        fs::remove_dir(dir)?;
+        self.state().names.remove(dir);
+        Ok(())
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.enter(Call::Rename)?;
         fs::rename(from, to)?;

@@ -19,6 +19,7 @@
 //! Failures
 //! - `faults`: failing calls and full disks
 //! - `power_cuts`: the power fails before each call
+//! - `log_set`: named logs and cursors under power cuts and races
 //! - `resume`: appends continue after a full disk without opening the log again
 //! - `crash`: the program is killed while it appends
 //!
@@ -51,6 +52,7 @@ mod for_sanitizers;
 mod format;
 mod gate;
 mod go_original;
+mod log_set;
 mod machines;
 mod many_segments;
 mod member;

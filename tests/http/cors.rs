@@ -65,7 +65,10 @@ fn a_browser_that_asks_first_is_told_what_may_be_sent() {
         let response = server.send_with("OPTIONS", path, &headers, "");
         assert_eq!((response.status, allowed(&response)), (204, Some(PAGE)), "{}", response.text());
         assert_eq!(response.header("access-control-allow-headers"), Some(asked));
-        assert_eq!(response.header("access-control-allow-methods"), Some("GET, HEAD, POST"));
+        assert_eq!(
+            response.header("access-control-allow-methods"),
+            Some("DELETE, GET, HEAD, PATCH, POST, PUT")
+        );
         assert_eq!(response.header("access-control-allow-private-network"), None);
     }
     headers.push(("Access-Control-Request-Private-Network", "true"));

@@ -38,6 +38,13 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
         "/startupz",
         "/v1/log",
         "/v1/log/truncate",
+        "/v1/logs",
+        "/v1/logs/{log}",
+        "/v1/logs/{log}/cursors",
+        "/v1/logs/{log}/cursors/{cursor}",
+        "/v1/logs/{log}/records",
+        "/v1/logs/{log}/records/{offset}",
+        "/v1/logs/{log}/truncate",
         "/v1/records",
         "/v1/records/{offset}",
         "/v1/servers",
@@ -48,8 +55,10 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
             .filter_map(|(known, method, _)| (known == path).then_some(method))
             .collect();
         for method in METHODS {
-            let response = server.send(method, &path.replace("{offset}", "0"), "");
-            let is_taken = !matches!(response.status, 404 | 405);
+            let target = path.replace("{offset}", "0").replace("{log}", "@default");
+            let response = server.send(method, &target.replace("{cursor}", "c"), "");
+            let is_taken =
+                response.status != 405 && (response.status != 404 || path.contains("{cursor}"));
             let is_described = described.contains(method);
             assert_eq!(is_taken, is_described, "{method} {path}: {}", response.text());
             if !is_taken {

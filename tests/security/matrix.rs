@@ -26,7 +26,7 @@ enum Permission {
 }
 
 /// All operations over HTTP.
-const ROUTES: [(&str, &str, Permission); 22] = [
+const ROUTES: [(&str, &str, Permission); 41] = [
     ("POST", "/", Permission::Produce),
     ("GET", "/", Permission::Consume),
     ("POST", "/v1/records", Permission::Produce),
@@ -37,6 +37,25 @@ const ROUTES: [(&str, &str, Permission); 22] = [
     ("GET", "/v1/log", Permission::Consume),
     ("HEAD", "/v1/log", Permission::Consume),
     ("POST", "/v1/log/truncate", Permission::Admin),
+    ("GET", "/v1/logs", Permission::Authenticated),
+    ("HEAD", "/v1/logs", Permission::Authenticated),
+    ("GET", "/v1/logs/{log}", Permission::Consume),
+    ("HEAD", "/v1/logs/{log}", Permission::Consume),
+    ("PUT", "/v1/logs/{log}", Permission::Admin),
+    ("PATCH", "/v1/logs/{log}", Permission::Admin),
+    ("DELETE", "/v1/logs/{log}", Permission::Admin),
+    ("POST", "/v1/logs/{log}/truncate", Permission::Admin),
+    ("POST", "/v1/logs/{log}/records", Permission::Produce),
+    ("GET", "/v1/logs/{log}/records", Permission::Consume),
+    ("HEAD", "/v1/logs/{log}/records", Permission::Consume),
+    ("GET", "/v1/logs/{log}/records/{offset}", Permission::Consume),
+    ("HEAD", "/v1/logs/{log}/records/{offset}", Permission::Consume),
+    ("GET", "/v1/logs/{log}/cursors", Permission::Consume),
+    ("HEAD", "/v1/logs/{log}/cursors", Permission::Consume),
+    ("GET", "/v1/logs/{log}/cursors/{cursor}", Permission::Consume),
+    ("HEAD", "/v1/logs/{log}/cursors/{cursor}", Permission::Consume),
+    ("PUT", "/v1/logs/{log}/cursors/{cursor}", Permission::Consume),
+    ("DELETE", "/v1/logs/{log}/cursors/{cursor}", Permission::Consume),
     ("GET", "/v1/servers", Permission::Authenticated),
     ("HEAD", "/v1/servers", Permission::Authenticated),
     ("GET", "/metrics", Permission::Metrics),
@@ -59,7 +78,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 14] = [
+const METHODS: [(&str, Permission); 28] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -68,6 +87,21 @@ const METHODS: [(&str, Permission); 14] = [
     ("/log.v1.Log/ConsumeBatch", Permission::Consume),
     ("/log.v1.Log/GetLog", Permission::Consume),
     ("/log.v1.Log/GetServers", Permission::Authenticated),
+    ("/log.v1.Logs/Produce", Permission::Produce),
+    ("/log.v1.Logs/ProduceBatch", Permission::Produce),
+    ("/log.v1.Logs/ProduceStream", Permission::Produce),
+    ("/log.v1.Logs/Consume", Permission::Consume),
+    ("/log.v1.Logs/ConsumeStream", Permission::Consume),
+    ("/log.v1.Logs/ConsumeBatch", Permission::Consume),
+    ("/log.v1.Logs/GetLog", Permission::Consume),
+    ("/log.v1.Logs/ListCursors", Permission::Consume),
+    ("/log.v1.Logs/DeleteCursor", Permission::Consume),
+    ("/log.v1.Logs/CreateLog", Permission::Admin),
+    ("/log.v1.Logs/ConfigureLog", Permission::Admin),
+    ("/log.v1.Logs/DeleteLog", Permission::Admin),
+    ("/log.v1.Logs/ListLogs", Permission::Authenticated),
+    // The message names no cursor, and so no log; tests/cli has those that do.
+    ("/log.v1.Logs/SetCursors", Permission::Authenticated),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),
     ("/log.v1.Cluster/ChangeCluster", Permission::Admin),
     ("/grpc.health.v1.Health/Check", Permission::Nothing),
@@ -175,7 +209,8 @@ async fn try_all(
     let (name, certificate, authorization, is) = kind;
     let caller = Caller::new(server, callers, certificate.clone(), authorization.as_deref());
     for (method, path, needs) in ROUTES.into_iter().chain(ELSEWHERE) {
-        let path = path.replace("{offset}", "0");
+        let path =
+            path.replace("{offset}", "0").replace("{log}", "@default").replace("{cursor}", "c");
         let response = caller.http(method, &path).await;
         let outcome =
             response.as_ref().map_or(Outcome::NoConnection, |(status, _)| of_status(*status));

@@ -27,10 +27,10 @@ async fn a_call_is_one_line_with_its_offset_and_the_bytes_of_its_response() {
     let (_, said) = stopped.expect("it stops");
     let lines = said.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
     let calls = lines.map(|line| line["fields"].clone());
-    // A client first asks which servers there are.
-    let calls = calls.filter(|fields| {
-        fields["message"] == "call" && fields["method"] != "/log.v1.Log/GetServers"
-    });
+    // A client first asks which servers there are, and which id its log has.
+    let is_first =
+        |method: &Value| method == "/log.v1.Log/GetServers" || method == "/log.v1.Logs/ListLogs";
+    let calls = calls.filter(|fields| fields["message"] == "call" && !is_first(&fields["method"]));
     let reported: Vec<_> = calls
         .map(|call| {
             let method = call["method"].as_str().expect("a method").to_owned();
@@ -40,6 +40,6 @@ async fn a_call_is_one_line_with_its_offset_and_the_bytes_of_its_response() {
     let line = |method: &str, offset, bytes| {
         (method.to_owned(), Value::from("Ok"), Some(offset), Some(bytes))
     };
-    let (append, read) = ("/log.v1.Log/ProduceBatch", "/log.v1.Log/Consume");
+    let (append, read) = ("/log.v1.Logs/ProduceBatch", "/log.v1.Log/Consume");
     assert_eq!(reported, [line(append, 0, 4), line(append, 2, 6), line(read, 1, 20)], "{said}");
 }

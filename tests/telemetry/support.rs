@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proglog::log::{Log, LogConfig};
+use proglog::log::{CatalogReader, CursorUpdate, Log, LogConfig, Offset};
 use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{self, DiskUse, LocalLog, LocalLogConfig, ProgressNote, Watermarks};
+use proglog::service::{self, DiskUse, LocalLogSet, LocalLogSetConfig, ProgressNote, Watermarks};
 use proglog::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
 use proglog::wire::v1::log_client::LogClient;
 use proglog::wire::v1::{ConsumeRequest, ProduceRequest, Record};
@@ -46,14 +46,19 @@ impl Server {
             ..LogConfig::default()
         };
         let log = Log::open(&dir.path().join("log"), config).expect("a log");
-        let log = LocalLog::start_metered(log, &LocalLogConfig::default(), &metrics);
-        let log = Arc::new(log.expect("a storage thread"));
+        let log = LocalLogSet::start(log, LocalLogSetConfig::default(), Some(&metrics));
+        let logs = Arc::new(log.expect("storage threads"));
+        let reader = CatalogReader::open(&dir.path().join("log")).expect("a reader");
+        let catalog = reader.load().expect("a catalog");
+        let default = catalog.logs().next().expect("the default log");
+        reader.set_cursor(default, CursorUpdate::new("c", Offset(0))).expect("a cursor");
         let (http, http_address) = listener().await;
         let (grpc, grpc_address) = listener().await;
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
         let (trigger, shutdown) = server::shutdown();
         let config = ServerConfig::for_records_of(1 << 20);
-        let running = tokio::spawn(server::run_metered(listeners, log, config, metrics, shutdown));
+        let server = server::Server::for_logs(logs, config).with_metrics(metrics);
+        let running = tokio::spawn(server.run(listeners, shutdown));
         Server { http: http_address, grpc: grpc_address, trigger, running, _dir: dir }
     }
 
@@ -75,6 +80,7 @@ impl Server {
         let stream = client.consume_stream(ConsumeRequest { offset: 0 }).await.expect("a stream");
         drop(stream);
         self.counted("code=\"CANCELLED\"").await;
+        self.counted("proglog_cursor_lag_records{").await;
     }
 
     /// Waits until the metrics contain `what`, since a call is counted after its end.

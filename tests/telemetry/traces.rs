@@ -83,7 +83,7 @@ async fn a_call_of_grpc_is_traced_until_its_end() {
     let stopped = tokio::task::spawn_blocking(move || serving.stop(Signal::TERM)).await;
     assert_eq!(stopped.expect("it stops").0, Some(0));
     let spans = collector.spans();
-    let request = named(&spans, "log.v1.Log/ProduceBatch");
+    let request = named(&spans, "log.v1.Logs/ProduceBatch");
     assert!(request.parent_span_id.is_empty(), "nobody has asked for a trace");
     assert_eq!(named(&spans, "commit").parent_span_id, request.span_id);
     let code = request.attributes.iter().find(|attribute| attribute.key == "code");

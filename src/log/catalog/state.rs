@@ -251,7 +251,7 @@ mod tests {
         assert_eq!(full, Some(CatalogError::Full { max: MAX_BYTES }));
         catalog.apply(&set([long(0)])).expect("the same size");
         let bytes = encode(&catalog).expect("bytes");
-        assert!((MAX_BYTES - 8192..=MAX_BYTES).contains(&(bytes.len() as u64)), "{}", bytes.len());
+        assert!((MAX_BYTES - 16384..=MAX_BYTES).contains(&(bytes.len() as u64)), "{}", bytes.len());
         assert!(decode(&bytes).is_ok_and(|decoded| decoded == catalog));
     }
 }

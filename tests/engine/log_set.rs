@@ -1,0 +1,182 @@
+//! Named logs and cursors under power cuts, races and stray directories.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use proglog::log::{
+    CatalogReader, CursorUpdate, Expected, LogConfig, LogError, LogName, LogSet, LogSettings,
+    Offset, SyncPolicy,
+};
+
+use crate::disk::{Disk, Fault};
+use crate::power_cuts::for_each_outcome;
+use crate::support::{LogDir, append, seed, small_segments};
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Create,
+    /// Appends one record, and syncs it.
+    Append,
+    /// Appends one record without a sync, and moves the cursor past it.
+    Consume,
+    Delete,
+}
+
+const STEPS: [(&str, Step); 9] = [
+    ("a", Step::Create),
+    ("a", Step::Append),
+    ("b", Step::Create),
+    ("b", Step::Consume),
+    ("a", Step::Consume),
+    ("a", Step::Delete),
+    ("a", Step::Create),
+    ("a", Step::Append),
+    ("b", Step::Delete),
+];
+
+/// The values of each named log, and its cursor.
+type State = BTreeMap<String, (Vec<Vec<u8>>, Option<u64>)>;
+
+fn value(step: usize) -> Vec<u8> {
+    format!("step {step}").into_bytes()
+}
+
+fn model(n_steps: usize) -> State {
+    let mut state = State::new();
+    for (number, (name, step)) in STEPS[..n_steps].iter().enumerate() {
+        let (values, cursor) = state.entry((*name).to_owned()).or_default();
+        match step {
+            Step::Create => {}
+            Step::Append => values.push(value(number)),
+            Step::Consume => {
+                values.push(value(number));
+                *cursor = Some(values.len() as u64);
+            }
+            Step::Delete => drop(state.remove(*name)),
+        }
+    }
+    state
+}
+
+/// The states that a power cut may leave after `n_done` acknowledged steps.
+fn allowed(n_done: usize) -> Vec<State> {
+    let (before, after) = (model(n_done), model(STEPS.len().min(n_done + 1)));
+    let mut between = after.clone();
+    for (name, (_, cursor)) in &mut between {
+        *cursor = before.get(name).and_then(|(_, cursor)| *cursor);
+    }
+    vec![before, between, after]
+}
+
+fn take(logs: &LogSet, number: usize) -> Result<(), LogError> {
+    let (name, step) = STEPS[number];
+    let name = LogName::new(name)?;
+    match step {
+        Step::Create => logs.create(&name, LogSettings::default()).map(drop),
+        Step::Delete => logs.delete(&name),
+        Step::Append => {
+            let log = logs.get(&name)?;
+            append(&log, &[&value(number)])?;
+            log.sync().map(drop)
+        }
+        Step::Consume => {
+            let log = logs.get(&name)?;
+            let next = Offset(append(&log, &[&value(number)])?.first_offset.0 + 1);
+            let catalog = logs.list()?;
+            logs.catalog().set_cursor(catalog.get(&name)?, CursorUpdate::new("c", next)).map(drop)
+        }
+    }
+}
+
+/// Returns the number of steps that were acknowledged.
+fn run(disk: &Disk, dir: &Path) -> usize {
+    let Ok(logs) = LogSet::open_on(Arc::new(disk.clone()), dir, config()) else { return 0 };
+    (0..STEPS.len()).take_while(|number| take(&logs, *number).is_ok()).count()
+}
+
+fn config() -> LogConfig {
+    LogConfig { sync: SyncPolicy::Never, ..small_segments() }
+}
+
+fn state_of(dir: &Path) -> Result<State, LogError> {
+    let logs = LogSet::open(dir, config())?;
+    let mut state = State::new();
+    for entry in logs.list()?.logs().filter(|entry| !entry.name.is_default()) {
+        let log = logs.get(&entry.name)?;
+        let values = (0..).map_while(|offset| log.read(Offset(offset)).ok());
+        let values = values.map(|record| record.value.to_vec()).collect();
+        let cursor = entry.cursor("c").map(|cursor| cursor.offset.0);
+        state.insert(entry.name.to_string(), (values, cursor));
+    }
+    logs.create(&LogName::new("new")?, LogSettings::default())?;
+    Ok(state)
+}
+
+#[test]
+fn a_power_cut_keeps_what_was_acknowledged_and_nothing_deleted_comes_back() {
+    let seed = seed();
+    for at in 0.. {
+        let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, Fault::PowerCut));
+        let n_done = run(&disk, &dir.path());
+        let left = disk.content_at_power_cut().unwrap_or_else(|| disk.content());
+        for_each_outcome(&left, &dir, seed.wrapping_add(at), |after, outcome| {
+            let state = state_of(&after.path());
+            assert!(
+                state.as_ref().is_ok_and(|state| allowed(n_done).contains(state)),
+                "WRONG after {n_done} steps, at {:?} {at}, {outcome}: {state:?}",
+                disk.hit()
+            );
+        });
+        if disk.hit().is_none() {
+            assert_eq!(n_done, STEPS.len());
+            return;
+        }
+    }
+}
+
+#[test]
+fn of_racing_updates_of_a_cursor_one_wins() {
+    const N_RECORDS: u64 = 60;
+    let (dir, name) = (LogDir::quick(), LogName::new("a").expect("a name"));
+    let logs = LogSet::open(&dir.path(), config()).expect("logs");
+    logs.create(&name, LogSettings::default()).expect("created");
+    append(&logs.get(&name).expect("a log"), &[b"".as_slice(); N_RECORDS as usize])
+        .expect("appended");
+    // Each has a reader of its own, as another process would.
+    let advance = || {
+        let (reader, mut n_won) = (CatalogReader::open(&dir.path()).expect("a reader"), 0);
+        loop {
+            let catalog = reader.load().expect("a catalog");
+            let log = catalog.get(&name).expect("a log");
+            let at = log.cursor("c").map(|cursor| cursor.offset);
+            if at == Some(Offset(N_RECORDS)) {
+                return n_won;
+            }
+            let update = CursorUpdate::new("c", Offset(at.map_or(1, |at| at.0 + 1)));
+            match reader.set_cursor(log, update.expecting(Expected::unchanged(at))) {
+                Ok(_) => n_won += 1,
+                Err(error) => assert_eq!(error.code(), "cursor_mismatch", "RACE"),
+            }
+        }
+    };
+    let n_won: u64 = std::thread::scope(|scope| {
+        [(); 4]
+            .map(|()| scope.spawn(advance))
+            .map(|thread| thread.join().expect("done"))
+            .iter()
+            .sum()
+    });
+    assert_eq!(n_won, N_RECORDS, "RACE");
+}
+
+#[test]
+fn an_unlisted_directory_is_reported_and_never_removed() {
+    let (dir, name) = (LogDir::quick(), LogName::new("a").expect("a name"));
+    let logs = LogSet::open(&dir.path(), config()).expect("logs");
+    logs.create(&name, LogSettings::default()).expect("created");
+    let unlisted = dir.path().join("logs/a@0123456789abcdef");
+    std::fs::create_dir(&unlisted).expect("a directory");
+    logs.delete(&name).expect("deleted");
+    assert_eq!(logs.catalog().unlisted().expect("a list"), [unlisted], "REMOVED");
+}
