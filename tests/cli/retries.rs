@@ -121,7 +121,8 @@ fn kills_among_blind_retries_deletes_and_cursors_leave_each_batch_once() {
         .map(|(log, has_keys)| Writer { log, has_keys, n_acknowledged: 0, cursor: 0 });
     let mut exists = BTreeMap::new();
     for round in 0..n_kills {
-        let (server, progress) = (place.serve(), &AtomicU64::new(0));
+        // An address of its own, so that no late request reaches the server of another test.
+        let (server, progress) = (place.serve_with("--http-addr 127.0.44.2:0"), &AtomicU64::new(0));
         let (http, goal) = (server.http, random.u64(1..40));
         thread::scope(|scope| {
             let threads =

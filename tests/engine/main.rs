@@ -20,6 +20,7 @@
 //! - `faults`: failing calls and full disks
 //! - `power_cuts`: the power fails before each call
 //! - `log_set`: named logs and cursors under power cuts and races
+//! - `producers`: retries after power cuts and failed syncs
 //! - `resume`: appends continue after a full disk without opening the log again
 //! - `crash`: the program is killed while it appends
 //!
@@ -61,6 +62,7 @@ mod memory;
 mod model;
 mod power_cuts;
 mod preallocation;
+mod producers;
 mod read_ahead;
 mod repair;
 mod replaced;
