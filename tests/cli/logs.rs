@@ -168,6 +168,22 @@ fn the_golden_directory_opens_with_its_settings_cursors_producers_and_tags() {
 }
 
 #[test]
+fn a_tag_is_the_same_however_its_record_was_synced() {
+    let records = [1, 2]
+        .map(|day| format!("{{\"text\":\"a\",\"timestamp\":\"2026-02-0{day}T00:00:00Z\"}}\n"));
+    let tags = [vec![records.concat()], records.to_vec()].map(|appends| {
+        let place = Place::new();
+        for lines in appends {
+            place.write("records", &lines, 0o600);
+            place.run("append --format json records").success();
+        }
+        let server = place.serve();
+        call(server.http, "GET /v1/records?tags=true", &[], "", 200)["records"][1]["tag"].clone()
+    });
+    assert!(tags[0].is_string() && tags[0] == tags[1], "TAG: {tags:?}");
+}
+
+#[test]
 fn two_teams_can_neither_read_nor_write_nor_list_each_others_log() {
     let place = Place::new();
     let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519).expect("a key");

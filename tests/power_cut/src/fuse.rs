@@ -224,6 +224,10 @@ impl Filesystem for DeviceFileSystem {
         reply_empty(self.remove(parent, name), reply);
     }
 
+    fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        reply_empty(self.remove(parent, name), reply);
+    }
+
     fn rename(
         &self,
         _: &Request,

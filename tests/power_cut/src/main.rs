@@ -3,16 +3,18 @@
 //!
 //! The binary works on a file system of this program's own, mounted by FUSE, which tracks what has been synced. A cut
 //! keeps that, and of everything else whatever a disk may keep: nothing, all, single sectors, single names.
-//! `PROGLOG_CUTS` is the number of cuts, `PROGLOG_SEED` repeats the choices of an earlier run, and `PROGLOG_BIN` names
-//! another binary.
+//! `PROGLOG_CUTS` is the number of cuts with one log; a third as many follow with many logs. `PROGLOG_SEED` repeats
+//! the choices of an earlier run, and `PROGLOG_BIN` names another binary.
 //!
 //! The same seed makes the same choices, but the program's threads are scheduled by the system. So a failure of `serve`
 //! may take a few runs to occur again.
 
 mod append;
+mod connection;
 mod device;
 mod disk;
 mod fuse;
+mod many_logs;
 mod model;
 mod numbers;
 mod program;
@@ -103,7 +105,7 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
     if tally.checked.new == 0 && n_cuts >= 20 {
         return Err("nothing was ever acknowledged, so nothing was tested".to_owned());
     }
-    Ok(())
+    many_logs::cut_often(mount.path(), n_cuts / 3, &mut numbers)
 }
 
 fn explain(error: String, number: u64, round: &Round) -> String {

@@ -1,15 +1,14 @@
 //! Runs `proglog serve` with several clients that append until the power is cut.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader, Read};
 use std::process::ChildStdout;
 use std::sync::Mutex;
 use std::thread;
-use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::connection::Connection;
 use crate::device::Device;
 use crate::numbers::Numbers;
 use crate::program::{Ending, Program, check_end, end};
@@ -58,42 +57,9 @@ impl Serve {
         device: &Device,
     ) -> Result<Vec<(u64, String)>, String> {
         let segment_bytes = self.segment_bytes.to_string();
-        let args = [
-            "serve",
-            "--http-addr",
-            "127.0.0.1:0",
-            "--grpc-addr",
-            "127.0.0.1:0",
-            "--fsync",
-            self.fsync,
-        ];
-        let mut command = program.command(&args);
-        command.args(["--segment-bytes", &segment_bytes]);
-        let mut child = command.spawn().expect("the program runs");
-        let mut stdout = BufReader::new(child.stdout.take().expect("a pipe"));
-        let mut stderr = child.stderr.take().expect("a pipe");
+        let flags = ["--fsync", self.fsync, "--segment-bytes", &segment_bytes];
         let acknowledged = Mutex::new(Vec::new());
-        let (ended, complaint) = thread::scope(|scope| {
-            let complaint = scope.spawn(move || {
-                let mut complaint = String::new();
-                stderr.read_to_string(&mut complaint).map(|_| complaint).expect("text")
-            });
-            scope.spawn(|| {
-                // There is no address only if the disk has failed before the server listened.
-                if let Some(address) = address(&mut stdout) {
-                    self.post_all(&address, &acknowledged);
-                }
-                device.is_over();
-            });
-            let ended = end(&mut child, device, Ending::Kill);
-            let killed = child.kill();
-            let complaint = complaint.join().expect("what it said");
-            (ended.and(killed.map_err(|error| format!("can't kill it: {error}"))), complaint)
-        });
-        let status = child.wait().expect("an end");
-        ended?;
-        // Without a cut, the server was killed when all values were appended.
-        check_end(status, &complaint, true)?;
+        with_server(program, device, &flags, |address| self.post_all(address, &acknowledged))?;
         Ok(acknowledged.into_inner().expect("no panic"))
     }
 
@@ -104,13 +70,47 @@ impl Serve {
                     let Ok(mut connection) = Connection::open(address) else { return };
                     for n in 0..self.values_each {
                         let value = value(self.round, client, n);
-                        let Ok(Some(offset)) = connection.post(&value) else { return };
+                        let Some(offset) = post(&mut connection, &value) else { return };
                         acknowledged.lock().expect("no panic").push((offset, value));
                     }
                 });
             }
         });
     }
+}
+
+/// Runs `clients` against a server, which is killed when they are done or the power is cut. Returns `None` if the disk
+/// has failed before the server listened.
+pub(crate) fn with_server<T: Send>(
+    program: &Program,
+    device: &Device,
+    flags: &[&str],
+    clients: impl FnOnce(&str) -> T + Send,
+) -> Result<Option<T>, String> {
+    let args = ["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"];
+    let mut child = program.command(&args).args(flags).spawn().expect("the program runs");
+    let mut stdout = BufReader::new(child.stdout.take().expect("a pipe"));
+    let mut stderr = child.stderr.take().expect("a pipe");
+    let (ended, complaint, result) = thread::scope(|scope| {
+        let complaint = scope.spawn(move || {
+            let mut complaint = String::new();
+            stderr.read_to_string(&mut complaint).map(|_| complaint).expect("text")
+        });
+        let result = scope.spawn(|| {
+            let result = address(&mut stdout).map(|address| clients(&address));
+            device.is_over();
+            result
+        });
+        let ended = end(&mut child, device, Ending::Kill);
+        let killed = child.kill().map_err(|error| format!("can't kill it: {error}"));
+        let complaint = complaint.join().expect("what it said");
+        (ended.and(killed), complaint, result.join().expect("no panic"))
+    });
+    let status = child.wait().expect("an end");
+    ended?;
+    // Without a cut, the server was killed when the clients were done.
+    check_end(status, &complaint, true)?;
+    Ok(result)
 }
 
 /// Returns the HTTP address that the server prints.
@@ -120,37 +120,9 @@ fn address(stdout: &mut BufReader<ChildStdout>) -> Option<String> {
     line.trim_end().rsplit_once(": http on ")?.1.split(", ").next().map(str::to_owned)
 }
 
-struct Connection(BufReader<TcpStream>);
-
-impl Connection {
-    fn open(address: &str) -> io::Result<Connection> {
-        let stream = TcpStream::connect(address)?;
-        stream.set_read_timeout(Some(Duration::from_secs(30)))?;
-        Ok(Connection(BufReader::new(stream)))
-    }
-
-    /// Appends a value, and returns its offset if there is a complete response with status 200.
-    fn post(&mut self, value: &str) -> io::Result<Option<u64>> {
-        let body = format!("{{\"record\":{{\"value\":\"{}\"}}}}", STANDARD.encode(value));
-        let head = format!("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}", body.len());
-        self.0.get_mut().write_all(format!("{head}\r\n\r\n{body}").as_bytes())?;
-        let (mut is_success, mut n_bytes, mut line) = (None, 0, String::new());
-        loop {
-            line.clear();
-            self.0.read_line(&mut line)?;
-            let text = line.strip_suffix("\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
-            is_success.get_or_insert(text.starts_with("HTTP/1.1 200 "));
-            match text.split_once(": ") {
-                Some((name, value)) if name.eq_ignore_ascii_case("content-length") => {
-                    n_bytes = value.parse().map_err(io::Error::other)?;
-                }
-                _ if text.is_empty() => break,
-                _ => {}
-            }
-        }
-        let mut answer = vec![0; n_bytes];
-        self.0.read_exact(&mut answer)?;
-        let answer: serde_json::Value = serde_json::from_slice(&answer)?;
-        Ok(answer["offset"].as_u64().filter(|_| is_success == Some(true)))
-    }
+/// Appends a value, and returns its offset if there is a complete response with status 200.
+fn post(connection: &mut Connection, value: &str) -> Option<u64> {
+    let body = format!("{{\"record\":{{\"value\":\"{}\"}}}}", STANDARD.encode(value));
+    let (status, response) = connection.call("POST /", "", &body).ok()?;
+    response["offset"].as_u64().filter(|_| status == 200)
 }
