@@ -39,6 +39,10 @@
 //! To append to the log of a server, start at [`client`]. [`server`] serves a log over HTTP and gRPC, and [`cluster`]
 //! replicates one with Raft.
 
+// The simulated disk of the integration tests serves unit tests, too.
+#[cfg(test)]
+extern crate self as proglog;
+
 #[cfg(feature = "directory")]
 #[cfg_attr(
     not(feature = "program"),

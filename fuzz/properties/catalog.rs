@@ -1,15 +1,19 @@
-//! The catalog: whatever decodes has names that stay in the directory, and survives being written again.
+//! The catalog, the checkpoint and a round: whatever decodes has names that stay in the directory, and survives being
+//! written again.
 //!
-//! The library compiles this file as a module of its log, since the codec is private to that.
+//! The library compiles this file as a module of its log, since the codecs are private to that.
 
 use crate::log::catalog::codec::{decode, encode};
 use crate::log::format::checksum;
+use crate::log::replica::{Checkpoint, Command, Round};
+use crate::log::{Catalog, LogName};
 
-/// Takes `bytes` as a whole catalog, and as the message in one with a valid checksum.
+/// Takes `bytes` as a round, as a whole catalog or checkpoint, and as the message in one with a valid checksum.
 ///
 /// # Panics
 /// A property doesn't hold.
 pub fn catalog(bytes: &[u8]) {
+    check_round(bytes);
     check(bytes);
     let mut item = [&(bytes.len() as u32).to_be_bytes(), bytes].concat();
     item.resize(item.len().next_multiple_of(4), 0);
@@ -17,15 +21,34 @@ pub fn catalog(bytes: &[u8]) {
     check(&item);
 }
 
-fn check(bytes: &[u8]) {
-    let Ok(catalog) = decode(bytes) else { return };
-    for log in catalog.logs() {
-        let name = log.name.as_str();
-        assert!(
-            !name.contains(['/', '\0']) && !matches!(name, "" | "." | ".."),
-            "{name:?} escapes"
-        );
+fn check_name(name: &LogName) {
+    let name = name.as_str();
+    assert!(!name.contains(['/', '\0']) && !matches!(name, "" | "." | ".."), "{name:?} escapes");
+}
+
+fn check_names(catalog: &Catalog) {
+    catalog.logs().for_each(|log| check_name(&log.name));
+}
+
+fn check_round(bytes: &[u8]) {
+    let Ok(round) = Round::decode(bytes) else { return };
+    for (_, command) in &round.commands {
+        if let Command::Create(name, _) = command {
+            check_name(name);
+        }
     }
+    assert_eq!(Round::decode(&round.encode()).ok(), Some(round));
+}
+
+fn check(bytes: &[u8]) {
+    if let Some(checkpoint) = Checkpoint::decode(bytes) {
+        check_names(&checkpoint.catalog);
+        assert!(checkpoint.catalog.logs().all(|log| checkpoint.logs.contains_key(&log.id)));
+        let written = checkpoint.encode().expect("what was read can be written");
+        assert_eq!(Checkpoint::decode(&written), Some(checkpoint));
+    }
+    let Ok(catalog) = decode(bytes) else { return };
+    check_names(&catalog);
     let written = encode(&catalog).expect("what was read can be written");
     let Ok(again) = decode(&written) else { panic!("what was written can't be read") };
     assert_eq!(format!("{again:?}"), format!("{catalog:?}"));

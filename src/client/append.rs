@@ -3,7 +3,7 @@
 //! If the response is lost, the server may have appended the batch. A batch names its producer, so the server
 //! recognizes the retry.
 //!
-//! Without producers, as in a cluster, only a batch with an expected offset is safe to retry: if the first attempt
+//! Without producers, as with version 0.1.0, only a batch with an expected offset is safe to retry: if the first attempt
 //! succeeded, the server rejects the second with `offset_mismatch`, and reading the expected offsets shows whether they
 //! hold this batch.
 
@@ -23,7 +23,7 @@ impl Client {
     ///
     /// The append is idempotent: it is retried after any transient failure, and stored once.
     ///
-    /// A cluster, and a server of version 0.1, have no idempotent producers. There a batch without
+    /// A server or a leader of version 0.1.0 has no idempotent producers. There a batch without
     /// [`Batch::expected_offset`] is retried only if the server certainly didn't append it. (If another writer appends
     /// equal records at the expected offsets, they count as this batch.)
     ///

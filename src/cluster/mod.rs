@@ -1,14 +1,16 @@
-//! A log that is replicated with Raft. What a node acknowledges is durable on a quorum, and survives the loss of any
+//! Logs that are replicated with Raft. What a node acknowledges is durable on a quorum, and survives the loss of any
 //! minority. Reads are linearizable.
 //!
 //! Each line imports only from those below it:
 //!
 //! ```text
-//! node, cluster_log, peers_server   wiring: a node's start, the log for clients, the peer port
+//! node         a node's start
+//! cluster_log_set, cluster_log, frontend   the logs for clients
+//! peer_port, peers_server                  the RPCs for other nodes
 //! health/      gossip, status, readiness, events, metrics
 //! bootstrap/   bootstrapping or joining a cluster, promotion to a voter, offline recovery
 //! requests/    forwarding to the leader, the read index, retention
-//! member/      this node's state; as the leader: proposals, batching, membership changes
+//! member/      this node's state; as the leader: the sequencer, membership changes
 //! raft/        the adapter for openraft, with its storage/ and network/
 //! peers/       connections, the peer table, fencing
 //! runtime/     threads, files, clocks and sockets, which may be simulated
@@ -16,9 +18,12 @@
 
 mod bootstrap;
 mod cluster_log;
+mod cluster_log_set;
+mod frontend;
 mod health;
 mod member;
 mod node;
+mod peer_port;
 mod peers;
 mod peers_server;
 mod raft;
@@ -28,9 +33,10 @@ mod runtime;
 pub mod simulation;
 
 pub use self::bootstrap::offline::{Membership, StoppedServer};
-pub use self::member::config::{NodeConfig, PeerTls, Seeds};
-pub(crate) use self::member::proposals::MAX_RECORD_BYTES;
+pub use self::member::config::{NodeConfig, NodeLimits, PeerTls, Seeds};
+pub(crate) use self::member::sequencer::MAX_RECORD_BYTES;
 pub use self::peers::peer::{Peer, parse_address, parse_name};
 pub use self::raft::Timing;
 pub use cluster_log::ClusterLog;
+pub use cluster_log_set::ClusterLogSet;
 pub use node::Node;

@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
 use super::bootstrap::auto_promote;
 use super::cluster_log::ClusterLog;
+use super::cluster_log_set::ClusterLogSet;
+use super::frontend::Frontend;
 use super::health::gossip::run_gossip;
 use super::health::lag_monitor;
-use super::member::config::{NodeConfig, PeerTls};
-use super::member::local_member::Member;
-use super::member::membership_guard;
-use super::member::node_state::{GOSSIP_INTERVAL, NodeState};
-use super::member::proposals::MAX_RECORD_BYTES;
-use super::peers_server;
+use super::member::config::{NodeConfig, NodeLimits, PeerTls};
+use super::member::node_state::NodeState;
+use super::member::sequencer::MAX_RECORD_BYTES;
+use super::member::{checkpoints, membership_guard};
+use super::peer_port;
 use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
@@ -29,13 +29,14 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 /// A running node of a cluster. Dropping it stops it as a crash would; [`ClusterLog::close`] shuts it down gracefully.
 pub struct Node {
     log: Arc<ClusterLog>,
+    logs: ClusterLogSet,
     /// Aborted when the node is dropped.
     _tasks: JoinSet<()>,
 }
 
 impl Node {
     /// Starts a node, and returns once it belongs to a cluster, which may have to wait for other nodes. Peers connect
-    /// to `listener`.
+    /// to `listener`. The directory of version 0.1.0 is migrated, after which that version can't open it.
     ///
     /// # Errors
     /// Those of opening a log; `HasRecords`: the directory has a standalone log.
@@ -44,58 +45,68 @@ impl Node {
         config: NodeConfig,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
-        Node::start_on(listener, config, metrics).await
+        Node::start_on(listener, config, NodeLimits::default(), metrics).await
+    }
+
+    /// Like [`Node::start`], with other limits than the default ones.
+    ///
+    /// # Errors
+    /// Those of [`Node::start`].
+    pub async fn start_with_limits(
+        listener: TcpListener,
+        config: NodeConfig,
+        limits: NodeLimits,
+        metrics: Option<Arc<Metrics>>,
+    ) -> Result<Node, LogError> {
+        Node::start_on(listener, config, limits, metrics).await
     }
 
     /// Like [`Node::start`], also in a simulation.
     pub(super) async fn start_on(
         listener: impl Listener,
         mut config: NodeConfig,
+        limits: NodeLimits,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
-        let max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
-        config.log.max_record_bytes = max_record_bytes;
+        config.log.max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
         let thread = TaskThread::start("proglog-raft");
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
-        let state = Arc::new(NodeState::new(config, thread));
+        let state = Arc::new(NodeState::new(config, limits, thread));
         state.peer_table.load(&state.peer_table_file());
         // The peer port is served only afterwards, or peers would take this node for an empty one.
-        if let Some(log) = state.open_log().await? {
-            state.start_raft(log).await?;
+        if let Some(replica) = state.open_replica().await? {
+            state.start_raft(replica).await?;
         }
         let mut tasks = JoinSet::new();
-        let served = peers_server::serve(listener, Arc::clone(&state));
+        let served = peer_port::serve(listener, Arc::clone(&state));
         tasks.spawn_on(served, state.thread.runtime());
         if let Some(PeerTls { server, client }) = state.config.tls.clone() {
             tasks.spawn(server.reload_every(RELOAD_INTERVAL));
             tasks.spawn(client.reload_every(RELOAD_INTERVAL));
         }
+        tasks.spawn(checkpoints::run(Arc::clone(&state)));
         let member = state.find_cluster().await?;
         tasks.spawn(run_gossip(Arc::clone(&state)));
         tasks.spawn(lag_monitor::watch(member.clone()));
-        tasks.spawn(remove_old_segments(member.clone()));
         tasks.spawn(membership_guard::finish_changes(member.clone()));
         if state.config.wants_vote {
             tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }
-        let log = ClusterLog::new(Arc::clone(&state), member, max_record_bytes, metrics.as_ref());
-        Ok(Node { log: Arc::new(log), _tasks: tasks })
+        let default = Arc::clone(member.consensus.replica().default_log());
+        let frontend = Arc::new(Frontend::start(state, member, metrics.as_ref()));
+        let log = Arc::new(ClusterLog::new(&frontend, default));
+        Ok(Node { log, logs: ClusterLogSet(frontend), _tasks: tasks })
     }
 
-    /// The log of the cluster.
+    /// The named logs and the cursors of the cluster.
+    #[must_use]
+    pub fn logs(&self) -> ClusterLogSet {
+        self.logs.clone()
+    }
+
+    /// The default log of the cluster.
     #[must_use]
     pub fn log(&self) -> Arc<ClusterLog> {
         Arc::clone(&self.log)
-    }
-}
-
-/// Removes segments once a higher log start offset is committed.
-async fn remove_old_segments(member: Member) {
-    let mut visible = member.consensus.visible();
-    while visible.changed().await.is_ok() {
-        if let Err(error) = member.remove_old_segments().await {
-            tracing::warn!(%error, "old segments are still there");
-        }
-        sleep(GOSSIP_INTERVAL).await;
     }
 }

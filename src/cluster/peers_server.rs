@@ -1,135 +1,30 @@
-//! The gRPC server on the peer port: Raft RPCs, gossip, and requests that are forwarded to the leader.
+//! The RPCs of the peer port: Raft, gossip, and requests that are forwarded to the leader.
 
-use std::fmt::Display;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
 
-use futures_util::stream::FuturesOrdered;
 use futures_util::{Stream, StreamExt, stream};
-use hyper::body::Incoming;
-use hyper::server::conn::http2;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status, Streaming};
-use tower::ServiceExt;
-use tracing::Instrument;
 
-use super::member::append_result::AppendResult;
 use super::member::local_member::Member;
 use super::member::node_state::NodeState;
-use super::peers::channels::{
-    KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES,
-};
+use super::member::outcome::to_rejection;
+use super::member::request::to_log;
 use super::peers::keepalive;
 use super::peers::peer::Peer;
-use super::peers::protocol::{INCOMPATIBLE, is_compatible};
-use super::raft::ChangeError;
-use super::requests::in_flight::ResultFuture;
-use super::runtime::machine::{Listener, spawn_blocking};
-use crate::log::Offset;
-use crate::security::tls::Alpn;
-use crate::service::{Batch, NewRecord, Record};
-use crate::telemetry::{Protocol, TraceContext, request_span};
-use crate::wire::coalesce::Coalescer;
-use crate::wire::peers::peers_server::{Peers, PeersServer};
+use super::peers::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible};
+use super::raft::{ChangeError, boundary_checkpoint};
+use super::requests::forwarded;
+use super::runtime::machine::spawn_blocking;
+use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
+use crate::log::{Log, LogError, LogId, Offset};
+use crate::service::{Record, ServiceError};
+use crate::wire::peers::peers_server::Peers;
 use crate::wire::peers::{self, Done, Route, entry};
-use crate::wire::preface_deadline::PrefaceDeadline;
-use crate::wire::read_deadline::ReadDeadline;
 use crate::wire::v1;
 
-/// The timeout of the TLS handshake, and then of the HTTP/2 preface.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The backoff after `accept` has run out of files or memory.
-const EXHAUSTED_PAUSE: Duration = Duration::from_millis(500);
-
-/// The connection limit. Each peer opens three.
-const MAX_CONNECTIONS: usize = 256;
-
-/// Serves until the task is aborted, which also ends all connections.
-pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
-    let tls = state.config.tls.as_ref().map(|tls| tls.server.acceptor(Alpn::Http2));
-    let methods = PeersServer::new(PeersService { state })
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let (mut connections, warnings) = (JoinSet::new(), Arc::new(HandshakeWarnings::default()));
-    loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept(), if connections.len() < MAX_CONNECTIONS => accepted,
-            Some(_) = connections.join_next() => continue,
-        };
-        let stream = match accepted {
-            Ok(stream) => stream,
-            Err(error) => {
-                tracing::warn!(%error, "can't accept a connection on the peer port");
-                sleep(EXHAUSTED_PAUSE).await;
-                continue;
-            }
-        };
-        let (tls, methods, warnings) = (tls.clone(), methods.clone(), Arc::clone(&warnings));
-        connections.spawn(async move {
-            match tls {
-                None => serve_connection(stream, methods).await,
-                Some(tls) => match tls.accept(stream, HANDSHAKE_TIMEOUT).await {
-                    Ok(stream) => serve_connection(stream, methods).await,
-                    Err(error) => warnings.warn(&error),
-                },
-            }
-        });
-    }
-}
-
-/// When a failed handshake was last logged. A peer with wrong flags connects several times a second.
-#[derive(Default)]
-struct HandshakeWarnings(Mutex<Option<Instant>>);
-
-impl HandshakeWarnings {
-    const INTERVAL: Duration = Duration::from_secs(60);
-
-    fn warn(&self, error: &impl Display) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if last.is_none_or(|at| at.elapsed() >= Self::INTERVAL) {
-            *last = Some(Instant::now());
-            tracing::warn!(
-                %error,
-                "a TLS handshake on the peer port failed: all nodes need the --peer-tls flags and the same CA \
-                 (logged once a minute)"
-            );
-        }
-    }
-}
-
-async fn serve_connection<S>(stream: S, methods: PeersServer<PeersService>)
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    // hyper sends no keepalive pings before the preface has arrived.
-    let stream = ReadDeadline::new(stream, PrefaceDeadline::new(HANDSHAKE_TIMEOUT));
-    let coalescer = Coalescer::default();
-    let stream = coalescer.server(stream);
-    let methods =
-        methods.map_request(move |call: hyper::Request<Incoming>| coalescer.request(call));
-    let connection = http2::Builder::new(TokioExecutor::new())
-        .timer(TokioTimer::new())
-        .initial_stream_window_size(WINDOW_BYTES)
-        .initial_connection_window_size(WINDOW_BYTES)
-        .keep_alive_interval(KEEP_ALIVE_INTERVAL)
-        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(methods));
-    if let Err(error) = connection.await {
-        tracing::debug!(%error, "a peer's connection ended early");
-    }
-}
-
-/// The RPC by which peers forward batches.
-const APPEND: &str = "proglog.cluster.v1.Peers/Append";
-
-struct PeersService {
-    state: Arc<NodeState>,
+pub(super) struct PeersService {
+    pub(super) state: Arc<NodeState>,
 }
 
 impl PeersService {
@@ -167,25 +62,48 @@ impl PeersService {
         {
             return Err(Status::unavailable(format!("its disk has been stalled for {wait:?}")));
         }
-        let reserved = member.disk.reserve(records_bytes(&request.entries));
+        let reserved = member.disk.reserve(|| records_bytes(&request.entries));
         reserved.map_err(|rejection| Status::resource_exhausted(rejection.to_string()))?;
-        self.state.peer_table.follow(request.route.map_or(0, |route| route.from));
+        let route = request.route.unwrap_or_default();
+        self.state.peer_table.follow(route.from, route.highest_protocol);
         Ok(member)
+    }
+
+    /// Reads from a log of this node, for a peer that lacks its records or has them damaged.
+    async fn read<T: Send + 'static>(
+        &self,
+        route: Option<Route>,
+        id: u64,
+        read: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, Status> {
+        let member = self.member(route)?;
+        let replica = Arc::clone(member.consensus.replica());
+        let log = replica.log(LogId(id)).ok_or_else(|| Status::not_found("it has no such log"))?;
+        let read = spawn_blocking(move || replica.with_log(&log, read)).await;
+        read.unwrap_or(Err(LogError::Panicked)).map_err(|error| {
+            if let LogError::Corrupt(_) = error {
+                member.links.damage.note(&error);
+            }
+            Status::data_loss(error.to_string())
+        })
     }
 }
 
 type Responses = Pin<Box<dyn Stream<Item = Result<peers::AppendEntriesResponse, Status>> + Send>>;
 
-/// The bytes of all records in these entries.
+/// The space that the records in these entries take: in the WAL, and in their logs.
 fn records_bytes(entries: &[peers::Entry]) -> u64 {
     let bytes = |entry: &peers::Entry| match &entry.payload {
         Some(entry::Payload::Frames(frames)) => frames.len() as u64,
+        Some(entry::Payload::Round(bytes)) => {
+            WalEntry { kind: EntryKind::Round, bytes }.frame_bytes()
+        }
         _ => 0,
     };
-    entries.iter().map(bytes).sum()
+    2 * entries.iter().map(bytes).sum::<u64>()
 }
 
-type AppendResponses = Pin<Box<dyn Stream<Item = Result<peers::AppendResponse, Status>> + Send>>;
+type AppendResponses = Pin<Box<dyn Stream<Item = Result<peers::ProposalResponse, Status>> + Send>>;
 
 #[tonic::async_trait]
 impl Peers for PeersService {
@@ -269,12 +187,33 @@ impl Peers for PeersService {
         }))
     }
 
-    async fn install_boundary(
+    async fn install_snapshot(
         &self,
         request: Request<peers::InstallSnapshotRequest>,
     ) -> Result<Response<peers::RaftVote>, Status> {
+        let peers::InstallSnapshotRequest { route, vote, checkpoint } = request.into_inner();
+        let unreadable = || Status::invalid_argument("the snapshot can't be read");
+        let checkpoint = Checkpoint::decode(&checkpoint).ok_or_else(unreadable)?;
+        self.member(route)?.receive_snapshot(vote, checkpoint).await.map(Response::new)
+    }
+
+    async fn install_boundary(
+        &self,
+        request: Request<peers::InstallBoundaryRequest>,
+    ) -> Result<Response<peers::RaftVote>, Status> {
         let request = request.into_inner();
-        self.member(request.route)?.consensus.install_snapshot(request).await.map(Response::new)
+        let (member, checkpoint) = (self.member(request.route)?, boundary_checkpoint(&request));
+        member.receive_snapshot(request.vote, checkpoint).await.map(Response::new)
+    }
+
+    async fn get_frames(
+        &self,
+        request: Request<peers::FramesRequest>,
+    ) -> Result<Response<peers::Frames>, Status> {
+        let peers::FramesRequest { route, log, start, end } = request.into_inner();
+        let read = move |log: &Log| log.read_frames(Offset(start)..Offset(end));
+        let (frames, next) = self.read(route, log, read).await?;
+        Ok(Response::new(peers::Frames { frames: frames.into(), next_offset: next.0 }))
     }
 
     async fn take_over(
@@ -282,11 +221,13 @@ impl Peers for PeersService {
         request: Request<peers::LeadershipTransferRequest>,
     ) -> Result<Response<peers::LeadershipTransferResponse>, Status> {
         let request = request.into_inner();
-        self.member(request.route)?
-            .consensus
-            .handle_leadership_transfer(request)
-            .await
-            .map(Response::new)
+        let member = self.member(request.route)?;
+        // Its campaign would fail, and only raise the term.
+        let is_from_old = request.route.is_some_and(|route| route.highest_protocol < WAL_PROTOCOL);
+        if request.successor == member.id() && is_from_old && !member.can_be_elected() {
+            return Ok(Response::new(peers::LeadershipTransferResponse { accepted: false }));
+        }
+        member.consensus.handle_leadership_transfer(request).await.map(Response::new)
     }
 
     async fn get_entries(
@@ -294,34 +235,34 @@ impl Peers for PeersService {
         request: Request<peers::EntriesRequest>,
     ) -> Result<Response<peers::Entries>, Status> {
         let peers::EntriesRequest { route, start, end, term } = request.into_inner();
-        self.member(route)?.consensus.copies(start..end, term).await.map(Response::new)
+        let copies = self.member(route)?.consensus.copies(start..end, term).await?;
+        let is_round =
+            |entry: &peers::Entry| matches!(entry.payload, Some(entry::Payload::Round(_)));
+        if route.is_some_and(|route| route.highest_protocol < WAL_PROTOCOL)
+            && copies.entries.iter().any(is_round)
+        {
+            return Err(Status::failed_precondition(INCOMPATIBLE));
+        }
+        Ok(Response::new(copies))
     }
 
     async fn get_record(
         &self,
         request: Request<peers::RecordRequest>,
     ) -> Result<Response<v1::Record>, Status> {
-        let peers::RecordRequest { route, offset } = request.into_inner();
-        let records = self.member(route)?.consensus.member().records().clone();
-        let read = spawn_blocking(move || records.read(Offset(offset))).await;
-        let read = read.map_err(|error| Status::internal(error.to_string()))?;
-        let record = read.map_err(|error| Status::data_loss(error.to_string()))?;
+        let peers::RecordRequest { route, offset, log } = request.into_inner();
+        let record = self.read(route, log, move |log| log.committed().read(Offset(offset))).await?;
         Ok(Response::new(v1::Record::from(Record::from(record))))
     }
 
     async fn append(
         &self,
-        request: Request<Streaming<peers::Batch>>,
+        request: Request<Streaming<peers::Proposal>>,
     ) -> Result<Response<AppendResponses>, Status> {
         let member = self.own_member()?;
         let has_keepalive = keepalive::is_requested(&request);
-        let batches = ForwardedBatches {
-            member: member.clone(),
-            messages: request.into_inner(),
-            route: None,
-        };
-        let appended = stream::unfold((batches, FuturesOrdered::new()), next_result);
-        Ok(keepalive::respond(appended.map(Ok), has_keepalive))
+        let responses = forwarded::responses(member.clone(), request.into_inner());
+        Ok(keepalive::respond(responses.map(Ok), has_keepalive))
     }
 
     async fn get_read_index(
@@ -338,10 +279,18 @@ impl Peers for PeersService {
         &self,
         request: Request<peers::TruncateRequest>,
     ) -> Result<Response<peers::TruncateResponse>, Status> {
-        let peers::TruncateRequest { route, offset } = request.into_inner();
-        let truncated = self.member(route)?.truncate_before(Offset(offset)).await;
-        let lowest = truncated.map_err(|error| Status::unavailable(error.to_string()))?;
-        Ok(Response::new(peers::TruncateResponse { lowest_offset: lowest.0 }))
+        let peers::TruncateRequest { route, offset, log } = request.into_inner();
+        let log =
+            to_log(log).ok_or_else(|| Status::invalid_argument("the log's name isn't valid"))?;
+        let (lowest, rejection) =
+            match self.member(route)?.truncate_before(log, Offset(offset)).await {
+                Ok(lowest) => (lowest, None),
+                Err(error @ ServiceError::Failed(LogError::Catalog(_))) => {
+                    (Offset(0), Some(to_rejection(&error)))
+                }
+                Err(error) => return Err(Status::unavailable(error.to_string())),
+            };
+        Ok(Response::new(peers::TruncateResponse { lowest_offset: lowest.0, rejection }))
     }
 
     async fn change(
@@ -356,56 +305,5 @@ impl Peers for PeersService {
             ChangeError::NotLeader => Status::aborted(error.to_string()),
         })?;
         Ok(Response::new(Done {}))
-    }
-}
-
-/// The batches that a peer forwards.
-struct ForwardedBatches {
-    member: Member,
-    messages: Streaming<peers::Batch>,
-    /// That of the first message.
-    route: Option<Route>,
-}
-
-type Forwarded = (ForwardedBatches, FuturesOrdered<ResultFuture>);
-
-/// The next result, in the order of the batches. Meanwhile, further batches are proposed.
-async fn next_result(
-    (mut batches, mut pending): Forwarded,
-) -> Option<(peers::AppendResponse, Forwarded)> {
-    loop {
-        tokio::select! {
-            Some(result) = pending.next(), if !pending.is_empty() => {
-                return Some((result.into(), (batches, pending)));
-            }
-            message = batches.messages.message() => match message {
-                Ok(Some(batch)) => pending.push_back(batches.submit(batch)),
-                // Batches in flight still get their results.
-                Ok(None) | Err(_) => {
-                    let result = pending.next().await?;
-                    return Some((result.into(), (batches, pending)));
-                }
-            },
-        }
-    }
-}
-
-impl ForwardedBatches {
-    /// Proposes a batch, and returns the future of its result. A span in the client's trace covers the wait.
-    fn submit(&mut self, batch: peers::Batch) -> ResultFuture {
-        let route = *self.route.get_or_insert(batch.route.unwrap_or_default());
-        let is_meant = route.cluster == self.member.links.cluster && route.to == self.member.id();
-        if !is_meant {
-            return Box::pin(async { AppendResult::NotLeader });
-        }
-        let span = request_span(Protocol::Grpc, APPEND);
-        let trace = TraceContext { traceparent: batch.traceparent, tracestate: batch.tracestate };
-        trace.continue_in(&span);
-        let batch = Batch {
-            records: batch.records.into_iter().map(NewRecord::from).collect(),
-            expected_offset: batch.expected_offset.map(Offset),
-        };
-        let result = self.member.proposals.submit(Arc::new(batch));
-        Box::pin(result.instrument(span))
     }
 }

@@ -4,18 +4,21 @@ use std::io;
 
 use turmoil::net::{TcpListener, TcpStream};
 
-use super::member::config::NodeConfig;
+use super::member::config::{NodeConfig, NodeLimits};
 use super::node::Node;
 use super::runtime::machine::Listener;
 pub use super::runtime::simulated_machine::Machine;
 use crate::log::LogError;
 
-/// Starts a node on the current simulated machine, like [`Node::start`].
+/// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
+/// checkpoints and snapshots, and logs are often closed.
 ///
 /// # Errors
 /// Those of [`Node::start`].
 pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Node, LogError> {
-    Node::start_on(listener, config, None).await
+    let limits =
+        NodeLimits { wal_bytes: Some(32 << 10), max_open_logs: 8, ..NodeLimits::default() };
+    Node::start_on(listener, config, limits, None).await
 }
 
 impl Listener for TcpListener {

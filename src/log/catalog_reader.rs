@@ -122,13 +122,14 @@ impl CatalogReader {
     /// Deletes a cursor, durably.
     ///
     /// # Errors
-    /// A [`CatalogError`] such as `NoSuchCursor` or `CursorMismatch`, or an I/O error.
+    /// `ClusterMember`, a [`CatalogError`] such as `NoSuchCursor` or `CursorMismatch`, or an I/O error.
     pub fn delete_cursor(
         &self,
         log: &LogEntry,
         cursor: &str,
         expected: Expected,
     ) -> Result<(), LogError> {
+        self.check_standalone()?;
         let (name, id, cursor) = (log.name.clone(), log.id, cursor.to_owned());
         self.file.change(Change::DeleteCursor { name, id, cursor, expected }).map(drop)
     }

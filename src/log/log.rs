@@ -3,6 +3,8 @@
 mod committed_log;
 mod open;
 mod removal;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node applies entries"))]
+mod replica_access;
 mod reset;
 #[cfg(feature = "program")]
 mod server_access;

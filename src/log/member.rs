@@ -1,5 +1,7 @@
 //! `MemberLog`: the Raft log of a cluster node, as a sequence of entries.
 //!
+//! A running node uses it as its WAL, in the folder `wal` of its directory. In format 2 it was the default log itself.
+//!
 //! An entry is a batch of records, which lies in the log's segments, or a control entry, which lies in the journal
 //! `raft/control`. Users see the records of committed entries ([`MemberLog::records`]), here and in other processes.
 //!
@@ -16,7 +18,6 @@ mod check;
 mod entry;
 mod entry_index;
 mod force_new_cluster;
-mod forget;
 mod inspect;
 mod lag;
 mod open;
@@ -28,6 +29,7 @@ mod watermark;
 #[cfg(test)]
 mod tests;
 
+use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
@@ -78,6 +80,21 @@ impl MemberLog {
 
     fn index(&self) -> MutexGuard<'_, EntryIndex> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(in crate::log) const fn log(&self) -> &Log {
+        &self.log
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.log.dir().path
+    }
+
+    /// Starts a new segment, so that the active one can be purged.
+    pub(in crate::log) fn seal(&self) -> Result<(), LogError> {
+        let files = self.files();
+        files.check(&self.log)?;
+        self.log.seal()
     }
 
     /// This node's ID, cluster ID and incarnation.

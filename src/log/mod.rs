@@ -15,11 +15,11 @@
 //! reading    all segments as readers see them
 //! opening    crash recovery
 //! writing    group commit, syncs, new segments, tail truncation
+//! catalog    named logs, their settings, and cursors; a node's checkpoint
 //! checking   verify, repair, dump
-//! catalog    named logs, their settings, and cursors
 //! ```
 //!
-//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs` and `member.rs` put them together.
+//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `member.rs` and `replica.rs` put them together.
 //!
 //! Invariants
 //! - Offsets are dense: a log holds every offset from its lowest up to its next one.
@@ -41,6 +41,8 @@ mod opening;
 mod raft;
 mod reader;
 mod reading;
+#[cfg_attr(not(feature = "program"), allow(unused, reason = "only a node applies entries"))]
+pub(crate) mod replica;
 mod segments;
 mod system;
 mod types;

@@ -29,13 +29,20 @@ pub trait CommitLog: Send + Sync + 'static {
     /// that of the first attempt, and its [`receipt`](PendingAppend::receipt) says so.
     ///
     /// # Errors
-    /// Those of `submit`, and `upgrade_needed` from a log that has no producers.
+    /// Those of `submit`, and `upgrade_needed` from a log that has no producers. Such a log ignores an idempotency key,
+    /// as servers of version 0.1.0 do.
     fn submit_as(
         &self,
-        _batch: Batch,
-        _producer: Producer,
+        batch: Batch,
+        producer: Producer,
     ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send {
-        async { Err(LogError::UpgradeNeeded.into()) }
+        async move {
+            if producer.is_key() {
+                self.submit(batch).await
+            } else {
+                Err(LogError::UpgradeNeeded.into())
+            }
+        }
     }
 
     /// Appends a batch, and returns once it has the durability that the result names.
@@ -84,8 +91,8 @@ pub trait CommitLog: Send + Sync + 'static {
         timestamp_us: u64,
     ) -> impl Future<Output = Result<Offset, ServiceError>> + Send;
 
-    /// Removes the segments that lie wholly below `offset`, and returns the new lowest offset. On a standalone server,
-    /// the next offset empties the log, and holding cursors keep their records.
+    /// Removes the segments that lie wholly below `offset`, and returns the new lowest offset. The next offset
+    /// empties the log, and holding cursors keep their records.
     ///
     /// # Errors
     /// [`ServiceError::OutOfRange`] if `offset` is past the end; otherwise the error of the log.

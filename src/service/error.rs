@@ -129,9 +129,9 @@ pub enum ServiceError {
     /// A system call failed.
     #[error(transparent)]
     Io(LogError),
-    /// The outcome of an append is unknown: the log ended, or the leader changed or didn't respond, before it was
+    /// The outcome of a change is unknown: the log ended, or the leader changed or didn't respond, before it was
     /// reported.
-    #[error("the outcome is unknown: the batch may have been appended or not")]
+    #[error("the outcome is unknown: the request may have taken effect or not")]
     AnswerLost,
     /// A bug in this program.
     #[error("internal error: {message}")]
@@ -222,7 +222,7 @@ impl ServiceError {
             ServiceError::Failed(LogError::Catalog(error)) => catalog_hint(error),
             ServiceError::Failed(LogError::Producer(error)) => producer_hint(error),
             ServiceError::Failed(LogError::UpgradeNeeded) => {
-                "named logs, cursors and producers need a standalone server; in a cluster, use an expected offset"
+                "upgrade all nodes: `proglog cluster status` names those of an older version"
             }
             ServiceError::Failed(_) => {
                 "records can still be read; look at the first failure, fix its cause, and restart the server"
@@ -240,7 +240,7 @@ impl ServiceError {
             }
             ServiceError::Io(_) => "look at the server's log and at its disk",
             ServiceError::AnswerLost => {
-                "look at the end of the log before appending it again, or send it with an expected offset"
+                "check before you repeat it; an append with an idempotency key or an expected offset is safe to repeat"
             }
             ServiceError::Internal { .. } => {
                 "this is a bug in proglog: please report it with the server's log"

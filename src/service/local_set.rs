@@ -21,10 +21,12 @@ use super::local::slot::Slot;
 use super::local::storage::{Storage, blocking};
 use super::meter::Meter;
 use super::retention::enforcer::TICK;
-use super::{CommitLog, DiskWatch, LocalLog, ServiceError};
+use super::{
+    CommitLog, DiskWatch, LocalLog, LogHandle, ServiceError, any_log_set, check_record_limit,
+};
 use crate::log::{
-    CatalogError, Change, ConfigError, Cursor, CursorStatus, CursorUpdate, Expected, Log, LogEntry,
-    LogError, LogId, LogName, LogSet, LogSettings, LogSummary, SettingsChange, SyncPolicy,
+    Change, Cursor, CursorStatus, CursorUpdate, Expected, Log, LogEntry, LogError, LogId, LogName,
+    LogSet, LogSettings, LogSummary, SettingsChange, SyncPolicy,
 };
 use crate::telemetry::Metrics;
 
@@ -106,11 +108,11 @@ impl LocalLogSet {
         self.local_log(name, id).await
     }
 
-    pub(super) async fn local_log(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-    ) -> Result<LocalLog, ServiceError> {
+    async fn handle(&self, name: &LogName, id: Option<LogId>) -> Result<LogHandle, ServiceError> {
+        self.local_log(name, id).await.map(|log| LogHandle::new(log.slot.id, Arc::new(log)))
+    }
+
+    async fn local_log(&self, name: &LogName, id: Option<LogId>) -> Result<LocalLog, ServiceError> {
         Ok(LocalLog { slot: self.slot(name, id).await?, storage: Arc::clone(&self.storage) })
     }
 
@@ -186,7 +188,7 @@ impl LocalLogSet {
         name: &LogName,
         settings: LogSettings,
     ) -> Result<LogSummary, ServiceError> {
-        self.check(&settings)?;
+        check_record_limit(&settings, &self.slots.directory.log_config)?;
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
             return Err(rejection.clone());
         }
@@ -207,22 +209,12 @@ impl LocalLogSet {
         id: Option<LogId>,
         change: SettingsChange,
     ) -> Result<LogSummary, ServiceError> {
-        self.check(&change.settings())?;
+        check_record_limit(&change.settings(), &self.slots.directory.log_config)?;
         self.with_entry(name, id, move |slots, entry| {
             slots.configure((entry.name.clone(), entry.id), change)?;
             Ok(summary(slots, slots.directory.catalog()?.find(&entry.name, Some(entry.id))?))
         })
         .await
-    }
-
-    fn check(&self, settings: &LogSettings) -> Result<(), LogError> {
-        let max = self.slots.directory.log_config.max_record_bytes;
-        match settings.max_record_bytes.filter(|bytes| *bytes > max) {
-            Some(bytes) => {
-                Err(CatalogError::BadLogSettings(ConfigError::RecordLimit { bytes, max }).into())
-            }
-            None => Ok(()),
-        }
     }
 
     /// Deletes a log with its records and cursors, durably.
@@ -252,12 +244,7 @@ impl LocalLogSet {
         self.with_slots(move |slots| {
             let catalog = slots.directory.refresh()?;
             let entry = catalog.find(&name, id)?;
-            let next = slots.get(entry)?.info().next;
-            let cursors = match only {
-                Some(only) => vec![entry.find_cursor(&only)?],
-                None => entry.cursors().collect(),
-            };
-            Ok(cursors.into_iter().map(|cursor| CursorStatus::of(cursor.clone(), next)).collect())
+            Ok(CursorStatus::list(entry, only.as_deref(), slots.get(entry)?.info().next)?)
         })
         .await
     }
@@ -331,6 +318,8 @@ impl LocalLogSet {
         self.storage.close(move || slots.close()).await
     }
 }
+
+any_log_set!(LocalLogSet);
 
 /// Logs what an operator has to know about the catalog at the start.
 fn report(directory: &Directory) {

@@ -71,7 +71,7 @@ impl Meter {
     }
 
     /// A meter for another log of the same server.
-    pub(super) fn for_named_log(&self) -> Meter {
+    pub(crate) fn for_named_log(&self) -> Meter {
         Meter(self.0.as_ref().map(|metrics| Arc::new(metrics.for_named_log())))
     }
 
@@ -81,7 +81,7 @@ impl Meter {
         Some(ObserverHandle::new(Arc::new(MetricsObserver { log, progress: None })))
     }
 
-    pub(super) fn metrics(&self) -> Option<&Arc<LogMetrics>> {
+    pub(crate) fn metrics(&self) -> Option<&Arc<LogMetrics>> {
         self.0.as_ref()
     }
 

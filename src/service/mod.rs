@@ -24,6 +24,7 @@ mod handle;
 mod info;
 mod local;
 mod local_set;
+mod log_set;
 mod message;
 mod meter;
 mod pending;
@@ -51,12 +52,17 @@ pub(crate) use handle::LogHandle;
 pub use info::{LogDetails, LogInfo};
 pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
+pub(crate) use log_set::{
+    AnyLogSet, IsVisible, SetReply, any_log_set, check_record_limit, kept_for_hold, log_set_stats,
+};
 pub use meter::observer;
 pub(crate) use meter::{AppendStats, Meter, figures};
 pub use pending::{AppendAnswer, PendingAppend, Receipt};
 pub(crate) use periodic::Background;
 pub use producer::Producer;
-pub(crate) use producer::SEQUENCE_MODULUS;
+pub(crate) use producer::rebuild::rebuild as rebuild_producers;
+pub(crate) use producer::table::{Decision, ProducerTable};
+pub(crate) use producer::{Content, SEQUENCE_MODULUS};
 pub use queue::LocalLogConfig;
 pub(crate) use queue::{Job, Queue};
 pub use record::{Batch, BatchSize, NewRecord, Record};

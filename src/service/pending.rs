@@ -50,7 +50,7 @@ impl AppendAnswer {
         self.give_receipt(result.map(|appended| Receipt { appended, is_duplicate: false }));
     }
 
-    pub(super) fn give_receipt(self, result: Result<Receipt, ServiceError>) {
+    pub(crate) fn give_receipt(self, result: Result<Receipt, ServiceError>) {
         let _ = self.0.send(result);
     }
 }

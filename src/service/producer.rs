@@ -21,8 +21,8 @@ const KEY_EPOCH: u16 = u16::MAX;
 /// The sender of a batch, and the batch's place among the sender's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Producer {
-    pub(super) stamp: ProducerStamp,
-    pub(super) not_before: Option<Offset>,
+    pub(crate) stamp: ProducerStamp,
+    pub(crate) not_before: Option<Offset>,
 }
 
 impl Producer {
@@ -82,13 +82,13 @@ fn hash(kind: u8, subject: &str, id: &[u8]) -> Result<[u8; 16], ProducerError> {
 
 /// What tells a retry from another batch with the same sequence. Timestamps don't count, since the log may set them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Content {
+pub(crate) struct Content {
     n_records: u32,
     checksum: u32,
 }
 
 impl Content {
-    pub(super) fn of(records: &[super::NewRecord]) -> Content {
+    pub(crate) fn of(records: &[super::NewRecord]) -> Content {
         let mut content = Content::default();
         for record in records {
             let headers = record.headers.iter().map(|header| (&*header.name, &*header.value));

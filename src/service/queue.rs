@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::append_span::AppendSpan;
 use super::producer::Content;
@@ -49,8 +49,6 @@ pub(crate) struct Job {
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
-    /// When the append times out, if it is in a [`Queue`].
-    pub(crate) deadline: Option<Instant>,
     pub(crate) span: AppendSpan,
     /// The batch's share of the budget. Dropping the job releases it.
     _permit: OwnedSemaphorePermit,
@@ -97,11 +95,7 @@ impl QueueBudget {
             }
         };
         let (answer, pending) = PendingAppend::new();
-        let (producer, deadline) = (None, None);
-        Ok((
-            Job { batch, size, producer, answer, started, deadline, span, _permit: permit },
-            pending,
-        ))
+        Ok((Job { batch, size, producer: None, answer, started, span, _permit: permit }, pending))
     }
 
     /// Rejects further batches, including those that wait for capacity.
@@ -115,36 +109,32 @@ impl QueueBudget {
     }
 }
 
-/// The callers' end of a queue that one task takes jobs from.
+/// The callers' end of a queue that one task takes from.
 #[derive(Debug)]
-pub(crate) struct Queue {
+pub(crate) struct Queue<T> {
     /// `None` once the queue is closed. The mutex is a plain one, since nothing awaits while it is locked.
-    jobs: Mutex<Option<mpsc::UnboundedSender<Job>>>,
+    jobs: Mutex<Option<mpsc::UnboundedSender<T>>>,
     budget: QueueBudget,
-    /// Sets [`Job::deadline`]. The consumer enforces that, not the queue.
-    append_timeout: Duration,
 }
 
-impl Queue {
-    pub(crate) fn new(
-        config: &LocalLogConfig,
-        append_timeout: Duration,
-    ) -> (Queue, mpsc::UnboundedReceiver<Job>) {
+impl<T> Queue<T> {
+    pub(crate) fn new(config: &LocalLogConfig) -> (Queue<T>, mpsc::UnboundedReceiver<T>) {
         let ((jobs, waiting), budget) = (mpsc::unbounded_channel(), QueueBudget::new(config));
-        (Queue { jobs: Mutex::new(Some(jobs)), budget, append_timeout }, waiting)
+        (Queue { jobs: Mutex::new(Some(jobs)), budget }, waiting)
     }
 
-    /// Enqueues a batch as soon as there is capacity.
-    pub(crate) async fn push(
+    /// Makes a job of a batch as soon as there is capacity.
+    pub(crate) async fn admit(
         &self,
         batch: Batch,
         started: Option<std::time::Instant>,
-    ) -> Result<PendingAppend, ServiceError> {
-        let deadline = Some(Instant::now() + self.append_timeout);
-        let (job, pending) = self.budget.admit(batch, started).await?;
+    ) -> Result<(Job, PendingAppend), ServiceError> {
+        self.budget.admit(batch, started).await
+    }
+
+    pub(crate) fn send(&self, item: T) -> Result<(), ServiceError> {
         let jobs = self.jobs.lock().unwrap_or_else(PoisonError::into_inner);
-        let sent = jobs.as_ref().and_then(|jobs| jobs.send(Job { deadline, ..job }).ok());
-        sent.map(|()| pending).ok_or(ServiceError::Closed)
+        jobs.as_ref().and_then(|jobs| jobs.send(item).ok()).ok_or(ServiceError::Closed)
     }
 
     /// Rejects further batches, including those that wait for capacity. Batches in the queue stay.
@@ -159,7 +149,14 @@ mod tests {
     use super::*;
     use crate::service::NewRecord;
 
-    fn queue(room_wait: Duration) -> (Queue, mpsc::UnboundedReceiver<Job>) {
+    impl Queue<Job> {
+        async fn push(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
+            let (job, pending) = self.admit(batch, None).await?;
+            self.send(job).map(|()| pending)
+        }
+    }
+
+    fn queue(room_wait: Duration) -> (Queue<Job>, mpsc::UnboundedReceiver<Job>) {
         let (max_waiting_bytes, max_waiting_batches) = (1000, 2);
         let config = LocalLogConfig {
             max_waiting_bytes,
@@ -167,7 +164,7 @@ mod tests {
             room_wait,
             max_group_bytes: 0,
         };
-        Queue::new(&config, Duration::ZERO)
+        Queue::new(&config)
     }
 
     fn batch(bytes: usize) -> Batch {
@@ -177,37 +174,37 @@ mod tests {
     #[tokio::test]
     async fn a_queue_at_its_byte_limit_is_busy_until_a_job_is_done() {
         let (queue, mut waiting) = queue(Duration::from_millis(20));
-        queue.push(batch(900), None).await.expect("fits");
-        let error = queue.push(batch(900), None).await.expect_err("no capacity");
+        queue.push(batch(900)).await.expect("fits");
+        let error = queue.push(batch(900)).await.expect_err("no capacity");
         assert!(matches!(error, ServiceError::Busy { waiting_bytes: 964 }), "{error:?}");
         drop(waiting.recv().await.expect("a job"));
-        queue.push(batch(900), None).await.expect("capacity again");
+        queue.push(batch(900)).await.expect("capacity again");
     }
 
     #[tokio::test]
     async fn a_queue_at_its_batch_limit_is_busy() {
         let (queue, _waiting) = queue(Duration::from_millis(20));
-        queue.push(batch(1), None).await.expect("first");
-        queue.push(batch(1), None).await.expect("second");
-        let error = queue.push(batch(1), None).await.expect_err("no slot");
+        queue.push(batch(1)).await.expect("first");
+        queue.push(batch(1)).await.expect("second");
+        let error = queue.push(batch(1)).await.expect_err("no slot");
         assert!(matches!(error, ServiceError::Busy { .. }), "{error:?}");
     }
 
     #[tokio::test]
     async fn a_batch_greater_than_the_queue_passes_alone() {
         let (queue, mut waiting) = queue(Duration::from_millis(20));
-        queue.push(batch(5000), None).await.expect("takes all of it");
-        assert!(queue.push(batch(1), None).await.is_err());
+        queue.push(batch(5000)).await.expect("takes all of it");
+        assert!(queue.push(batch(1)).await.is_err());
         assert_eq!(waiting.recv().await.expect("a job").batch, batch(5000));
     }
 
     #[tokio::test]
     async fn a_closed_queue_keeps_what_it_took_and_rejects_the_rest() {
         let (queue, mut waiting) = queue(Duration::MAX);
-        queue.push(batch(900), None).await.expect("fits");
-        let (blocked, ()) = tokio::join!(queue.push(batch(900), None), async { queue.close() });
+        queue.push(batch(900)).await.expect("fits");
+        let (blocked, ()) = tokio::join!(queue.push(batch(900)), async { queue.close() });
         assert!(matches!(blocked, Err(ServiceError::Closed)), "{blocked:?}");
-        assert!(matches!(queue.push(batch(1), None).await, Err(ServiceError::Closed)));
+        assert!(matches!(queue.push(batch(1)).await, Err(ServiceError::Closed)));
         assert_eq!(waiting.recv().await.expect("still there").batch, batch(900));
         assert!(waiting.recv().await.is_none());
     }

@@ -1,10 +1,13 @@
 //! The logs that a server offers. Every protocol resolves a name to a [`LogHandle`] here, once for each request.
 
+use std::fmt;
 use std::sync::Arc;
 
 use tokio::sync::SetOnce;
 
-use super::{ClusterInfo, CommitLog, LocalLogSet, LogHandle, ProgressNote, ServiceError};
+use super::{
+    AnyLogSet, ClusterInfo, CommitLog, LocalLogSet, LogHandle, ProgressNote, ServiceError,
+};
 use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
 
 /// The default and the largest number of logs in a page.
@@ -18,11 +21,16 @@ pub(crate) struct LogRegistry {
     is_replicated: bool,
 }
 
-#[derive(Debug)]
 struct Opened {
     default: LogHandle,
     /// `None` if there is only the default log.
-    set: Option<Arc<LocalLogSet>>,
+    set: Option<Arc<dyn AnyLogSet>>,
+}
+
+impl fmt::Debug for Opened {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Opened")
+    }
 }
 
 impl LogRegistry {
@@ -39,7 +47,12 @@ impl LogRegistry {
 
     /// Offers all logs of a directory.
     pub(crate) fn open_set(&self, set: Arc<LocalLogSet>) {
-        let default = LogHandle::new(LogId::default(), Arc::new(set.default_log()));
+        self.open_all(Arc::new(set.default_log()), set);
+    }
+
+    /// Offers a default log, and the named logs beside it.
+    pub(crate) fn open_all(&self, default: Arc<impl CommitLog>, set: Arc<dyn AnyLogSet>) {
+        let default = LogHandle::new(LogId::default(), default);
         let _ = self.opened.set(Opened { default, set: Some(set) });
     }
 
@@ -53,7 +66,7 @@ impl LogRegistry {
     }
 
     /// Named logs and cursors, if the server has them.
-    pub(crate) fn set(&self) -> Result<&LocalLogSet, ServiceError> {
+    pub(crate) fn set(&self) -> Result<&dyn AnyLogSet, ServiceError> {
         Ok(self.now()?.set.as_deref().ok_or(LogError::UpgradeNeeded)?)
     }
 
@@ -68,10 +81,7 @@ impl LogRegistry {
             Some(_) if name.is_default() => {
                 Err(LogError::from(CatalogError::LogReplaced { name: name.to_string() }).into())
             }
-            _ => {
-                let log = self.set()?.local_log(name, id).await?;
-                Ok(LogHandle::new(log.slot.id, Arc::new(log)))
-            }
+            _ => self.set()?.handle(name, id).await,
         }
     }
 
@@ -83,7 +93,7 @@ impl LogRegistry {
         is_visible: impl Fn(&LogName) -> bool + Send + 'static,
     ) -> Result<(Vec<LogSummary>, Option<LogName>), ServiceError> {
         let limit = limit.unwrap_or(MAX_PAGE_LOGS).min(MAX_PAGE_LOGS) as usize;
-        let mut logs = self.set()?.list(after, limit + 1, is_visible).await?;
+        let mut logs = self.set()?.list(after, limit + 1, Box::new(is_visible)).await?;
         let has_more = logs.len() > limit;
         logs.truncate(limit);
         let next_after = logs.last().filter(|_| has_more).map(|last| last.name.clone());

@@ -42,7 +42,7 @@ impl Retention {
     }
 
     /// This retention, overridden by the settings of a named log.
-    pub(super) fn with(self, settings: &LogSettings) -> Retention {
+    pub(crate) fn with(self, settings: &LogSettings) -> Retention {
         Retention {
             max_age: settings.retain_age.or(self.max_age).filter(|age| *age != Duration::MAX),
             max_bytes: settings.retain_bytes.or(self.max_bytes).filter(|bytes| *bytes != u64::MAX),

@@ -65,24 +65,24 @@ fn a_cluster_of_one_continues_as_another_cluster_with_its_records() {
 #[test]
 fn a_damaged_file_of_a_server_is_named_and_nothing_is_changed() {
     let place = member();
-    for name in ["id", "vote", "control"] {
-        let path = place.log().join("raft").join(name);
+    for name in ["raft/id", "raft/checkpoint", "wal/raft/id", "wal/raft/vote", "wal/raft/control"] {
+        let path = place.log().join(name);
         let intact = fs::read(&path).expect("a file");
         let mut damaged = intact.clone();
         damaged[9] ^= 1;
         fs::write(&path, &damaged).expect("written");
         for words in ["cluster recover", RECOVER, "cluster forget"] {
-            assert_rejected(&place.run(words), 3, &[&format!("raft/{name} can't be used")]);
+            assert_rejected(&place.run(words), 3, &[&format!("{name} can't be used")]);
         }
         assert_rejected(&place.run(RECOVER), 3, &["If another node's directory is intact"]);
-        assert_rejected(&place.run(SERVE), 3, &[&format!("raft/{name} can't be used")]);
+        assert_rejected(&place.run(SERVE), 3, &[&format!("{name} can't be used")]);
         assert_eq!(fs::read(&path).expect("a file"), damaged);
         fs::write(&path, &intact).expect("written");
     }
     place.run(RECOVER).success();
 }
 
-/// A cluster of one with the records `10` to `39` at these offsets, ten in each segment, killed after the last append.
+/// A cluster of one with the records `10` to `39` at these offsets, ten in each segment, killed after a checkpoint.
 fn killed_with_three_segments() -> Place {
     let place = Place::new();
     place.run("cluster init --node-name a --first-offset 10").success();
@@ -90,7 +90,8 @@ fn killed_with_three_segments() -> Place {
     for first in [10, 20, 30] {
         append(&place, &serving, "", &lines(first..first + 10));
     }
-    serving.stop(Signal::KILL);
+    serving.stop(Signal::TERM);
+    place.serve_with("--peer-addr 127.0.0.1:0").stop(Signal::KILL);
     place
 }
 
@@ -135,11 +136,13 @@ fn follow_advice(place: &Place) -> String {
 
 #[test]
 fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
-    let cases: [(&[&str], &str, Vec<u64>); 5] = [
-        (&["30.store", "30.index"], "records 30 to 39 are missing", (10..30).collect()),
+    let cases: [(&[&str], &str, Vec<u64>); 7] = [
+        (&["30.store", "30.index"], "records 30 to 39 in", (10..30).collect()),
         (&["20.store"], "20.store", (10..20).chain(30..40).collect()),
         (&["raft/id"], "raft/id", (10..40).collect()),
-        (&["raft/control", "raft/committed"], "raft/control", (10..40).collect()),
+        (&["wal/raft/control", "wal/raft/committed"], "raft/control", (10..40).collect()),
+        (&["raft/checkpoint"], "raft/checkpoint", (10..40).collect()),
+        (&["wal"], "is missing", (10..40).collect()),
         (&["raft"], "raft/id is missing", (10..40).collect()),
     ];
     for (names, finding, left) in cases {

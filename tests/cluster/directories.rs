@@ -20,7 +20,8 @@ fn files(dir: &Path) -> Vec<PathBuf> {
 /// The stores, the oldest first.
 fn stores(dir: &Path) -> Vec<PathBuf> {
     let mut stores = files(dir);
-    stores.retain(|path| path.extension().is_some_and(|extension| extension == "store"));
+    let is_store = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "store");
+    stores.retain(|path| is_store(path) && path.parent() == Some(dir));
     stores.sort_by_key(|path| path.file_stem()?.to_str()?.parse::<u64>().ok());
     stores
 }
@@ -35,6 +36,10 @@ async fn a_node_that_has_lost_a_segment_does_not_start_and_is_replaced() {
     let [old, newer, newest] = ["1", "2", "3"].map(|digit| digit.repeat(40 << 10));
     nodes.append(leader, &[&old]).await;
     nodes.append(leader, &[&newer]).await;
+    // It writes a checkpoint. What follows is only in its WAL.
+    nodes.values(hurt).await;
+    nodes.stop(hurt).await;
+    nodes.start(hurt).await;
     nodes.stop(lagging).await;
     let offset = nodes.append(leader, &[&newest]).await;
     nodes.kill(hurt);
@@ -42,10 +47,10 @@ async fn a_node_that_has_lost_a_segment_does_not_start_and_is_replaced() {
     nodes.wait_for_ends(0..3).await;
 
     let dir = nodes.dir(hurt);
-    let all = stores(&dir);
-    for store in [&all[0], &all[1], all.last().expect("a store")] {
-        let lost = [store.clone(), store.with_extension("index")];
-        let lost = lost.map(|path| (fs::read(&path).expect("a file"), path));
+    let (all, wal) = (stores(&dir), stores(&dir.join("wal")));
+    for store in [&all[0], &all[1], &wal[0], &dir.join("raft/checkpoint")] {
+        let lost = [store.clone(), store.with_extension("index")].into_iter();
+        let lost = Vec::from_iter(lost.filter_map(|path| Some((fs::read(&path).ok()?, path))));
         lost.iter().for_each(|(_, path)| fs::remove_file(path).expect("a file"));
         let (listener, address) = listen().await;
         let config = config(&nodes.peers[hurt].name, dir.clone(), &address, Seeds::Join(vec![]));

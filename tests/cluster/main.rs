@@ -3,6 +3,7 @@
 //! - `bootstrap`: how nodes find or bootstrap a cluster
 //! - `directories`: nodes that have lost files, and idle ones
 //! - `failures`: what happens to appends when a node is gone
+//! - `logs`, `retries`: named logs, cursors and idempotent appends, through any node
 //! - `members`: who may get or lose a vote
 //! - `metrics`: what each node shows of the others
 //! - `readiness`: when clients should ask another one
@@ -19,6 +20,7 @@ mod appends;
 mod bootstrap;
 mod directories;
 mod failures;
+mod logs;
 mod members;
 mod metrics;
 #[path = "../support/nodes.rs"]
@@ -27,6 +29,7 @@ mod offline;
 mod processes;
 mod readiness;
 mod released;
+mod retries;
 mod servers;
 mod slow_links;
 mod stale_reads;

@@ -27,7 +27,7 @@ pub(crate) fn own_address() -> String {
     format!("127.{}.{middle}.{low}:{port}", 100 + high)
 }
 
-fn program() -> OsString {
+pub(crate) fn program() -> OsString {
     std::env::var_os("PROGLOG_BIN").unwrap_or_else(|| env!("CARGO_BIN_EXE_proglog").into())
 }
 
@@ -59,17 +59,21 @@ impl Servers {
     }
 
     pub(crate) async fn start_with(flags: &[&str]) -> Servers {
-        let dir = tempfile::tempdir().expect("a directory");
-        let [peers, grpc, external_grpc, http] =
-            [(); 4].map(|()| NAMES.map(|_| own_address()).to_vec());
-        let running = vec![None, None, None];
-        let flags = NAMES.map(|_| flags.iter().map(ToString::to_string).collect());
-        let mut servers = Servers { dir, peers, grpc, external_grpc, http, flags, running };
+        let mut servers = Servers::stopped(flags);
         for number in 0..NAMES.len() {
             servers.start_one(number);
         }
         servers.leader().await;
         servers
+    }
+
+    pub(crate) fn stopped(flags: &[&str]) -> Servers {
+        let dir = tempfile::tempdir().expect("a directory");
+        let [peers, grpc, external_grpc, http] =
+            [(); 4].map(|()| NAMES.map(|_| own_address()).to_vec());
+        let running = vec![None, None, None];
+        let flags = NAMES.map(|_| flags.iter().map(ToString::to_string).collect());
+        Servers { dir, peers, grpc, external_grpc, http, flags, running }
     }
 
     pub(crate) fn log_dir(&self, number: usize) -> PathBuf {
@@ -131,6 +135,11 @@ impl Servers {
         child.wait().expect("its end").success()
     }
 
+    /// Runs a command of the program, whose words have no spaces, against one node.
+    pub(crate) async fn run(&self, number: usize, command: &str) -> Result<String, String> {
+        proglog(&Vec::from_iter(command.split(' ').chain(["--server", &self.grpc[number]]))).await
+    }
+
     /// Appends a batch through the leader.
     pub(crate) async fn append(&self, values: &[&str]) {
         let records = values.iter().map(|value| NewRecord::new((*value).to_owned())).collect();
@@ -141,10 +150,23 @@ impl Servers {
 
     /// The status and the body of a request over HTTP; `None` if the node doesn't listen.
     pub(crate) async fn get(&self, number: usize, path: &str) -> Option<(u16, String)> {
-        let address = &self.http[number];
+        self.call(number, &format!("GET {path}"), "", "").await
+    }
+
+    /// The same for any `METHOD PATH`. Each line of `headers` ends with CRLF.
+    pub(crate) async fn call(
+        &self,
+        number: usize,
+        line: &str,
+        headers: &str,
+        body: &str,
+    ) -> Option<(u16, String)> {
+        let (address, length) = (&self.http[number], body.len());
         let mut connection = TcpStream::connect(address).await.ok()?;
-        let request =
-            format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+        let request = format!(
+            "{line} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n{headers}\
+             Content-Length: {length}\r\n\r\n{body}"
+        );
         connection.write_all(request.as_bytes()).await.ok()?;
         let mut response = String::new();
         connection.read_to_string(&mut response).await.ok()?;

@@ -110,24 +110,21 @@ async fn a_node_of_the_old_cluster_is_not_told_to_recover() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
-    let mut servers = Servers::start_with(&["--segment-bytes=16KiB"]).await;
-    let value = "x".repeat(60);
-    // The commit index is saved once a second, so a node may start with an old one. The first node does.
-    let hint = servers.log_dir(0).join("raft/committed");
-    let old_hint = until("the commit index is saved", async || std::fs::read(&hint).ok()).await;
+    let mut servers = Servers::start_with(&["--wal-bytes=1MiB"]).await;
+    servers.end(1, Signal::TERM);
+    let value = "x".repeat(200);
     for _ in 0..10 {
         servers.append(&[&value[..]; 100]).await;
     }
-    for number in 0..3 {
+    for number in [0, 2] {
         servers.wait_for_status(number, "/v1/records/999", 200).await;
     }
-    for number in 0..3 {
-        servers.end(number, Signal::KILL);
+    for number in [0, 2] {
+        servers.end(number, Signal::TERM);
     }
-    std::fs::write(&hint, old_hint).expect("written");
-    // The third one has the only intact copy of this batch.
+    // The third one has the only intact copy of this entry, which is too old for the start to read it.
+    flip(&servers.log_dir(0).join("wal/0.store"), 20_000);
     for number in 0..2 {
-        flip(&servers.log_dir(number).join("100.store"), 3000 + 3000 * number);
         servers.start_one(number);
     }
     let said = servers.wait_for_problem(0, "commits nothing").await;

@@ -10,7 +10,7 @@ use turmoil::Sim;
 use crate::entropy;
 use crate::memory_disk::{End, MemoryDisk};
 use crate::random::Random;
-use crate::runs::Outcome;
+use crate::runs::{Outcome, note};
 use crate::server;
 use crate::world::{DISK_WAIT, Order, World};
 
@@ -200,6 +200,8 @@ impl Cluster {
         self.run_for(Duration::from_secs(15));
         // A membership change may have been in progress for longer than its caller waited.
         self.complete();
+        let owners = self.world.state().owners.clone();
+        self.run_until("all calls about named logs have a response", |_| owners.are_settled());
         // If clients were told something untrue, some nodes may never agree with the others again.
         let leader = self.wait_for_leader();
         self.order(leader, Order::Read);
@@ -213,6 +215,7 @@ impl Cluster {
         self.run_until("all nodes respond", |cluster| {
             cluster.world.state().hosts.values().all(|host| host.end.is_some())
         });
+        note(&owners.conclude()?);
         let ends: Vec<_> = self.world.state().hosts.values().map(|host| host.end).collect();
         if ends.iter().any(|end| *end != ends[0]) {
             return Err(format!("DIFFERENT: the logs end at {ends:?}"));

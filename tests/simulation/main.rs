@@ -4,8 +4,8 @@
 //! - `random_faults`: many clusters, each with faults of its own
 //! - `cases`: cases that have broken other clusters, or earlier designs of this one
 //!
-//! Helpers: the `cluster`, which `healing` makes whole again; its nodes in `server`, with their `clients`; the `world`
-//! that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
+//! Helpers: the `cluster`, which `healing` makes whole again; its nodes in `server`, with their `clients` and the
+//! `owners` of named logs; the `world` that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
 //!
 //! For `random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how many there are.
 
@@ -20,9 +20,12 @@ mod healing;
 #[path = "../support/history/mod.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod history;
+#[path = "../support/log_owner.rs"]
+mod log_owner;
 #[path = "../support/memory_disk.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod memory_disk;
+mod owners;
 #[path = "../support/random.rs"]
 mod random;
 mod random_faults;

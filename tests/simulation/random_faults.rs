@@ -159,7 +159,7 @@ fn clients_are_told_the_truth_whatever_fails() {
 
 #[test]
 fn the_same_seed_leads_to_the_same_history() {
-    let runs = [(); 2].map(|()| Run::start("random faults", 1));
+    let runs = [(); 2].map(|()| Run::start("random faults", 2));
     let [first, second] = runs.map(Run::finish);
     assert_eq!(first, second);
     assert!(first.contains("batches acknowledged"), "{first}");

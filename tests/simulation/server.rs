@@ -80,10 +80,15 @@ pub(crate) async fn run(
         tokio::spawn(clients::append(node.log(), world.clone(), name, expects));
     }
     tokio::spawn(clients::read(node.log(), world.clone()));
+    let owners = world.state().owners.clone();
+    tokio::spawn(owners.clone().call(node.logs(), world.clone()));
     loop {
         sleep(ORDER_INTERVAL).await;
         let order = world.state().hosts.get_mut(name).expect("a host").orders.pop_front();
         match order {
+            Some(Order::Read) if !world.state().is_busy && !owners.check(&node.logs()).await => {
+                world.state().hosts.get_mut(name).expect("a host").orders.push_back(Order::Read);
+            }
             Some(Order::Read) => match read_all(name, &node.log(), &world).await {
                 Ok(end) => world.state().hosts.get_mut(name).expect("a host").end = Some(end),
                 Err(error) => {

@@ -9,6 +9,7 @@ use proglog::service::ClusterChange;
 
 use crate::history::{Batch, Found, History, Records, Response, Span, Summary};
 use crate::memory_disk::MemoryDisk;
+use crate::owners::Owners;
 use crate::random::Random;
 
 /// The longest time that a call takes which may wait for an intact disk.
@@ -24,6 +25,7 @@ pub(crate) struct State {
     /// Whether clients send calls.
     pub(crate) is_busy: bool,
     pub(crate) n_acknowledged: u64,
+    pub(crate) owners: Owners,
     history: History,
     /// What any node has returned at any time.
     records: Records,
@@ -52,7 +54,7 @@ pub(crate) struct Host {
 /// What a node is asked to do.
 #[derive(Clone, Debug)]
 pub(crate) enum Order {
-    /// Read all records, and note where they end.
+    /// Read all records of all logs, and note where those of the default log end.
     Read,
     /// Read all records, and then remove about the first half.
     Truncate,
@@ -78,6 +80,7 @@ impl World {
             hosts: names.iter().map(host).collect(),
             is_busy: true,
             n_acknowledged: 0,
+            owners: Owners::new(),
             history: History::default(),
             records: Records::new(),
             contradiction: None,
@@ -128,6 +131,7 @@ impl World {
         if let Some(error) = state.contradiction.take() {
             return Err(error);
         }
+        state.owners.conclude()?;
         let State { history, open, records, .. } = &mut *state;
         for (batch, begun) in std::mem::take(open).into_values() {
             history.append(batch, Span { begun, ended: Duration::MAX }, Response::Unknown);

@@ -16,8 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use proglog::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, Mapping, StorageFile};
 
+use super::disk_call::Call;
 use super::random::Random;
-use crate::disk_call::Call;
 
 /// Stands for a directory among the numbers of files.
 const DIRECTORY: usize = usize::MAX;
@@ -25,7 +25,7 @@ const DIRECTORY: usize = usize::MAX;
 const SECTOR_BYTES: usize = 512;
 const PAGE_BYTES: usize = 4096;
 
-/// How much of a file can be mapped. The rest of a mapped file has to be zeros.
+/// How far a mapping reaches beyond what the file holds when it is mapped. The rest has to be zeros.
 const MAPPED_BYTES: usize = 8 << 10;
 
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
@@ -291,6 +291,7 @@ impl Content {
     fn bytes(&self) -> Bytes {
         let Some(words) = &self.words else { return self.now.clone() };
         let is_used = |word: &AtomicU32| word.load(Ordering::Acquire) != 0;
+        let words = &words[..words.len().min(self.now.len.div_ceil(4))];
         let n_used = words.iter().rposition(is_used).map_or(0, |last| last + 1);
         let bytes = |word: &AtomicU32| word.load(Ordering::Acquire).to_ne_bytes();
         let mut start: Vec<u8> = words[..n_used].iter().flat_map(bytes).collect();
@@ -311,15 +312,15 @@ impl Content {
 
     fn write(&mut self, from: &[u8], at: usize) {
         let Some(words) = &self.words else { return self.now.write(from, at) };
-        let (mapped, rest) = from.split_at(from.len().min(MAPPED_BYTES.saturating_sub(at)));
-        assert!(is_zeros(rest), "more than {MAPPED_BYTES} bytes of a mapped file are used");
+        let (mapped, rest) = from.split_at(from.len().min((4 * words.len()).saturating_sub(at)));
+        assert!(is_zeros(rest), "a mapped file has grown by more than {MAPPED_BYTES} bytes");
         put(words, mapped, at);
         self.now.len = self.now.len.max(at + from.len());
     }
 
     fn set_len(&mut self, len: usize) {
-        if let Some(words) = self.words.as_ref().filter(|_| len < self.now.len.min(MAPPED_BYTES)) {
-            put(words, &ZEROS[..self.now.len.min(MAPPED_BYTES) - len], len);
+        if let Some(words) = &self.words {
+            put(words, &vec![0; self.now.len.min(4 * words.len()).saturating_sub(len)], len);
         }
         self.now.set_len(len);
     }
@@ -328,8 +329,8 @@ impl Content {
         if let Some(words) = &self.words {
             return Arc::clone(words);
         }
-        assert!(self.now.start.len() <= MAPPED_BYTES, "a mapped file is too long");
-        let words: Arc<[AtomicU32]> = (0..MAPPED_BYTES / 4).map(|_| AtomicU32::new(0)).collect();
+        let n_words = (self.now.start.len() + MAPPED_BYTES) / 4;
+        let words: Arc<[AtomicU32]> = (0..n_words).map(|_| AtomicU32::new(0)).collect();
         put(&words, &self.now.start, 0);
         self.now.start = Arc::default();
         self.words = Some(Arc::clone(&words));
@@ -409,6 +410,14 @@ impl FileSystem for MemoryDisk {
         removed.map(drop).ok_or(ErrorKind::NotFound.into())
     }
 
+    fn remove_dir(&self, dir: &Path) -> io::Result<()> {
+        let names = &mut self.enter(Call::Remove, dir)?.names.now;
+        if names.keys().any(|path| path.parent() == Some(dir)) {
+            return Err(ErrorKind::DirectoryNotEmpty.into());
+        }
+        names.remove(dir).map(drop).ok_or(ErrorKind::NotFound.into())
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut state = self.enter(Call::Rename, to)?;
         let file = state.names.now.remove(from).ok_or(ErrorKind::NotFound)?;
@@ -420,7 +429,11 @@ impl FileSystem for MemoryDisk {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.enter(Call::SyncDir, dir)?;
         let Names { now, durable } = &mut state.names;
-        durable.retain(|path, _| path.parent() != Some(dir));
+        // What a removed directory had doesn't appear in a new one of the same name.
+        let is_gone = |path: &PathBuf| {
+            path.ancestors().any(|up| up.parent() == Some(dir) && !now.contains_key(up))
+        };
+        durable.retain(|path, _| path.parent() != Some(dir) && !is_gone(path));
         let inside = now.iter().filter(|(path, _)| path.parent() == Some(dir));
         durable.extend(inside.map(|(path, file)| (path.clone(), *file)));
         Ok(())

@@ -30,7 +30,8 @@ image:
 settings: {}
 
 storage:
-  # The volume of each node. An upgrade alone can't change it: docs/kubernetes.md, "Resize volumes".
+  # The volume of each node, for all logs and a WAL of up to 5 % of it.
+  # An upgrade alone can't change it: docs/kubernetes.md, "Resize volumes".
   size: 10Gi
   # Empty: the default storage class.
   className: ""

@@ -45,7 +45,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::file_limit;
-use crate::cluster::NodeConfig;
+use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, SyncPolicy};
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig, Shutdown};
@@ -204,6 +204,7 @@ async fn serve(
     };
     let addresses = BoundAddresses::of(&ports)?;
     let (dir, retention) = (context.dir.clone(), args.retention.to_retention());
+    let limits = args.logs.to_config(retention, file_limit::raise());
     let opener = match node.zip(ports.peers.take()) {
         Some((node, listener)) => {
             let advertised = args.listen.advertised(&ports);
@@ -213,18 +214,13 @@ async fn serve(
             if let Some(tls) = &config.tls {
                 metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
             }
-            let metrics = Arc::clone(&metrics);
-            LogOpener::Cluster(Box::new(ClusterOpener {
-                listener,
-                config,
-                metrics,
-                disk,
-                retention,
-            }))
+            let (limits, metrics) =
+                (NodeLimits::of(&limits, args.logs.wal_bytes), Arc::clone(&metrics));
+            let opener = ClusterOpener { listener, config, limits, metrics, disk, retention };
+            LogOpener::Cluster(Box::new(opener))
         }
         None => {
             let (config, metrics) = (log_config, Arc::clone(&metrics));
-            let limits = args.logs.to_config(retention, file_limit::raise());
             LogOpener::Local(Box::new(LocalOpener { dir, config, metrics, disk, limits }))
         }
     };

@@ -112,10 +112,15 @@ fn hint(error: &LogError) -> Option<String> {
              says what to do about damage"
         }
         LogError::NodeDamaged { dir, .. } => return Some(replace_node(dir)),
-        // The file lies in the folder `raft`.
-        LogError::MemberDamaged { path, .. } => return path.ancestors().nth(2).map(replace_node),
+        // The file lies in the folder `raft`, of the node or of its WAL.
+        LogError::MemberDamaged { path, .. } => {
+            let dir = path.ancestors().nth(2)?;
+            return Some(replace_node(
+                dir.parent().filter(|_| dir.ends_with("wal")).unwrap_or(dir),
+            ));
+        }
         LogError::HasRecords { .. } => {
-            "keep that directory, and give the node another one that is empty; `proglog append` brings the records over"
+            "give the node an empty directory, or make this one a new cluster with `proglog cluster init`"
         }
         LogError::Catalog(CatalogError::Damaged { .. }) => {
             "the catalog has no records: `proglog -d DIR/logs/NAME@ID read` reads a log without it. Restore it from a \

@@ -25,7 +25,9 @@ pub(crate) enum CursorStore {
 
 fn failed(error: LogError) -> Failure {
     match error {
-        LogError::ClusterMember { .. } => Failure::from(&error).hint("a cluster has no cursors"),
+        LogError::ClusterMember { .. } => {
+            Failure::from(&error).hint("start the node, and add --server HOST:PORT")
+        }
         _ => Failure::from(&error),
     }
 }

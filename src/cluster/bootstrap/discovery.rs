@@ -110,7 +110,7 @@ impl NodeState {
         let bootstrapped = nodes()
             .chain(&callers)
             .find(|info| info.cluster == member.links.cluster && !info.members.is_empty());
-        let end = bootstrapped.map(|info| Offset(info.next_offset));
+        let end = bootstrapped.map(|info| Offset(info.n_appended.unwrap_or(info.next_offset)));
         let stepped = match bootstrapped {
             Some(info) if discovery.was_member => {
                 match self.is_listed_by_leader(member, info).await {
@@ -131,7 +131,8 @@ impl NodeState {
                 .reporter
                 .report("its disk is nearly full: it may stop catching up until space is freed"),
             Ok(()) => {
-                let next = member.consensus.member().records().next_offset();
+                let n_appended = member.consensus.replica().n_appended();
+                let next = Offset(n_appended.saturating_add(member.receiving.n_copied()));
                 let error = nodes().find_map(|info| reported_error(info, member.id()));
                 discovery.reporter.expect_entries(next, end, error);
             }
@@ -245,7 +246,7 @@ impl Discovery {
 struct WaitReporter {
     progress: ProgressNote,
     last: Option<(String, Instant)>,
-    /// The end of this node's log, and since when it hasn't advanced although the node is a member.
+    /// The sum of this node's next offsets, and since when it hasn't advanced although the node is a member.
     got: Option<(Offset, Instant)>,
 }
 

@@ -11,8 +11,10 @@ use std::path::Path;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::{list_of_one, read_list};
 use crate::cluster::runtime::directory::{failed, random_id};
+use crate::cluster::runtime::machine::files;
 use crate::log::member::{Boundary, EntryId, MemberLog, Seat};
-use crate::log::{self, LogConfig, LogError, Offset};
+use crate::log::replica::{Replica, ReplicaConfig};
+use crate::log::{self, CatalogReader, LogError, Offset};
 
 /// The cluster that a directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +35,7 @@ pub struct StoppedServer {
     /// The last entry of its log. Of several nodes, the one with the highest term, and then the highest index, is the
     /// most up to date.
     pub last: Option<EntryId>,
-    /// The offsets of its records, acknowledged or not.
+    /// The offsets of its default log's records, acknowledged or not.
     pub offsets: Range<Offset>,
 }
 
@@ -77,19 +79,20 @@ impl StoppedServer {
     /// # Errors
     /// `HasRecords`, `ClusterMember`: the directory isn't empty. `InUse`, or an I/O error.
     pub fn create(dir: &Path, name: &str, first: Offset) -> Result<StoppedServer, LogError> {
-        let (node, cluster) = new_ids(dir)?;
-        // The node gossips its address once it runs.
-        let members = list_of_one(node, Peer { name: name.to_owned(), address: String::new() });
-        // New nodes get the log's start from this snapshot, which needs a last entry.
-        let beginning = EntryId { index: 0, term: 0 };
-        let boundary = Boundary {
-            last: Some(beginning),
-            next_offset: first,
-            membership: Some((beginning, members)),
-            floor: first,
-        };
-        let log = MemberLog::create(dir, LogConfig::default(), (node, cluster), &boundary)?;
-        close(log)?;
+        let (ids, boundary) = beginning(dir, name, first)?;
+        Replica::create(files(), dir, ReplicaConfig::default(), ids, boundary)?.close()?;
+        StoppedServer::inspect(dir)
+    }
+
+    /// Turns the directory of a stopped standalone server into a single-node cluster, in place and with all its logs
+    /// and cursors. Every record is read first. A crash leaves the old directory or the node.
+    ///
+    /// # Errors
+    /// `Damaged`, `Corrupt`, a `CatalogError`; `RecordTooLarge` over 16 MiB; `HasRecords` for a directory that the
+    /// catalog doesn't list; `ClusterMember`, `InUse`, or an I/O error.
+    pub fn convert(dir: &Path, name: &str) -> Result<StoppedServer, LogError> {
+        let (ids, boundary) = beginning(dir, name, Offset(0))?;
+        Replica::adopt(files(), dir, ids, boundary)?.close()?;
         StoppedServer::inspect(dir)
     }
 
@@ -111,12 +114,15 @@ impl StoppedServer {
         progress: &(dyn Fn(u64) + Sync),
     ) -> Result<StoppedServer, LogError> {
         let server = StoppedServer::inspect(dir)?;
-        let findings = log::verify(dir, progress)?.findings;
-        let Some(damage) = findings.iter().find(|finding| finding.kind.is_damage()) else {
-            return Ok(server);
-        };
-        let finding = format!("offset {}: {}", damage.offset, damage.message);
-        Err(LogError::NodeDamaged { dir: dir.to_owned(), finding })
+        let logs = CatalogReader::open(dir)?;
+        for entry in logs.load()?.logs() {
+            let findings = log::verify(&logs.path_of(entry), progress)?.findings;
+            if let Some(damage) = findings.iter().find(|finding| finding.kind.is_damage()) {
+                let finding = format!("offset {}: {}", damage.offset, damage.message);
+                return Err(LogError::NodeDamaged { dir: dir.to_owned(), finding });
+            }
+        }
+        Ok(server)
     }
 
     /// The second half of [`StoppedServer::recover`], for a directory that was verified.
@@ -129,8 +135,7 @@ impl StoppedServer {
         server.name = name.map_or(server.name, str::to_owned);
         let (node, cluster) = new_ids(dir)?;
         let members = list_of_one(node, server);
-        let config = LogConfig::default();
-        close(MemberLog::start_afresh(dir, config, (node, cluster), &members)?)?;
+        Replica::force_new_cluster(&files(), dir, (node, cluster), &members)?;
         StoppedServer::inspect(dir)
     }
 
@@ -158,7 +163,16 @@ fn new_ids(dir: &Path) -> Result<(u64, u64), LogError> {
     Ok((random_id(dir)?, random_id(dir)?))
 }
 
-/// Closes the log, and releases its directory.
-fn close(log: MemberLog) -> Result<(), LogError> {
-    log.close()
+/// The IDs of a new single-node cluster, and its first entry. New nodes get the logs' start from a snapshot, which
+/// needs a last entry.
+fn beginning(dir: &Path, name: &str, first: Offset) -> Result<((u64, u64), Boundary), LogError> {
+    let (node, cluster) = new_ids(dir)?;
+    // The node gossips its address once it runs.
+    let members = list_of_one(node, Peer { name: name.to_owned(), address: String::new() });
+    let entry = EntryId { index: 0, term: 0 };
+    let membership = Some((entry, members));
+    Ok((
+        (node, cluster),
+        Boundary { last: Some(entry), next_offset: first, membership, floor: first },
+    ))
 }

@@ -22,6 +22,8 @@ const HALF_DONE: &str = "a membership change is half done: until the leader fini
 const STALLED: &str = "the leader commits nothing, since no quorum stores its entries: see the problems of the nodes, and \
                        start those that are missing";
 
+const OLD_VERSION: &str = "it runs an older version, which follows no upgraded leader: upgrade it";
+
 /// After this many election timeouts without a leader, the election counts as failed.
 const ELECTION_TIMEOUTS: u32 = 6;
 
@@ -73,7 +75,9 @@ impl<'a> Diagnosis<'a> {
         if let Some(reason) = peer.fence_reason() {
             return Some(format!("{reason}; {}", self.replacement(node)));
         }
+        let is_old = silence.is_some() && !self.member.is_upgraded(node.id);
         self.unreachable(node, &peer, silence)
+            .or_else(|| is_old.then(|| OLD_VERSION.to_owned()))
             .or_else(|| self.own_problem(node, &info))
             .or_else(|| peer.block_reason().map(str::to_owned))
             .or_else(|| slow_round_trip(peer.round_trip()?, self.state.config.timing.heartbeat))

@@ -1,6 +1,7 @@
-//! Exports the state of Raft and of the log as metrics.
+//! Exports the state of Raft and of the logs as metrics.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -9,7 +10,9 @@ use super::monitor::Health;
 use super::voters::count_voters;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::service::figures;
+use crate::log::replica::{AppliedLog, Replica};
+use crate::log::{LogEntry, LogId};
+use crate::service::{Meter, figures, log_set_stats};
 use crate::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
 use crate::wire::peers;
 
@@ -23,17 +26,54 @@ pub(crate) fn watch(metrics: &Metrics, state: &Arc<NodeState>, health: watch::Re
     });
 }
 
-/// Registers the log's offsets and size.
-pub(crate) fn watch_log(metrics: &Metrics, member: &Member, health: watch::Receiver<Health>) {
-    let log = Arc::downgrade(member.consensus.member());
-    metrics.watch_log(move || {
-        let log = log.upgrade()?;
-        let (records, is_writable) = (log.records(), health.borrow().rejection.is_none());
-        Some(figures(
-            records.lowest_offset()..records.next_offset(),
-            &records.segments(),
-            is_writable,
-        ))
+/// The meters of the default log, and of the named logs that have been used.
+pub(crate) struct Meters {
+    default: Meter,
+    named: Mutex<BTreeMap<LogId, Meter>>,
+}
+
+impl Meters {
+    pub(crate) fn new(default: Meter) -> Meters {
+        Meters { default, named: Mutex::default() }
+    }
+
+    pub(crate) fn of(&self, id: LogId, replica: &Replica) -> Meter {
+        if id == LogId::default() {
+            return self.default.clone();
+        }
+        let mut named = self.named.lock().unwrap_or_else(PoisonError::into_inner);
+        if !named.contains_key(&id) && named.len() as u64 > 2 * replica.catalog().n_named() {
+            named.retain(|id, _| replica.log(*id).is_some());
+        }
+        named.entry(id).or_insert_with(|| self.default.for_named_log()).clone()
+    }
+}
+
+/// Registers the offsets and sizes of the logs, and their cursors.
+pub(crate) fn watch_logs(
+    metrics: &Metrics,
+    member: &Member,
+    meters: &Arc<Meters>,
+    health: &watch::Receiver<Health>,
+) {
+    let health = health.clone();
+    let figures_of = move |log: &AppliedLog| {
+        let (extent, is_writable) = (log.extent(), health.borrow().rejection.is_none());
+        figures(extent.lowest..extent.next, &log.segments(), is_writable)
+    };
+    let (replica, meters) = (Arc::downgrade(member.consensus.replica()), Arc::clone(meters));
+    let (of_default, same_replica) = (figures_of.clone(), replica.clone());
+    metrics.watch_log(move || Some(of_default(same_replica.upgrade()?.default_log())));
+    metrics.watch_log_set(move || {
+        let replica = replica.upgrade()?;
+        let of_log = |entry: &LogEntry| {
+            Some((
+                figures_of(&*replica.log(entry.id)?),
+                meters.of(entry.id, &replica).metrics().cloned(),
+            ))
+        };
+        let next_of = |entry: &LogEntry| Some(replica.log(entry.id)?.extent().next);
+        Some(log_set_stats(&replica.catalog(), replica.n_open() as u64, of_log, next_of))
     });
 }
 
@@ -61,7 +101,7 @@ fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
         term: status.term,
         n_leader_changes: 0,
         commit_offset: member.consensus.visible().borrow().next_offset.0,
-        proposals_pending_bytes: member.proposals.pending_bytes(),
+        proposals_pending_bytes: member.sequencer.pending_bytes(),
         is_quorum_reachable: status.problem().is_none()
             && !member.is_leader_stalled()
             && count_voters(member, &status.members).have_quorum(),

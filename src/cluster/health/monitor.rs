@@ -12,10 +12,10 @@ use super::leader_changes::LeaderChanges;
 use super::readiness::{Progress, Readiness};
 use super::rejection;
 use super::voters::count_voters;
-use crate::cluster::member::append_result::no_leader;
 use crate::cluster::member::clock::ClockCheck;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
+use crate::cluster::member::outcome::no_leader;
 use crate::log::LogError;
 use crate::service::ServiceError;
 

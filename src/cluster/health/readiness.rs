@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::cluster::member::append_result::no_leader;
+use crate::cluster::member::outcome::no_leader;
 use crate::log::LogError;
 use crate::service::ServiceError;
 

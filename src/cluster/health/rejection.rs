@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::voters::other_cluster;
-use crate::cluster::member::append_result::no_leader;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
+use crate::cluster::member::outcome::no_leader;
 use crate::cluster::raft::Consensus;
 use crate::log::LogError;
 use crate::service::ServiceError;

@@ -70,8 +70,8 @@ fn clock_ms(info: &NodeInfo, silence: Duration, me: &NodeInfo) -> i64 {
     ms(info.time_us) + silence.as_millis() as i64 - ms(me.time_us)
 }
 
-/// A node's replication lag, in records and in milliseconds. The leader uses match indexes, which are fresher than
-/// gossip.
+/// A node's replication lag, in records of all logs and in milliseconds. The leader uses match indexes, which are
+/// fresher than gossip.
 fn lag(
     id: u64,
     leader: Option<u64>,
@@ -79,9 +79,10 @@ fn lag(
     me: &NodeInfo,
 ) -> (Option<u64>, Option<u64>) {
     let measured = state.member().and_then(|member| member.lags.get(id));
+    let n_appended = |info: &NodeInfo| info.n_appended.unwrap_or(info.next_offset);
     let end = |id: u64| match id == me.id {
-        true => Some(me.next_offset),
-        false => state.peer_table.next_offset(id).map(|offset| offset.0),
+        true => Some(n_appended(me)),
+        false => Some(n_appended(&state.peer_table.get(id)?.gossip?.0)),
     };
     let gossiped = || Some(end(leader?)?.saturating_sub(end(id)?));
     let matched = measured.filter(|_| leader == Some(me.id)).map(|lag| lag.n_records);

@@ -7,7 +7,7 @@ use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::Timing;
 use crate::log::LogConfig;
 use crate::security::tls::{ClientTls, ServerTls};
-use crate::service::{ProgressNote, Watermarks};
+use crate::service::{LocalLogSetConfig, ProgressNote, Watermarks};
 
 /// The configuration of a node.
 #[derive(Clone, Debug)]
@@ -42,6 +42,35 @@ pub struct NodeConfig {
     pub watermarks: Option<Watermarks>,
     /// Mutual TLS between nodes. Without it, anyone who reaches the peer port has full access.
     pub tls: Option<PeerTls>,
+}
+
+/// The limits of a node's logs. Nodes may differ: where a request is decided, the leader's limit counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeLimits {
+    /// How large the WAL may grow for followers that lag. By default 1 GiB, and at most 5 % of the disk.
+    pub wal_bytes: Option<u64>,
+    /// See [`LocalLogSetConfig::max_logs`].
+    pub max_logs: u64,
+    /// See [`LocalLogSetConfig::max_open_logs`].
+    pub max_open_logs: usize,
+    /// See [`LocalLogSetConfig::hold_bytes`].
+    pub hold_bytes: u64,
+    /// How much of a log's end a new leader reads to recognize retries. Default 64 MiB.
+    pub dedup_bytes: u64,
+}
+
+impl NodeLimits {
+    pub(crate) const fn of(config: &LocalLogSetConfig, wal_bytes: Option<u64>) -> NodeLimits {
+        let LocalLogSetConfig { max_logs, max_open_logs, hold_bytes, dedup_bytes, .. } = *config;
+        NodeLimits { wal_bytes, max_logs, max_open_logs, hold_bytes, dedup_bytes }
+    }
+}
+
+impl Default for NodeLimits {
+    fn default() -> NodeLimits {
+        NodeLimits::of(&LocalLogSetConfig::default(), None)
+    }
 }
 
 /// The certificates for mutual TLS between nodes.

@@ -40,14 +40,14 @@ impl Disk {
         state.level.rejection.clone().or_else(|| state.quorum_rejection.clone())
     }
 
-    /// Reserves space for replicated records.
+    /// Reserves space for replicated records. Their size is asked for only on a nearly full disk.
     ///
     /// # Errors
     /// The reserve is used up.
-    pub(crate) fn reserve(&self, bytes: u64) -> Result<(), ServiceError> {
+    pub(crate) fn reserve(&self, bytes: impl FnOnce() -> u64) -> Result<(), ServiceError> {
         let mut state = self.state();
         let Some(rejection) = &state.level.rejection else { return Ok(()) };
-        let left = state.spare_bytes.checked_sub(bytes).ok_or_else(|| rejection.clone())?;
+        let left = state.spare_bytes.checked_sub(bytes()).ok_or_else(|| rejection.clone())?;
         state.spare_bytes = left;
         Ok(())
     }
@@ -127,12 +127,12 @@ mod tests {
         };
         let disk = Disk::default();
         disk.measure(&watch(500));
-        disk.reserve(10_000).expect("nothing is counted yet");
+        disk.reserve(|| 10_000).expect("nothing is counted yet");
         disk.measure(&watch(900));
-        disk.reserve(30).expect("some space");
-        let rejected = disk.reserve(30).expect_err("it is used up");
+        disk.reserve(|| 30).expect("some space");
+        let rejected = disk.reserve(|| 30).expect_err("it is used up");
         assert_eq!(rejected.code(), "disk_nearly_full");
-        disk.reserve(0).expect("entries without records");
+        disk.reserve(|| 0).expect("entries without records");
     }
 
     #[test]

@@ -8,15 +8,17 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tonic::Status;
 
-use super::append_result::no_leader;
 use super::disk::Disk;
 use super::lags::Lags;
-use super::proposals::Proposals;
+use super::outcome::{Outcome, no_leader};
+use super::receiving::Receiving;
+use super::request::{LogRef, Request};
+use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
-use crate::cluster::raft::{ChangeError, Changed, Consensus, Links, RaftStatus};
+use crate::cluster::raft::{COMMIT_TIMEOUT, ChangeError, Changed, Consensus, Links, RaftStatus};
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::{LogError, Offset};
+use crate::log::Offset;
 use crate::service::{ClusterChange, ServiceError};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
@@ -41,7 +43,8 @@ impl From<ClusterChange> for Change {
 pub(crate) struct Member {
     pub(crate) consensus: Consensus,
     pub(crate) links: Links,
-    pub(crate) proposals: Proposals,
+    pub(crate) sequencer: Sequencer,
+    pub(crate) receiving: Arc<Receiving>,
     pub(crate) disk: Arc<Disk>,
     pub(crate) lags: Arc<Lags>,
 }
@@ -63,38 +66,36 @@ impl Member {
         self.links.to(id, &peer, lane)
     }
 
-    /// Raises the log start offset on all nodes, to the start of this leader's segment that holds `offset`. Returns the
-    /// new log start offset.
-    pub(crate) async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
-        let records = self.consensus.member().records();
-        let lowest = records.lowest_offset();
-        let segments = records.segments();
-        let kept = segments.iter().rev().find(|segment| segment.base_offset <= offset);
-        let Some(log_start) =
-            kept.map(|segment| segment.base_offset).filter(|log_start| *log_start > lowest)
-        else {
-            return Ok(lowest);
-        };
-        self.consensus.raise_log_start(log_start).await.map_err(|_| no_leader())?;
-        Ok(log_start)
+    /// Whether a node is known to speak protocol 2.
+    pub(crate) fn is_upgraded(&self, id: u64) -> bool {
+        id == self.id() || self.links.peer_table.is_upgraded(id)
     }
 
-    /// Purges the segments that lie wholly below the log start offset.
-    pub(crate) async fn remove_old_segments(&self) -> Result<(), LogError> {
-        let member = Arc::clone(self.consensus.member());
-        let last = spawn_blocking(move || {
-            let log_start = member.records().lowest_offset();
-            if log_start <= member.boundary().next_offset {
-                return Ok(None);
-            }
-            // A segment begins with a batch, so this is the last record of one.
-            member.entry_of(Offset(log_start.0 - 1)).map(Some)
-        });
-        let Some(last) = last.await.map_err(|_| LogError::Panicked)?? else { return Ok(()) };
-        if let Err(error) = self.consensus.purge(last.index).await {
-            tracing::warn!(%error, "old segments are still there");
+    /// Whether enough voters are upgraded to elect this node.
+    pub(crate) fn can_be_elected(&self) -> bool {
+        let voters = self.consensus.status().members.into_iter().filter(|other| other.is_voter);
+        let (upgraded, old): (Vec<_>, Vec<_>) =
+            voters.partition(|voter| self.is_upgraded(voter.id));
+        upgraded.len() > old.len()
+    }
+
+    /// Removes a log's records on all nodes, up to the start of this leader's segment that holds `before`. Returns the
+    /// new lowest offset.
+    pub(crate) async fn truncate_before(
+        &self,
+        log: LogRef,
+        before: Offset,
+    ) -> Result<Offset, ServiceError> {
+        let applied = self.consensus.replica().log(log.1);
+        let segments = spawn_blocking(move || applied.map(|log| log.segments())).await;
+        let segments = segments.ok().flatten().unwrap_or_default();
+        let trimmed = self.sequencer.submit(Arc::new(Request::Trim { log, before, segments }));
+        match timeout(COMMIT_TIMEOUT, trimmed).await {
+            Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
+            Ok(Outcome::Rejected(rejection)) => Err(rejection),
+            // It can be repeated safely.
+            _ => Err(no_leader()),
         }
-        Ok(())
     }
 
     /// Adds a new node as a learner. An existing learner of the same name has lost its disk, and is removed.
@@ -266,7 +267,14 @@ pub(crate) mod tests {
     pub(crate) async fn leaderless(dir: &Path) -> Member {
         let (consensus, links) = alone::start(dir).await;
         let disk = Arc::default();
-        let proposals = Proposals::new(&consensus, 1000, Arc::clone(&disk));
-        Member { consensus, links, proposals, disk, lags: Arc::default() }
+        let sequencer = Sequencer::start(&consensus, Default::default(), 1000, Arc::clone(&disk));
+        Member {
+            consensus,
+            links,
+            sequencer,
+            receiving: Arc::default(),
+            disk,
+            lags: Arc::default(),
+        }
     }
 }

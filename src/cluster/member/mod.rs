@@ -2,16 +2,21 @@
 //!
 //! - `config`, `node_state`: the configuration, and the state that exists before there is a cluster
 //! - `local_member`, `membership_guard`: membership changes, leadership transfer, truncation
-//! - `proposals`, `batcher`, `append_result`: validate batches, and combine them into Raft entries
+//! - `request`, `sequencer`, `decider`, `outcome`: the write path, which turns requests into Raft entries
+//! - `checkpoints`, `snapshot_copy`, `receiving`: compacting the WAL, and catching up without it
 //! - `disk`, `clock`, `lags`: disk watermarks, clock skew, replication lag
 
-pub(super) mod append_result;
-pub(super) mod batcher;
+pub(super) mod checkpoints;
 pub(super) mod clock;
 pub(super) mod config;
+mod decider;
 pub(super) mod disk;
 pub(super) mod lags;
 pub(super) mod local_member;
 pub(super) mod membership_guard;
 pub(super) mod node_state;
-pub(super) mod proposals;
+pub(super) mod outcome;
+mod receiving;
+pub(super) mod request;
+pub(super) mod sequencer;
+mod snapshot_copy;

@@ -10,9 +10,9 @@ use tokio::sync::{Mutex, OnceCell};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use super::config::NodeConfig;
+use super::config::{NodeConfig, NodeLimits};
 use super::local_member::Member;
-use super::proposals::Proposals;
+use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::{Channels, Lane};
 use crate::cluster::peers::peer::to_members;
 use crate::cluster::peers::peer_table::PeerTable;
@@ -22,8 +22,9 @@ use crate::cluster::runtime::directory::{failed, random_id};
 use crate::cluster::runtime::machine::{files, now_us, resolve, spawn_blocking};
 use crate::cluster::runtime::thread::TaskThread;
 use crate::log::LogError;
-use crate::log::member::{Boundary, MemberLog};
-use crate::service::ServiceError;
+use crate::log::member::Boundary;
+use crate::log::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
+use crate::service::{DiskUse, ServiceError};
 use crate::wire::peers::{self, NodeInfo};
 
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
@@ -33,6 +34,7 @@ const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
 /// What a node's tasks and RPC handlers share.
 pub(crate) struct NodeState {
     pub(crate) config: NodeConfig,
+    pub(crate) limits: NodeLimits,
     pub(crate) peer_table: Arc<PeerTable>,
     pub(crate) channels: Arc<Channels>,
     /// Runs Raft and the peer connections.
@@ -48,7 +50,7 @@ pub(crate) struct NodeState {
 }
 
 impl NodeState {
-    pub(crate) fn new(config: NodeConfig, thread: TaskThread) -> NodeState {
+    pub(crate) fn new(config: NodeConfig, limits: NodeLimits, thread: TaskThread) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
         let (member, deciding) = (OnceCell::new(), Mutex::default());
@@ -56,6 +58,7 @@ impl NodeState {
         let (retention, led_at) = (OnceLock::new(), Instant::now().into());
         NodeState {
             config,
+            limits,
             peer_table,
             channels,
             thread,
@@ -72,13 +75,32 @@ impl NodeState {
         self.member.get()
     }
 
-    /// Opens the log, if the directory belongs to a cluster.
-    pub(crate) async fn open_log(&self) -> Result<Option<MemberLog>, LogError> {
-        let (dir, config) = (self.config.dir.clone(), self.config.log.clone());
-        let opened = spawn_blocking(move || MemberLog::open_on(files(), &dir, config)).await;
+    fn replica_config(&self) -> ReplicaConfig {
+        let disk_share = || {
+            let disk = self
+                .config
+                .dir
+                .ancestors()
+                .chain([".".as_ref()])
+                .find_map(|dir| DiskUse::measure(dir).ok());
+            disk.map(|disk| disk.size_bytes / 20).filter(|share| *share > 0)
+        };
+        let default = || disk_share().unwrap_or(u64::MAX).min(DEFAULT_WAL_BYTES);
+        let wal_bytes = self.limits.wal_bytes.unwrap_or_else(default);
+        ReplicaConfig {
+            log: self.config.log.clone(),
+            wal_bytes,
+            max_open_logs: self.limits.max_open_logs,
+        }
+    }
+
+    /// Opens the directory, if it belongs to a cluster.
+    pub(crate) async fn open_replica(&self) -> Result<Option<Replica>, LogError> {
+        let (dir, config) = (self.config.dir.clone(), self.replica_config());
+        let opened = spawn_blocking(move || Replica::open(files(), &dir, config)).await;
         match opened.map_err(|_| LogError::Panicked)? {
             Err(LogError::NotAMember { .. } | LogError::NoSuchLog { .. }) => Ok(None),
-            opened => opened?.into_intact().map(Some),
+            opened => opened.map(Some),
         }
     }
 
@@ -90,16 +112,15 @@ impl NodeState {
             let is_same = member.links.cluster == cluster;
             return if is_same { Ok(member) } else { Err(LogError::ClusterMember { dir }) };
         }
-        let (dir, config) = (self.config.dir.clone(), self.config.log.clone());
+        let (dir, config) = (self.config.dir.clone(), self.replica_config());
         let id = random_id(&dir)?;
         let (files, boundary) = (files(), Boundary::default());
-        let create = move || MemberLog::create_on(files, &dir, config, (id, cluster), &boundary);
-        let log = spawn_blocking(create).await.map_err(|_| LogError::Panicked)??;
-        self.start_raft(log).await
+        let create = move || Replica::create(files, &dir, config, (id, cluster), boundary);
+        self.start_raft(spawn_blocking(create).await.map_err(|_| LogError::Panicked)??).await
     }
 
-    pub(crate) async fn start_raft(&self, log: MemberLog) -> Result<&Member, LogError> {
-        let identity = log.identity();
+    pub(crate) async fn start_raft(&self, replica: Replica) -> Result<&Member, LogError> {
+        let identity = replica.wal().identity();
         let id = random_id(&self.config.dir)?;
         let links = Links {
             incarnation: peers::Incarnation { number: identity.n_starts, id },
@@ -111,13 +132,15 @@ impl NodeState {
             reads: Default::default(),
             quorum: Default::default(),
         };
-        let (log, thread) = (Arc::new(log), self.thread.clone());
-        let started = Consensus::start(log, links.clone(), self.config.timing, thread).await;
+        let (replica, thread) = (Arc::new(replica), self.thread.clone());
+        let started = Consensus::start(replica, links.clone(), self.config.timing, thread).await;
         let consensus =
             started.map_err(|error| failed("start Raft in", &self.config.dir, error))?;
         let (disk, max_record_bytes) = (Arc::default(), self.config.log.max_record_bytes);
-        let proposals = Proposals::new(&consensus, max_record_bytes, Arc::clone(&disk));
-        let member = Member { consensus, links, proposals, disk, lags: Arc::default() };
+        let sequencer =
+            Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk));
+        let (receiving, lags) = Default::default();
+        let member = Member { consensus, links, sequencer, receiving, disk, lags };
         Ok(self.member.get_or_init(|| async { member }).await)
     }
 
@@ -167,8 +190,8 @@ impl NodeState {
                 other.address = address;
             }
         }
-        let identity = member.consensus.member().identity();
-        let next_offset = member.consensus.member().records().next_offset().0;
+        let identity = member.consensus.wal().identity();
+        let visible = *member.consensus.visible().borrow();
         let (disk_percent, disk_low_percent) = match member.disk.rejection() {
             Some(ServiceError::DiskNearlyFull { used_percent, low_percent }) => {
                 (used_percent.into(), low_percent.into())
@@ -183,7 +206,9 @@ impl NodeState {
             role: role.into(),
             term,
             leader: leader.unwrap_or_default(),
-            next_offset,
+            next_offset: visible.next_offset.0,
+            next_index: Some(visible.next_index),
+            n_appended: Some(member.consensus.replica().n_appended()),
             unavailable_reason,
             disk_percent,
             disk_low_percent,
@@ -251,7 +276,7 @@ mod tests {
             watermarks: None,
         };
         let thread = TaskThread::start("test").expect("a thread");
-        let info = NodeState::new(config, thread).describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 1));
+        let info = NodeState::new(config, NodeLimits::default(), thread).describe();
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 2));
     }
 }

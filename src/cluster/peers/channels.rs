@@ -29,7 +29,7 @@ pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const WINDOW_BYTES: u32 = 8 << 20;
 
 /// The longest message. The longest batch takes about half of it.
-pub(crate) const MAX_MESSAGE_BYTES: usize = 32 << 20;
+pub(crate) const MAX_MESSAGE_BYTES: usize = 72 << 20;
 
 /// What a connection is for. Each peer gets one for each lane, so that heartbeats never queue behind records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

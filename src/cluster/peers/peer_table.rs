@@ -8,8 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::fencing::{self, FenceReason, FencingState, Incarnation};
-use super::protocol::{INCOMPATIBLE, is_compatible};
-use crate::log::Offset;
+use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible};
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 
 /// How long gossip counts as proof that its sender runs. Nodes gossip each second.
@@ -46,6 +45,8 @@ pub(crate) struct PeerState {
     last_contact: Option<Instant>,
     /// When it last sent entries or a heartbeat.
     led: Option<Instant>,
+    /// The highest protocol that it has named as the leader.
+    protocol: u32,
     /// When its current incarnation was first seen.
     restarted_at: Option<Instant>,
     /// The last failure of this node's calls to it, and when they began to fail. Its own calls may still arrive.
@@ -180,10 +181,19 @@ impl PeerTable {
     }
 
     /// Records entries or a heartbeat from a leader.
-    pub(crate) fn follow(&self, id: u64) {
+    pub(crate) fn follow(&self, id: u64, protocol: u32) {
         let mut all = self.all_locked();
         let peer = all.entry(id).or_default();
         (peer.last_contact, peer.led) = (Some(Instant::now()), Some(Instant::now()));
+        peer.protocol = protocol;
+    }
+
+    /// Whether a peer is known to speak protocol 2. There is no downgrade.
+    pub(crate) fn is_upgraded(&self, id: u64) -> bool {
+        self.all_locked().get(&id).is_some_and(|peer| {
+            let gossiped = peer.gossip.as_ref().map_or(0, |(info, _)| info.highest_protocol);
+            peer.protocol.max(gossiped) >= WAL_PROTOCOL
+        })
     }
 
     /// Whether a peer has acted as the leader within this time. One that has restarted may no longer be the leader.
@@ -205,12 +215,6 @@ impl PeerTable {
             peer.gossip.as_ref().is_some_and(|(gossip, _)| !gossip.unavailable_reason.is_empty());
         let is_silent = peer.last_contact.is_none_or(|at| at.elapsed() > within);
         !is_silent && !has_failed && peer.outage().is_none() && peer.block_reason().is_none()
-    }
-
-    /// The offset after a peer's last committed record, according to its gossip.
-    pub(crate) fn next_offset(&self, id: u64) -> Option<Offset> {
-        let all = self.all_locked();
-        all.get(&id)?.gossip.as_ref().map(|(info, _)| Offset(info.next_offset))
     }
 
     /// Whether a message comes from a peer's current incarnation. If not, the message is delayed, or the disk was

@@ -3,7 +3,10 @@
 use std::ops::RangeInclusive;
 
 /// A change of the messages or entries that an older node wouldn't understand needs a new version.
-pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=1;
+pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=WAL_PROTOCOL;
+
+/// The first version with rounds, checkpoints and named logs.
+pub(crate) const WAL_PROTOCOL: u32 = 2;
 
 /// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str =
@@ -21,6 +24,6 @@ mod tests {
     #[test]
     fn two_versions_need_one_protocol_in_common() {
         assert!(is_compatible(1, 1) && is_compatible(1, 7) && is_compatible(0, 0));
-        assert!(!is_compatible(2, 7));
+        assert!(!is_compatible(3, 7));
     }
 }

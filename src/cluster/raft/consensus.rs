@@ -6,13 +6,13 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use openraft::Raft;
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ReadPolicy;
-use openraft::{Raft, RaftMetrics};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
 
 use super::network::check_quorum::CheckQuorum;
 use super::network::links::Links;
@@ -21,14 +21,14 @@ use super::options::{Timing, options};
 use super::storage::log_store::LogStore;
 use super::storage::shared_log::{SharedLog, Visible};
 use super::storage::state_machine::StateMachine;
-use super::types::{Data, Outcome, Types, cause_of};
+use super::types::{Data, Types, cause_of};
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::cluster::runtime::thread::TaskThread;
-use crate::log::member::{Control, MemberLog};
-use crate::log::{LogError, Offset};
-use crate::service::Batch;
+use crate::log::member::MemberLog;
+use crate::log::replica::{EntryKind, Replica};
+use crate::log::{LogError, LogId};
 
 /// How long to wait for the commit of a membership change or a truncation. There may never be a quorum.
 pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,7 +36,7 @@ pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Why a proposal has no outcome.
 #[derive(Clone, Debug)]
 pub(crate) enum ProposeError {
-    /// It is in no log, since this node isn't the leader.
+    /// It has no effect: this node isn't the leader, or another round came between.
     NotLeader,
     /// It may be committed, now or later.
     Unknown,
@@ -60,15 +60,15 @@ pub(crate) struct Consensus {
 impl Consensus {
     /// Starts Raft over the log. Its tasks run on `thread`.
     pub(crate) async fn start(
-        member: Arc<MemberLog>,
+        replica: Arc<Replica>,
         links: Links,
         timing: Timing,
         thread: TaskThread,
     ) -> io::Result<Consensus> {
         let config = options(timing).validate().map_err(io::Error::other)?;
-        let log = SharedLog::new(member);
+        let log = SharedLog::new(replica);
         let store = LogStore::new(log.clone(), Some(links.clone()))?;
-        let machine = StateMachine::new(log.clone());
+        let machine = StateMachine(log.clone());
         let (peer_table, reads) = (Arc::clone(&links.peer_table), links.reads.clone());
         let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
@@ -116,8 +116,17 @@ impl Consensus {
         }
     }
 
-    pub(crate) fn member(&self) -> &Arc<MemberLog> {
-        &self.log.member
+    pub(crate) fn wal(&self) -> &Arc<MemberLog> {
+        &self.log.wal
+    }
+
+    pub(crate) fn replica(&self) -> &Arc<Replica> {
+        &self.log.replica
+    }
+
+    /// Notifies when a log grows or is deleted.
+    pub(crate) fn watch_log(&self, id: LogId) -> watch::Receiver<()> {
+        self.log.watch(id)
     }
 
     /// Watches how far the log is visible to clients.
@@ -130,42 +139,37 @@ impl Consensus {
         *self.raft.node_id()
     }
 
-    /// Proposes batches as one entry, and returns the future of its outcome. Entries are appended in call order.
+    /// The term in which this node leads, once it has applied an entry of that term, and so all of earlier ones.
+    pub(crate) fn settled_term(&self) -> Option<u64> {
+        let term = self.leadership().filter(|it| it.leader == self.id())?.term;
+        (self.replica().applied()?.term == term).then_some(term)
+    }
+
+    /// Proposes a round, and returns a future that resolves once it is executed here. Entries are appended in call
+    /// order.
     pub(crate) async fn propose(
         &self,
-        batches: Vec<Arc<Batch>>,
-    ) -> Result<impl Future<Output = Result<Outcome, ProposeError>> + Send + use<>, ProposeError>
-    {
-        self.write(Data::Proposal(batches)).await
-    }
-
-    /// Raises the log start offset on all nodes.
-    pub(crate) async fn raise_log_start(&self, offset: Offset) -> Result<(), ProposeError> {
-        let decided = async { self.write(Data::Control(Control::Floor(offset))).await?.await };
-        timeout(COMMIT_TIMEOUT, decided).await.map_err(|_| ProposeError::Unknown)?.map(drop)
-    }
-
-    async fn write(
-        &self,
-        data: Data,
-    ) -> Result<impl Future<Output = Result<Outcome, ProposeError>> + Send + use<>, ProposeError>
-    {
-        let (proposer, outcome) = ProgressResponder::complete_only();
-        let taken = self.raft.client_write_ff(data, Some(proposer)).await;
-        taken.map_err(|_| ProposeError::NotLeader)?;
-        Ok(async move {
-            match outcome.await {
-                Ok(Ok(written)) => Ok(written.data),
-                Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(ProposeError::NotLeader),
+        round: Bytes,
+    ) -> impl Future<Output = Result<(), ProposeError>> + Send + use<> {
+        let (proposer, is_executed) = ProgressResponder::complete_only();
+        let taken =
+            self.raft.client_write_ff(Data::Entry(EntryKind::Round, round), Some(proposer)).await;
+        async move {
+            taken.map_err(|_| ProposeError::NotLeader)?;
+            match is_executed.await {
+                Ok(Ok(written)) if written.data => Ok(()),
+                Ok(Ok(_) | Err(ClientWriteError::ForwardToLeader(_))) => {
+                    Err(ProposeError::NotLeader)
+                }
                 Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
             }
-        })
+        }
     }
 
     /// The read index: it covers everything that was committed before the call. Only the leader returns one, after a
     /// quorum has confirmed its leadership.
     pub(crate) async fn read_index(&self) -> Result<u64, ProposeError> {
-        if let Some(index) = self.log.commit_index_if_alone() {
+        if let Some(index) = self.log.read_index_if_alone() {
             return Ok(index);
         }
         let _pending = self.reads.begin();
@@ -173,24 +177,16 @@ impl Consensus {
         asked.map(|read| read.read_log_id().index()).map_err(|_| ProposeError::NotLeader)
     }
 
-    /// Compacts this node's log up to a committed entry. openraft keeps the entries that it is still replicating.
-    pub(crate) async fn purge(&self, index: u64) -> io::Result<()> {
-        let is_applied = |metrics: &RaftMetrics<Types>| {
-            metrics.last_applied.is_some_and(|applied| applied.index >= index)
-        };
-        let applied =
-            self.raft.wait(Some(COMMIT_TIMEOUT)).metrics(is_applied, "the entry is applied").await;
-        applied.map_err(io::Error::other)?;
-        let trigger = self.raft.trigger();
-        trigger.snapshot().await.map_err(stopped)?;
-        let is_built = |metrics: &RaftMetrics<Types>| {
-            metrics.snapshot.is_some_and(|boundary| boundary.index >= index)
-        };
-        let built =
-            self.raft.wait(Some(COMMIT_TIMEOUT)).metrics(is_built, "the snapshot is built").await;
-        built.map_err(io::Error::other)?;
-        self.log.plan_purge(index);
-        trigger.purge_log(index).await.map_err(stopped)
+    /// Begins a checkpoint if one `is_due`, and purges the WAL up to an entry. openraft keeps the entries that it is
+    /// still replicating.
+    pub(crate) async fn compact(&self, is_due: bool, last_purged: Option<u64>) {
+        // These fail only if Raft has stopped, which the status reports.
+        if is_due {
+            let _ = self.raft.trigger().snapshot().await;
+        }
+        if let Some(index) = last_purged {
+            let _ = self.raft.trigger().purge_log(index).await;
+        }
     }
 
     /// Shuts Raft down, and closes the log.
@@ -199,8 +195,8 @@ impl Consensus {
         if let Err(error) = self.raft.shutdown().await {
             tracing::error!(%error, "Raft didn't shut down cleanly");
         }
-        let member = Arc::clone(&self.log.member);
-        match spawn_blocking(move || member.close()).await {
+        let replica = Arc::clone(self.replica());
+        match spawn_blocking(move || replica.close()).await {
             Ok(closed) => closed,
             Err(_) => Err(LogError::Panicked),
         }

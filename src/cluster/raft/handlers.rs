@@ -13,6 +13,7 @@ use tonic::Status;
 use super::types::cause_of;
 use super::types::entry_id;
 use super::{Consensus, messages};
+use crate::log::replica::Checkpoint;
 use crate::wire::peers;
 
 /// How many responses may wait to be sent.
@@ -68,12 +69,14 @@ impl Consensus {
         voted.map(messages::from_vote_response).map_err(stopped)
     }
 
+    /// Installs a snapshot whose records have been copied.
     pub(crate) async fn install_snapshot(
         &self,
-        request: peers::InstallSnapshotRequest,
+        vote: Option<peers::RaftVote>,
+        checkpoint: Arc<Checkpoint>,
     ) -> Result<peers::RaftVote, Status> {
-        let vote = messages::to_vote(request.vote)?;
-        let snapshot = messages::snapshot(messages::to_snapshot(request)).map_err(|error| {
+        let vote = messages::to_vote(vote)?;
+        let snapshot = messages::snapshot(checkpoint).map_err(|error| {
             Status::invalid_argument(format!("the snapshot can't be installed: {error}"))
         })?;
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
@@ -86,8 +89,8 @@ impl Consensus {
         range: Range<u64>,
         term: Option<u64>,
     ) -> Result<peers::Entries, Status> {
-        let committed_end = self.member().committed().map_or(0, |committed| committed.index + 1);
-        let end = self.member().last().map_or(0, |last| last.index + 1);
+        let committed_end = self.wal().committed().map_or(0, |committed| committed.index + 1);
+        let end = self.wal().last().map_or(0, |last| last.index + 1);
         let range =
             range.start..range.end.min(end).min(committed_end.max(range.start.saturating_add(1)));
         let missing = || Status::not_found("these entries aren't there yet");

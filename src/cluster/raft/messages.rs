@@ -1,17 +1,21 @@
 //! Converts between openraft's requests and responses and the messages of `peers.proto`.
 
+use std::io;
+use std::sync::Arc;
+
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::storage::{Snapshot, SnapshotMeta};
-use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotOf, VoteOf};
+use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, VoteOf};
 use openraft::{Entry, EntryPayload, StoredMembership};
 use tonic::Status;
 
 use super::membership_codec;
-use super::types::{Data, Types, entry_id, log_id, log_vote, raft_control, raft_vote};
+use super::types::{Data, Types, entry_id, log_id, log_vote, raft_vote};
 use crate::log::Offset;
-use crate::log::member::{Boundary, Control, EntryId, Vote};
+use crate::log::member::{Boundary, EntryId, Vote};
+use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::wire::peers::{self, Done, Route, append_entries_response, entry};
 
 fn missing(part: &str) -> Status {
@@ -47,35 +51,47 @@ pub(crate) fn from_entry(entry: EntryOf<Types>) -> Result<peers::Entry, Status> 
         EntryPayload::Membership(members) => {
             Some(entry::Payload::Membership(membership_codec::encode(&members).into()))
         }
-        EntryPayload::Normal(Data::Frames(frames)) => Some(entry::Payload::Frames(frames)),
-        EntryPayload::Normal(Data::Control(Control::Floor(floor))) => {
-            Some(entry::Payload::LogStartOffset(floor.0))
-        }
-        EntryPayload::Normal(Data::Control(Control::Void { expected, next })) => {
-            Some(entry::Payload::Void(peers::Void { expected: expected.0, next: next.0 }))
-        }
         EntryPayload::Normal(data) => {
-            return Err(Status::internal(format!("an entry that is never sent: {data}")));
+            let unsent = || Status::internal(format!("an entry that is never sent: {data}"));
+            Some(from_data(&data).ok_or_else(unsent)?)
         }
     };
     Ok(peers::Entry { id: Some(from_id(entry.log_id)), payload })
 }
 
+fn from_data(data: &Data) -> Option<entry::Payload> {
+    let Data::Entry(kind, bytes) = data else { return None };
+    let entry = WalEntry { kind: *kind, bytes };
+    Some(match kind {
+        EntryKind::Round => entry::Payload::Round(bytes.clone()),
+        EntryKind::Frames => entry::Payload::Frames(bytes.clone()),
+        EntryKind::LogStart => entry::Payload::LogStartOffset(entry.offsets::<1>()?[0].0),
+        EntryKind::Void => {
+            let [expected, next] = entry.offsets()?;
+            entry::Payload::Void(peers::Void { expected: expected.0, next: next.0 })
+        }
+    })
+}
+
 pub(crate) fn to_entry(entry: peers::Entry) -> Result<EntryOf<Types>, Status> {
-    let control = match entry.payload {
-        Some(entry::Payload::Frames(frames)) => Err(frames),
-        None => Ok(Control::Blank),
-        Some(entry::Payload::Membership(members)) => Ok(Control::Membership(members.into())),
-        Some(entry::Payload::LogStartOffset(floor)) => Ok(Control::Floor(Offset(floor))),
-        Some(entry::Payload::Void(void)) => {
-            Ok(Control::Void { expected: Offset(void.expected), next: Offset(void.next) })
+    let normal = |kind, bytes| EntryPayload::Normal(Data::Entry(kind, bytes));
+    let payload = match entry.payload {
+        None => EntryPayload::Blank,
+        Some(entry::Payload::Membership(members)) => {
+            let members = membership_codec::decode(&members);
+            EntryPayload::Membership(
+                members.map_err(|error| Status::invalid_argument(error.to_string()))?,
+            )
         }
-    };
-    let payload = match control {
-        Ok(control) => {
-            raft_control(control).map_err(|error| Status::invalid_argument(error.to_string()))?
+        Some(entry::Payload::Round(round)) => normal(EntryKind::Round, round),
+        Some(entry::Payload::Frames(frames)) => normal(EntryKind::Frames, frames),
+        Some(entry::Payload::LogStartOffset(lowest)) => {
+            normal(EntryKind::LogStart, WalEntry::encode_offsets(&[Offset(lowest)]).into())
         }
-        Err(frames) => EntryPayload::Normal(Data::Frames(frames)),
+        Some(entry::Payload::Void(peers::Void { expected, next })) => normal(
+            EntryKind::Void,
+            WalEntry::encode_offsets(&[Offset(expected), Offset(next)]).into(),
+        ),
     };
     Ok(Entry { log_id: to_id(entry.id.ok_or_else(|| missing("id"))?), payload })
 }
@@ -168,44 +184,35 @@ pub(crate) fn to_vote_response(
     Ok(VoteResponse::new(to_vote(response.vote)?, last, response.granted))
 }
 
-pub(crate) fn from_snapshot(
-    vote: &VoteOf<Types>,
-    boundary: Boundary,
-    route: Route,
-) -> peers::InstallSnapshotRequest {
-    let from_entry_id = |EntryId { index, term }| peers::EntryId { index, term };
-    let (membership_id, membership) = boundary.membership.unzip();
-    peers::InstallSnapshotRequest {
-        route: Some(route),
-        vote: Some(from_vote(vote)),
-        last: boundary.last.map(from_entry_id),
-        next_offset: boundary.next_offset.0,
-        membership_id: membership_id.map(from_entry_id),
-        membership: membership.unwrap_or_default().into(),
-        log_start_offset: boundary.floor.0,
-    }
-}
-
-pub(crate) fn to_snapshot(request: peers::InstallSnapshotRequest) -> Boundary {
+/// The checkpoint that a snapshot of protocol 1 stands for.
+pub(crate) fn boundary_checkpoint(request: &peers::InstallBoundaryRequest) -> Checkpoint {
     let membership = request.membership_id.map(|id| (to_entry_id(id), request.membership.to_vec()));
-    Boundary {
+    Checkpoint::of_boundary(Boundary {
         last: request.last.map(to_entry_id),
         next_offset: Offset(request.next_offset),
         membership,
         floor: Offset(request.log_start_offset),
-    }
+    })
 }
 
-/// openraft's snapshot for a [`Boundary`], which is metadata only.
-pub(crate) fn snapshot(boundary: Boundary) -> std::io::Result<SnapshotOf<Types, Boundary>> {
-    let last_membership = match &boundary.membership {
+pub(crate) fn snapshot_meta(
+    last: Option<EntryId>,
+    membership: Option<&(EntryId, Vec<u8>)>,
+) -> io::Result<SnapshotMetaOf<Types>> {
+    let last_membership = match membership {
         Some((id, members)) => {
             StoredMembership::new(Some(log_id(*id)), membership_codec::decode(members)?)
         }
         None => StoredMembership::default(),
     };
-    let meta = SnapshotMeta { last_log_id: boundary.last.map(log_id), last_membership };
-    Ok(Snapshot { meta, snapshot: boundary })
+    Ok(SnapshotMeta { last_log_id: last.map(log_id), last_membership })
+}
+
+pub(crate) fn snapshot(
+    checkpoint: Arc<Checkpoint>,
+) -> io::Result<SnapshotOf<Types, Arc<Checkpoint>>> {
+    let meta = snapshot_meta(checkpoint.last, checkpoint.membership.as_ref())?;
+    Ok(Snapshot { meta, snapshot: checkpoint })
 }
 
 pub(crate) fn from_transfer(

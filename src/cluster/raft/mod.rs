@@ -9,7 +9,7 @@
 //!
 //! Invariants
 //! - No type of openraft reaches a disk or the network, so upgrading it changes code only.
-//! - Records are replicated from the leader's log, never from the proposal: that log assigns offsets and timestamps.
+//! - A node leads only nodes of protocol 2: an older one would store a round as a blank entry.
 //! - A read index is confirmed by a quorum that responded after the read began.
 
 mod consensus;
@@ -27,12 +27,11 @@ mod storage;
 pub(super) mod tests;
 mod types;
 
-pub(crate) use self::consensus::{Consensus, ProposeError};
+pub(crate) use self::consensus::{COMMIT_TIMEOUT, Consensus, ProposeError};
 pub(crate) use self::member_list::{list_of_one, read_list};
 pub(crate) use self::membership_changes::{ChangeError, ChangeLock, Changed};
+pub(crate) use self::messages::boundary_checkpoint;
 pub(crate) use self::network::links::Links;
 pub use self::options::Timing;
 pub(crate) use self::progress::Leadership;
 pub(crate) use self::status::RaftStatus;
-pub(crate) use self::storage::shared_log::Visible;
-pub(crate) use self::types::Outcome;

@@ -36,7 +36,7 @@ pub(crate) fn options(timing: Timing) -> Config {
         // A restored leader that has lost its unsynced tail would assign offsets twice.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
-        // The log is its own snapshot, and is purged only on request.
+        // Checkpoints are taken, and the WAL is purged, only on request.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         // The reader bounds a message in bytes.

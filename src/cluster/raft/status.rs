@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use super::Consensus;
 use super::types::{Data, Types, cause_of};
 use crate::cluster::peers::peer::Peer;
-use crate::log::LogError;
-use crate::log::member::Control;
+use crate::log::replica::{EntryKind, WalEntry};
+use crate::log::{LogError, Offset};
 use crate::wire::peers::{Member, Role};
 
 /// How often to poll for a leader. There is no notification when a leader regains its quorum.
@@ -89,7 +89,7 @@ impl Consensus {
         };
         let ended = metrics.running_state.as_ref().err().map(cause_of);
         let ended = ended.or_else(|| self.has_panicked().then(|| PANICKED.to_owned()));
-        let cause = |error| self.member().refusal().map_or(error, |cause| cause.to_string());
+        let cause = |error| self.wal().refusal().map_or(error, |cause| cause.to_string());
         let fenced = || self.peer_table.block_reason(metrics.id).map(str::to_owned);
         RaftStatus {
             role,
@@ -104,7 +104,7 @@ impl Consensus {
 
     /// Whether Raft is blocked on a full disk, so that [`Consensus::read_index`] wouldn't return.
     pub(crate) fn waits_for_free_space(&self) -> bool {
-        self.log.disk_full.is_awaited() && self.log.commit_index_if_alone().is_none()
+        self.log.disk_full.is_awaited() && self.log.read_index_if_alone().is_none()
     }
 
     /// How long the disk has been stalled, if it is.
@@ -124,8 +124,9 @@ impl Consensus {
     pub(crate) async fn probe_free_space(&self) {
         if self.log.probe_free_space().await.is_err() {
             // The log has failed for good. A no-op entry makes openraft notice that, and stop.
-            let no_op = Control::Floor(self.member().records().lowest_offset());
-            let _ = self.raft.client_write_ff(Data::Control(no_op), None).await;
+            let no_op = WalEntry::encode_offsets(&[Offset(0); 2]);
+            let _ =
+                self.raft.client_write_ff(Data::Entry(EntryKind::Void, no_op.into()), None).await;
         }
     }
 

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::io;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::impls::leader_id_std::LeaderId;
@@ -12,17 +11,15 @@ use openraft::{Entry, EntryPayload};
 
 use super::membership_codec;
 use crate::cluster::peers::peer::Peer;
-use crate::log::member::{
-    self, Control, EntryId, MemberLog, Payload, Stored, StoredEntry, StoredPayload,
-};
-use crate::log::{LogError, NewRecord, Offset};
-use crate::service::{self, Batch};
+use crate::log::member::{self, Control, EntryId, MemberLog, Payload, StoredEntry, StoredPayload};
+use crate::log::replica::{EntryKind, WalEntry};
+use crate::log::{LogError, NewRecord};
 
 openraft::declare_raft_types!(
-    /// A node has a numeric ID, a name and an address.
+    /// A node has a numeric ID, a name and an address. Applying an entry says whether it was executed or skipped.
     pub(crate) Types:
         D = Data,
-        R = Outcome,
+        R = bool,
         Node = Peer,
         LeaderId = LeaderId<u64, u64>,
 );
@@ -30,49 +27,29 @@ openraft::declare_raft_types!(
 /// The application data of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Data {
-    /// Proposed batches, which the log stores as one. Only the leader's storage sees them, and assigns their offsets. A
-    /// batch with an expected offset comes alone.
-    Proposal(Vec<Arc<Batch>>),
-    /// A batch as the leader's log stores it. This is what followers receive.
-    Frames(Bytes),
-    /// An entry without records that openraft knows nothing of.
-    Control(Control),
-    /// The result of storing an entry, which is all that applying it needs.
-    Stored(Stored),
-    /// An unreadable batch. At its start openraft reads some old entries, but only needs their IDs.
+    Entry(EntryKind, Bytes),
+    /// An unreadable entry. At its start openraft reads some old entries, but only needs their IDs.
     Damaged,
-}
-
-/// The result of a proposal, once its entry is committed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
-    /// The batch was appended, with this offset for its first record.
-    Appended(Offset),
-    /// The batch wasn't appended: its expected offset differs from this one.
-    Mismatch(Offset),
-    /// The entry holds no records.
-    Noted,
-}
-
-impl From<&Stored> for Outcome {
-    fn from(stored: &Stored) -> Outcome {
-        match *stored {
-            Stored::Records { first, .. } => Outcome::Appended(first),
-            Stored::Void { next, .. } => Outcome::Mismatch(next),
-            Stored::Control => Outcome::Noted,
-        }
-    }
 }
 
 impl fmt::Display for Data {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Data::Proposal(batches) => write!(f, "{} proposed batches", batches.len()),
-            Data::Frames(frames) => write!(f, "{} bytes of frames", frames.len()),
-            Data::Control(control) => write!(f, "{control:?}"),
-            Data::Stored(stored) => write!(f, "{stored:?}"),
-            Data::Damaged => write!(f, "damaged records"),
+            Data::Entry(kind, bytes) => write!(f, "{kind:?} of {} bytes", bytes.len()),
+            Data::Damaged => write!(f, "a damaged entry"),
         }
+    }
+}
+
+/// What an entry has for the applier; `None` if it is blank or a membership.
+pub(crate) fn wal_entry(entry: &EntryOf<Types>) -> Result<Option<WalEntry<'_>>, LogError> {
+    match &entry.payload {
+        EntryPayload::Normal(Data::Entry(kind, bytes)) => Ok(Some(WalEntry { kind: *kind, bytes })),
+        EntryPayload::Normal(Data::Damaged) => {
+            let reason = "it is damaged in the WAL".to_owned();
+            Err(LogError::EntryRefused { index: entry.log_id.index, reason })
+        }
+        EntryPayload::Blank | EntryPayload::Membership(_) => Ok(None),
     }
 }
 
@@ -102,58 +79,43 @@ pub(crate) fn raft_vote(vote: member::Vote) -> Option<VoteOf<Types>> {
     Some(VoteOf::<Types> { leader_id, committed: vote.committed })
 }
 
-/// An entry as it is read from the log.
+/// An entry as it is read from the WAL.
 pub(crate) fn raft_entry(entry: StoredEntry) -> io::Result<EntryOf<Types>> {
+    let unknown =
+        || io::Error::other(format!("entry {} needs a newer version of proglog", entry.id));
     let payload = match entry.payload {
-        StoredPayload::Control(control) => raft_control(control)?,
-        StoredPayload::Frames(frames) => EntryPayload::Normal(Data::Frames(frames.into())),
+        StoredPayload::Control(Control::Blank) => EntryPayload::Blank,
+        StoredPayload::Control(Control::Membership(members)) => {
+            EntryPayload::Membership(membership_codec::decode(&members)?)
+        }
+        StoredPayload::Control(_) => return Err(unknown()),
+        StoredPayload::Frames(frame) => {
+            let frame = Bytes::from(frame);
+            let WalEntry { kind, bytes } = WalEntry::of_frame(&frame).ok_or_else(unknown)?;
+            EntryPayload::Normal(Data::Entry(kind, frame.slice_ref(bytes)))
+        }
     };
     Ok(Entry { log_id: log_id(entry.id), payload })
 }
 
-pub(crate) fn raft_control(control: Control) -> io::Result<EntryPayload<Data, u64, Peer>> {
-    Ok(match control {
-        Control::Blank => EntryPayload::Blank,
-        Control::Membership(members) => {
-            EntryPayload::Membership(membership_codec::decode(&members)?)
-        }
-        control => EntryPayload::Normal(Data::Control(control)),
-    })
-}
-
-/// Appends entries to the log of a member.
-pub(crate) fn append(log: &MemberLog, entries: &[EntryOf<Types>]) -> Result<Vec<Stored>, LogError> {
-    let records: Vec<Vec<NewRecord<'_>>> = entries.iter().map(records_of).collect();
-    let entries = entries.iter().zip(&records).map(|(entry, records)| {
+/// Appends entries to the WAL.
+pub(crate) fn append(wal: &MemberLog, entries: &[EntryOf<Types>]) -> Result<(), LogError> {
+    let record = |entry| Ok(wal_entry(entry)?.map(WalEntry::to_record));
+    let records: Vec<Option<NewRecord<'_>>> =
+        entries.iter().map(record).collect::<Result<_, LogError>>()?;
+    let entries = entries.iter().zip(&records).map(|(entry, record)| {
         let payload = match &entry.payload {
             EntryPayload::Blank => Payload::Control(Control::Blank),
             EntryPayload::Membership(members) => {
                 Payload::Control(Control::Membership(membership_codec::encode(members)))
             }
-            EntryPayload::Normal(Data::Proposal(batches)) => {
-                let expected_offset = batches.iter().find_map(|batch| batch.expected_offset);
-                Payload::Batch { records, expected_offset }
-            }
-            EntryPayload::Normal(Data::Frames(frames)) => Payload::Frames(frames),
-            EntryPayload::Normal(Data::Control(control)) => Payload::Control(control.clone()),
-            EntryPayload::Normal(Data::Stored(_) | Data::Damaged) => {
-                unreachable!("only this member's openraft gets to see it")
+            EntryPayload::Normal(_) => {
+                Payload::Batch { records: record.as_slice(), expected_offset: None }
             }
         };
         member::Entry { id: entry_id(entry.log_id), payload }
     });
-    log.append(&entries.collect::<Vec<_>>())
-}
-
-/// The records of a proposal; none for any other entry.
-fn records_of(entry: &EntryOf<Types>) -> Vec<NewRecord<'_>> {
-    match &entry.payload {
-        EntryPayload::Normal(Data::Proposal(batches)) => {
-            let records = batches.iter().flat_map(|batch| &batch.records);
-            records.map(service::NewRecord::borrowed).collect()
-        }
-        _ => Vec::new(),
-    }
+    wal.append(&entries.collect::<Vec<_>>()).map(drop)
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Code;
 
-use super::append_router::LEADER_WAIT;
+use super::router::LEADER_WAIT;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::peers::channels::Lane;

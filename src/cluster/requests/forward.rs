@@ -1,4 +1,4 @@
-//! Forwards batches to the leader over one stream, and receives their results in order.
+//! Forwards requests to the leader over one stream, and receives their results in order.
 
 use std::future::Future;
 use std::time::Duration;
@@ -8,75 +8,74 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tonic::Streaming;
 
-use crate::cluster::member::append_result::{AppendResult, from_response};
 use crate::cluster::member::local_member::Member;
+use crate::cluster::member::outcome::{Outcome, from_response};
+use crate::cluster::member::request::Request;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
 use crate::log::Offset;
-use crate::service::Batch;
 use crate::telemetry::TraceContext;
 use crate::wire::peers::{self, Route};
-use crate::wire::v1;
 
-/// How long the leader may take to accept the stream, or a batch.
+/// How long the leader may take to accept the stream, or a request.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How many batches may wait to be sent.
+/// How many requests may wait to be sent.
 const MAX_UNSENT: usize = 64;
 
-/// An open stream. After it is dropped, the results of batches in flight still arrive.
+/// An open stream. After it is dropped, the results of requests in flight still arrive.
 pub(crate) struct Forward {
     pub(crate) leader: u64,
     /// For the first message.
     route: Option<Route>,
-    batches: mpsc::Sender<peers::Batch>,
+    requests: mpsc::Sender<peers::Proposal>,
     /// The callers that await a result, each with its batch's expected offset.
-    waiting: mpsc::UnboundedSender<(Option<Offset>, oneshot::Sender<AppendResult>)>,
+    waiting: mpsc::UnboundedSender<(Option<Offset>, oneshot::Sender<Outcome>)>,
 }
 
 impl Forward {
     /// Opens a stream to the leader. `None` if it doesn't respond.
     pub(crate) async fn open(member: &Member, leader: u64) -> Option<Forward> {
         let mut client = member.client(leader, Lane::Clients).ok()?;
-        let (batches, mut unsent) = mpsc::channel(MAX_UNSENT);
+        let (requests, mut unsent) = mpsc::channel(MAX_UNSENT);
         let messages = stream::poll_fn(move |context| unsent.poll_recv(context));
-        // The leader responds before the first batch, so a failure up to here has sent nothing.
+        // The leader responds before the first request, so a failure up to here has sent nothing.
         let responded =
             timeout(LEADER_TIMEOUT, client.append(keepalive::request(messages))).await.ok()?;
         let responded =
             responded.inspect_err(|error| tracing::debug!(%error, "can't reach the leader"));
         let (waiting, senders) = mpsc::unbounded_channel();
         tokio::spawn(deliver_results(responded.ok()?.into_inner(), senders));
-        Some(Forward { leader, route: Some(member.links.route(leader)), batches, waiting })
+        Some(Forward { leader, route: Some(member.links.route(leader)), requests, waiting })
     }
 
-    /// Sends a batch with its trace context, and returns the future of its result. `None` if the stream has ended or is
+    /// Sends a request with its trace context, and returns the future of its result. `None` if the stream has ended or is
     /// stuck; then nothing was sent.
     pub(crate) async fn send(
         &mut self,
-        batch: &Batch,
+        request: &Request,
         trace: TraceContext,
-    ) -> Option<impl Future<Output = AppendResult> + Send + use<>> {
-        let message = peers::Batch {
+    ) -> Option<impl Future<Output = Outcome> + Send + use<>> {
+        let TraceContext { traceparent, tracestate } = trace;
+        let message = peers::Proposal {
             route: self.route.take(),
-            records: batch.records.iter().cloned().map(v1::Record::from).collect(),
-            expected_offset: batch.expected_offset.map(|offset| offset.0),
-            traceparent: trace.traceparent,
-            tracestate: trace.tracestate,
+            traceparent,
+            tracestate,
+            ..request.to_message()
         };
         let (sender, result) = oneshot::channel();
         // The leader's machine may be gone, with the flow control window full.
-        let slot = timeout(LEADER_TIMEOUT, self.batches.reserve()).await.ok()?.ok()?;
-        self.waiting.send((batch.expected_offset, sender)).ok()?;
+        let slot = timeout(LEADER_TIMEOUT, self.requests.reserve()).await.ok()?.ok()?;
+        self.waiting.send((request.expected_offset(), sender)).ok()?;
         slot.send(message);
-        Some(async move { result.await.unwrap_or(AppendResult::Unknown) })
+        Some(async move { result.await.unwrap_or(Outcome::Unknown) })
     }
 }
 
 /// Delivers results to the callers in order. If the stream ends, pending appends get `Unknown`: they may still commit.
 async fn deliver_results(
-    mut responses: Streaming<peers::AppendResponse>,
-    mut waiting: mpsc::UnboundedReceiver<(Option<Offset>, oneshot::Sender<AppendResult>)>,
+    mut responses: Streaming<peers::ProposalResponse>,
+    mut waiting: mpsc::UnboundedReceiver<(Option<Offset>, oneshot::Sender<Outcome>)>,
 ) {
     while let Ok(Some(appended)) = responses.message().await {
         if is_keepalive(&appended) {

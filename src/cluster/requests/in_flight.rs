@@ -1,4 +1,4 @@
-//! The appends in flight to a leader, in the order in which they were sent, and their timeouts.
+//! The requests in flight to a leader, in the order in which they were sent, and their timeouts.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::cluster::member::append_result::AppendResult;
+use crate::cluster::member::outcome::Outcome;
 use crate::cluster::raft::Consensus;
 
 /// After this long without a result, an append's outcome is reported as unknown.
@@ -17,16 +17,16 @@ const RESULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a deposed leader may take to deliver its results.
 const OLD_LEADER_WAIT: Duration = Duration::from_secs(1);
 
-pub(crate) type ResultFuture = Pin<Box<dyn Future<Output = AppendResult> + Send>>;
+pub(crate) type OutcomeFuture = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 
-/// Appends that await their results. `T` identifies the client.
+/// Requests that await their results. `T` identifies the client.
 pub(crate) struct InFlight<T> {
     appends: VecDeque<SentAppend<T>>,
 }
 
 struct SentAppend<T> {
     client: T,
-    result: ResultFuture,
+    result: OutcomeFuture,
     leader: u64,
     since: Instant,
     /// Since when another node has been the leader.
@@ -47,7 +47,7 @@ impl<T> InFlight<T> {
         self.appends.len()
     }
 
-    pub(crate) fn add(&mut self, client: T, leader: u64, result: ResultFuture) {
+    pub(crate) fn add(&mut self, client: T, leader: u64, result: OutcomeFuture) {
         let (since, replaced, has_timed_out) = (Instant::now(), None, false);
         self.appends.push_back(SentAppend {
             client,
@@ -61,15 +61,15 @@ impl<T> InFlight<T> {
 
     /// Waits for the oldest result. Only that one is polled: entries commit in order, so most others are ready by then.
     /// Cancel-safe.
-    pub(crate) async fn next(&mut self) -> (T, AppendResult) {
+    pub(crate) async fn next(&mut self) -> (T, Outcome) {
         poll_fn(|context| self.poll_next(context)).await
     }
 
-    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<(T, AppendResult)> {
+    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<(T, Outcome)> {
         let Some(first) = self.appends.front_mut() else { return Poll::Pending };
         let result = match first.result.as_mut().poll(context) {
             Poll::Ready(result) => result,
-            Poll::Pending if first.has_timed_out => AppendResult::Unknown,
+            Poll::Pending if first.has_timed_out => Outcome::Unknown,
             Poll::Pending => return Poll::Pending,
         };
         let first = self.appends.pop_front();

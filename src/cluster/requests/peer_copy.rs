@@ -6,7 +6,7 @@ use tokio::time::timeout;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
-use crate::log::Offset;
+use crate::log::{LogId, Offset};
 use crate::service::Record;
 use crate::wire::peers::RecordRequest;
 
@@ -14,11 +14,12 @@ use crate::wire::peers::RecordRequest;
 const RPC_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A peer's copy of the record at `offset`. `None` if no peer returns one.
-pub(crate) async fn read_from_peer(member: &Member, offset: Offset) -> Option<Record> {
+pub(crate) async fn read_from_peer(member: &Member, log: LogId, offset: Offset) -> Option<Record> {
     let others = member.consensus.status().members.into_iter();
     for other in others.filter(|other| other.id != member.id()) {
         let Ok(mut client) = member.client(other.id, Lane::Clients) else { continue };
-        let request = RecordRequest { route: Some(member.links.route(other.id)), offset: offset.0 };
+        let route = Some(member.links.route_about(log, other.id));
+        let request = RecordRequest { route, offset: offset.0, log: log.0 };
         if let Ok(Ok(record)) = timeout(RPC_TIMEOUT, client.get_record(request)).await {
             return Some(Record::from(record.into_inner()));
         }

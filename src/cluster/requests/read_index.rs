@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::cluster::member::append_result::no_leader;
 use crate::cluster::member::local_member::Member;
+use crate::cluster::member::outcome::no_leader;
 use crate::cluster::peers::channels::Lane;
 use crate::log::LogError;
 use crate::service::ServiceError;

@@ -1,44 +1,101 @@
-//! Retention in a cluster: the leader decides which records to remove, and replicates the new log start offset.
+//! Retention and truncation in a cluster: the leader chooses by its own segments, and replicates the new lowest offset.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tokio::runtime::Handle;
 
 use crate::cluster::member::local_member::Member;
-use crate::log::{CommittedLog, LogError, Offset, SegmentInfo};
-use crate::service::{RetainedLog, timestamps};
+use crate::cluster::member::outcome::{from_rejection, no_leader};
+use crate::cluster::member::request::from_log;
+use crate::cluster::peers::channels::Lane;
+use crate::log::replica::AppliedLog;
+use crate::log::{LogError, LogId, Offset, SegmentInfo};
+use crate::service::{RetainedLog, Retention, RetentionEnforcer, ServiceError, timestamps};
+use crate::wire::peers::TruncateRequest;
 
-/// The log as retention sees it: it has segments to remove only while this node is the leader.
-pub(crate) struct LeaderLog {
-    pub(crate) member: Member,
-    pub(crate) runtime: Handle,
+/// Asks the leader to truncate a log, and returns the new lowest offset.
+pub(crate) async fn truncate_at(
+    member: &Member,
+    leader: u64,
+    log: &AppliedLog,
+    offset: Offset,
+) -> Result<Offset, ServiceError> {
+    if leader == member.id() {
+        return member.truncate_before((log.name.clone(), log.id), offset).await;
+    }
+    let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
+    let route = Some(member.links.route_about(log.id, leader));
+    let request = TruncateRequest { route, offset: offset.0, log: from_log(&log.name, log.id) };
+    let response = client.truncate(request).await.map_err(|_| no_leader())?.into_inner();
+    response.rejection.map(from_rejection).map_or(Ok(Offset(response.lowest_offset)), Err)
 }
 
-impl LeaderLog {
-    fn records(&self) -> &CommittedLog {
-        self.member.consensus.member().records()
+/// Enforces the retention of all logs while this node is the leader.
+pub(crate) struct LeaderRetention {
+    member: Member,
+    runtime: Handle,
+    /// For logs without settings of their own.
+    retention: Retention,
+    enforcers: BTreeMap<LogId, RetentionEnforcer>,
+}
+
+impl LeaderRetention {
+    pub(crate) fn new(member: Member, retention: Retention) -> LeaderRetention {
+        LeaderRetention {
+            member,
+            runtime: Handle::current(),
+            retention,
+            enforcers: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn tick(&mut self) {
+        let (member, runtime) = (&self.member, &self.runtime);
+        let (replica, mut enforcers) = (member.consensus.replica(), BTreeMap::new());
+        for entry in replica.catalog().logs() {
+            let retention = self.retention.with(&entry.settings);
+            let Some(log) = replica.log(entry.id).filter(|_| !retention.keeps_all()) else {
+                continue;
+            };
+            let mut enforcer = self.enforcers.remove(&entry.id).unwrap_or_default();
+            let name = Some(entry.name.as_str()).filter(|_| !entry.name.is_default());
+            let _named = name.map(|log| tracing::error_span!("retention", log).entered());
+            enforcer.tick(&LeaderLog { member, runtime, log }, retention);
+            enforcers.insert(entry.id, enforcer);
+        }
+        self.enforcers = enforcers;
     }
 }
 
-impl RetainedLog for LeaderLog {
+/// A log as retention sees it: it has segments to remove only while this node is the leader.
+struct LeaderLog<'a> {
+    member: &'a Member,
+    runtime: &'a Handle,
+    log: Arc<AppliedLog>,
+}
+
+impl RetainedLog for LeaderLog<'_> {
     fn segments(&self) -> Vec<SegmentInfo> {
-        if self.member.consensus.leader() != Some(self.member.id()) {
-            return Vec::new();
-        }
-        let lowest = self.records().lowest_offset();
-        let segments = self.records().segments().into_iter();
-        segments.filter(|segment| segment.next_offset > lowest).collect()
+        let is_leader = self.member.consensus.leader() == Some(self.member.id());
+        if is_leader { self.log.segments() } else { Vec::new() }
     }
 
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
-        timestamps(offsets, |offset| self.records().read(offset))
+        let replica = self.member.consensus.replica();
+        replica.with_log(&self.log, |log| timestamps(offsets, |offset| log.read(offset)))
     }
 
-    /// Each node starts its segments by itself.
     fn seal(&self) -> Result<(), LogError> {
-        Ok(())
+        self.member.consensus.replica().seal(&self.log)
     }
 
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
-        let truncated = self.runtime.block_on(self.member.truncate_before(offset));
-        truncated.map_err(|_| LogError::NoLeader)
+        let log = (self.log.name.clone(), self.log.id);
+        self.runtime.block_on(self.member.truncate_before(log, offset)).map_err(|error| match error
+        {
+            ServiceError::Failed(error) => error,
+            _ => LogError::NoLeader,
+        })
     }
 }

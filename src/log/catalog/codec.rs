@@ -12,30 +12,38 @@ use crate::log::types::{LogError, LogId, LogName, Offset};
 
 pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
-        for log in catalog.logs() {
-            message.message(3, |message| write_log(message, log));
-        }
+        write_logs(message, catalog);
         for id in &catalog.deleted {
             message.message(4, |message| message.fixed_64(1, id.0));
         }
     })
 }
 
-fn write_log(message: &mut MessageWriter, log: &LogEntry) {
-    message.fixed_64(1, log.id.0);
-    message.bytes(2, log.name.as_str().as_bytes());
-    for (field, setting) in (3..).zip(log.settings.to_numbers()) {
-        message.optional_number(field, setting);
-    }
-    for cursor in log.cursors() {
-        message.message(7, |message| {
-            message.bytes(1, cursor.name.as_bytes());
-            message.number(2, cursor.offset.0);
-            message.bytes(3, cursor.note.as_bytes());
-            message.fixed_64(4, cursor.updated_us);
-            message.number(5, cursor.hold.into());
+pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
+    for log in catalog.logs() {
+        message.message(3, |message| {
+            message.fixed_64(1, log.id.0);
+            message.bytes(2, log.name.as_str().as_bytes());
+            write_settings(message, &log.settings);
+            for cursor in log.cursors() {
+                message.message(7, |message| write_cursor(message, cursor));
+            }
         });
     }
+}
+
+pub(in crate::log) fn write_settings(message: &mut MessageWriter, settings: &LogSettings) {
+    for (field, setting) in (3..).zip(settings.to_numbers()) {
+        message.optional_number(field, setting);
+    }
+}
+
+pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor) {
+    message.bytes(1, cursor.name.as_bytes());
+    message.number(2, cursor.offset.0);
+    message.bytes(3, cursor.note.as_bytes());
+    message.fixed_64(4, cursor.updated_us);
+    message.number(5, cursor.hold.into());
 }
 
 /// Accepts only what [`encode`] can have written.
@@ -44,9 +52,12 @@ pub(in crate::log) fn decode(bytes: &[u8]) -> Result<Catalog, DecodeError> {
         return Err(DecodeError::Damage("its checksum is wrong"));
     };
     let (logs, deleted) = item::decode(FileKind::Catalog, message, |message| {
-        let logs = repeated(message, 3, read_log)?;
-        Ok((logs, repeated(message, 4, |message| message.fixed_64(1).map(LogId))?))
+        Ok((read_logs(message)?, repeated(message, 4, |message| message.fixed_64(1).map(LogId))?))
     })?;
+    catalog_of(logs, deleted)
+}
+
+pub(super) fn catalog_of(logs: Vec<LogEntry>, deleted: Vec<LogId>) -> Result<Catalog, DecodeError> {
     // A log that is also marked as deleted would lose its directory.
     let ids: BTreeSet<LogId> = logs.iter().map(|log| log.id).chain(deleted.clone()).collect();
     let is_valid = logs.is_sorted_by(|one, next| one.name < next.name)
@@ -56,24 +67,35 @@ pub(in crate::log) fn decode(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     is_valid.then(|| Catalog::of(logs, deleted.into_iter().collect())).ok_or(MALFORMED)
 }
 
-fn read_log(message: &mut MessageReader<'_>) -> Result<LogEntry, DecodeError> {
-    let id = LogId(message.fixed_64(1)?);
-    let name = LogName::new(text(message, 2)?).map_err(|_| MALFORMED)?;
+pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>, DecodeError> {
+    repeated(message, 3, |message| {
+        let id = LogId(message.fixed_64(1)?);
+        let (name, settings) = (read_name(message)?, read_settings(message)?);
+        let cursors = repeated(message, 7, read_cursor)?;
+        let is_valid = name.is_default() == (id == LogId::default())
+            && cursors.is_sorted_by(|one, next| one.name < next.name);
+        let by_name = |cursor: Cursor| (cursor.name.clone(), cursor);
+        let cursors: BTreeMap<_, _> = cursors.into_iter().map(by_name).collect();
+        is_valid.then_some(LogEntry { name, id, settings, cursors }).ok_or(MALFORMED)
+    })
+}
+
+pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogName, DecodeError> {
+    LogName::new(text(message, 2)?).map_err(|_| MALFORMED)
+}
+
+pub(in crate::log) fn read_settings(
+    message: &mut MessageReader<'_>,
+) -> Result<LogSettings, DecodeError> {
     let mut numbers = [None; 4];
     for (field, number) in (3..).zip(&mut numbers) {
         *number = message.optional_number(field)?;
     }
     let settings = LogSettings::from_numbers(numbers);
-    let cursors = repeated(message, 7, read_cursor)?;
-    let is_valid = name.is_default() == (id == LogId::default())
-        && settings.validate().is_ok()
-        && cursors.is_sorted_by(|one, next| one.name < next.name);
-    let by_name = |cursor: Cursor| (cursor.name.clone(), cursor);
-    let cursors: BTreeMap<_, _> = cursors.into_iter().map(by_name).collect();
-    is_valid.then_some(LogEntry { name, id, settings, cursors }).ok_or(MALFORMED)
+    settings.validate().map(|()| settings).map_err(|_| MALFORMED)
 }
 
-fn read_cursor(message: &mut MessageReader<'_>) -> Result<Cursor, DecodeError> {
+pub(in crate::log) fn read_cursor(message: &mut MessageReader<'_>) -> Result<Cursor, DecodeError> {
     let name = text(message, 1)?;
     Cursor::check_name(name).map_err(|_| MALFORMED)?;
     Ok(Cursor {
@@ -89,7 +111,7 @@ fn text<'a>(message: &mut MessageReader<'a>, field: u8) -> Result<&'a str, Decod
     str::from_utf8(message.bytes(field)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)
 }
 
-fn repeated<'a, T>(
+pub(in crate::log) fn repeated<'a, T>(
     message: &mut MessageReader<'a>,
     field: u8,
     read: impl Fn(&mut MessageReader<'a>) -> Result<T, DecodeError>,

@@ -105,12 +105,16 @@ impl CursorUpdate {
         CursorUpdate { expected, ..self }
     }
 
-    /// The cursor after this update.
-    pub(super) fn apply(&self, cursor: Option<&Cursor>) -> Result<Cursor, CatalogError> {
+    pub(super) fn validate(&self) -> Result<(), CatalogError> {
         Cursor::check_name(&self.name)?;
         if self.note.as_ref().is_some_and(|note| note.len() > MAX_NOTE_BYTES) {
             return Err(CatalogError::bad_cursor(&self.name, "its note is longer than 4096 bytes"));
         }
+        Ok(())
+    }
+
+    /// The cursor after this update.
+    pub(super) fn apply(&self, cursor: Option<&Cursor>) -> Result<Cursor, CatalogError> {
         self.expected.check(&self.name, cursor)?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Ok(Cursor {

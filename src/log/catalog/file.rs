@@ -5,12 +5,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::checkpoint::Checkpoint;
 use super::codec;
 use super::cursor::Cursor;
 use super::folder::LogsFolder;
 use super::state::{Catalog, Change};
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::DecodeError;
+use crate::log::raft::RaftDir;
 use crate::log::system::fs::{self, Access, DirLock, LockKind};
 use crate::log::types::{CatalogError, LogError};
 
@@ -39,8 +41,12 @@ impl CatalogFile {
         self.folder.dir.path.join(FileKind::Catalog.name())
     }
 
-    /// Reads the catalog. A directory without one has only the default log.
+    /// Reads the catalog. A directory without one has only the default log. That of a node is in its checkpoint.
     pub(crate) fn load(&self) -> Result<Arc<Catalog>, LogError> {
+        let raft = RaftDir::of(&self.folder.root);
+        if raft.has_checkpoint()? {
+            return Ok(Checkpoint::load(&raft)?.catalog);
+        }
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         Ok(self.read(&mut last)?.unwrap_or_default())
     }

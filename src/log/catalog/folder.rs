@@ -72,7 +72,8 @@ impl LogsFolder {
         self.dir.sync()
     }
 
-    fn remove_tree(&self, path: &Path) -> Result<(), LogError> {
+    /// Removes any directory with all in it, without a sync.
+    pub(in crate::log) fn remove_tree(&self, path: &Path) -> Result<(), LogError> {
         let fs = &self.dir.fs;
         let entries = match fs.list(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),

@@ -60,6 +60,35 @@ pub(crate) enum Change {
     },
 }
 
+impl Change {
+    /// Rejects what no state of the catalog can make acceptable.
+    pub(crate) fn validate(&self) -> Result<(), CatalogError> {
+        match self {
+            Change::Create { settings, .. } => settings.validate(),
+            Change::Configure { name, change, .. } => {
+                reject_default(name, "the default log has the settings of its writer's flags")?;
+                LogSettings::default().changed(*change).validate()
+            }
+            Change::Delete { name, .. } => {
+                reject_default(name, "the default log can't be deleted, only truncated")
+            }
+            Change::Forget(_) => Ok(()),
+            Change::SetCursors(updates) => {
+                let mut seen = BTreeSet::new();
+                updates.iter().try_for_each(|(_, id, update)| {
+                    match seen.insert((id, &update.name)) {
+                        true => update.validate(),
+                        false => {
+                            Err(CatalogError::bad_cursor(&update.name, "the request sets it twice"))
+                        }
+                    }
+                })
+            }
+            Change::DeleteCursor { cursor, .. } => Cursor::check_name(cursor),
+        }
+    }
+}
+
 impl Default for Catalog {
     fn default() -> Catalog {
         Catalog::of([], BTreeSet::new())
@@ -118,25 +147,21 @@ impl Catalog {
     }
 
     /// Applies a change, or nothing of it. Returns the cursors that it has set.
-    pub(in crate::log) fn apply(&mut self, change: &Change) -> Result<Vec<Cursor>, CatalogError> {
+    pub(crate) fn apply(&mut self, change: &Change) -> Result<Vec<Cursor>, CatalogError> {
+        change.validate()?;
         match change {
             Change::Create { name, id, settings, max_logs } => {
                 self.check_create(name, settings, *max_logs)?;
-                let (name, id, settings) = (name.clone(), *id, *settings);
-                let log = LogEntry { name: name.clone(), id, settings, ..LogEntry::default() };
-                self.resize(log_bytes(&log), 0)?;
-                self.logs.insert(name, Arc::new(log));
+                self.check_size(BYTES_PER_LOG + name.as_str().len() as u64, 0)?;
+                self.put_log(name.clone(), *id, *settings);
             }
             Change::Configure { name, id, change } => {
-                reject_default(name, "the default log has the settings of its writer's flags")?;
                 let settings = self.find(name, Some(*id))?.settings.changed(*change);
-                settings.validate()?;
-                self.update(name, |log| log.settings = settings);
+                self.put_settings(name, settings);
             }
             Change::Delete { name, id } => {
-                reject_default(name, "the default log can't be deleted, only truncated")?;
-                self.resize(0, log_bytes(self.find(name, Some(*id))?))?;
-                self.logs.remove(name);
+                self.find(name, Some(*id))?;
+                self.remove_log(name);
                 self.deleted.insert(*id);
             }
             Change::Forget(id) => drop(self.deleted.remove(id)),
@@ -144,8 +169,7 @@ impl Catalog {
             Change::DeleteCursor { name, id, cursor, expected } => {
                 let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
                 expected.check(cursor, Some(found))?;
-                self.resize(0, cursor_bytes(found))?;
-                self.update(name, |log| drop(log.cursors.remove(cursor)));
+                self.remove_cursor(name, cursor);
             }
         }
         Ok(Vec::new())
@@ -172,20 +196,49 @@ impl Catalog {
         &mut self,
         updates: &[(LogName, LogId, CursorUpdate)],
     ) -> Result<Vec<Cursor>, CatalogError> {
-        let (mut cursors, mut seen, mut removed_bytes) = (Vec::new(), BTreeSet::new(), 0);
+        let (mut cursors, mut removed_bytes) = (Vec::new(), 0);
         for (name, id, update) in updates {
             let old = self.find(name, Some(*id))?.cursor(&update.name);
             cursors.push(update.apply(old)?);
-            if !seen.insert((id, &update.name)) {
-                return Err(CatalogError::bad_cursor(&update.name, "the request sets it twice"));
-            }
             removed_bytes += old.map_or(0, cursor_bytes);
         }
-        self.resize(cursors.iter().map(cursor_bytes).sum(), removed_bytes)?;
+        self.check_size(cursors.iter().map(cursor_bytes).sum(), removed_bytes)?;
         for ((name, ..), cursor) in updates.iter().zip(&cursors) {
-            self.update(name, |log| drop(log.cursors.insert(cursor.name.clone(), cursor.clone())));
+            self.put_cursor(name, cursor.clone());
         }
         Ok(cursors)
+    }
+
+    /// The same without the marks of deleted logs, which a cluster doesn't need.
+    pub(in crate::log) fn without_marks(&self) -> Catalog {
+        Catalog { deleted: BTreeSet::new(), ..self.clone() }
+    }
+
+    /// Adds a log. Like the next four methods it applies no rule, since a cluster's leader has done that.
+    pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
+        let log = LogEntry { name: name.clone(), id, settings, ..LogEntry::default() };
+        self.n_bytes += log_bytes(&log);
+        self.logs.insert(name, Arc::new(log));
+    }
+
+    pub(in crate::log) fn put_settings(&mut self, name: &LogName, settings: LogSettings) {
+        self.update(name, |log| log.settings = settings);
+    }
+
+    pub(in crate::log) fn remove_log(&mut self, name: &LogName) {
+        self.n_bytes -= self.logs.remove(name).map_or(0, |log| log_bytes(&log));
+    }
+
+    pub(in crate::log) fn put_cursor(&mut self, name: &LogName, cursor: Cursor) {
+        self.remove_cursor(name, &cursor.name);
+        self.n_bytes += cursor_bytes(&cursor);
+        self.update(name, |log| drop(log.cursors.insert(cursor.name.clone(), cursor)));
+    }
+
+    pub(in crate::log) fn remove_cursor(&mut self, name: &LogName, cursor: &str) {
+        let mut removed = None;
+        self.update(name, |log| removed = log.cursors.remove(cursor));
+        self.n_bytes -= removed.as_ref().map_or(0, cursor_bytes);
     }
 
     fn update(&mut self, name: &LogName, change: impl FnOnce(&mut LogEntry)) {
@@ -194,13 +247,12 @@ impl Catalog {
         }
     }
 
-    /// Accounts for a change. One that doesn't grow the catalog always passes.
-    fn resize(&mut self, added_bytes: u64, removed_bytes: u64) -> Result<(), CatalogError> {
+    /// A change that doesn't grow the catalog always passes.
+    fn check_size(&self, added_bytes: u64, removed_bytes: u64) -> Result<(), CatalogError> {
         let n_bytes = self.n_bytes + added_bytes - removed_bytes;
         if n_bytes > MAX_BYTES.max(self.n_bytes) {
             return Err(CatalogError::Full { max: MAX_BYTES });
         }
-        self.n_bytes = n_bytes;
         Ok(())
     }
 }

@@ -70,4 +70,18 @@ impl CursorStatus {
     pub(crate) const fn of(cursor: Cursor, next: Offset) -> CursorStatus {
         CursorStatus { lag: next.0.saturating_sub(cursor.offset.0), cursor }
     }
+
+    /// The cursors of a log that ends at `next`; with `only`, just that one.
+    #[cfg(feature = "program")]
+    pub(crate) fn list(
+        log: &LogEntry,
+        only: Option<&str>,
+        next: Offset,
+    ) -> Result<Vec<CursorStatus>, crate::log::types::CatalogError> {
+        let cursors = match only {
+            Some(only) => vec![log.find_cursor(only)?],
+            None => log.cursors().collect(),
+        };
+        Ok(cursors.into_iter().map(|cursor| CursorStatus::of(cursor.clone(), next)).collect())
+    }
 }

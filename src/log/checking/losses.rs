@@ -31,7 +31,8 @@ pub(super) fn find(dir: &LogDir) -> Result<Option<Finding>, LogError> {
     let raft = RaftDir::of(dir);
     if !raft.is_member()? {
         let message = "raft/id is missing, but a node of a cluster wrote the newest records";
-        return Ok(ends_with_cluster_record(dir)?.then(|| of_file(message)));
+        let is_lost = has_used_wal(dir) || ends_with_cluster_record(dir)?;
+        return Ok(is_lost.then(|| of_file(message)));
     }
     let (identity, vote) = (Identity::load(&raft)?, Vote::load(&raft)?);
     let (controls, watermark) = (ControlLog::load(&raft)?, Watermark::load(&raft, identity)?);
@@ -45,6 +46,22 @@ pub(super) fn find(dir: &LogDir) -> Result<Option<Finding>, LogError> {
         Records::of(dir, &controls)?
             .and_then(|records| records.loss(identity, &controls, watermark))
     })
+}
+
+/// Whether there is a WAL of a node that has taken part in a cluster, and not only what a crash has left of a new one.
+fn has_used_wal(dir: &LogDir) -> bool {
+    let raft = RaftDir::of(&dir.wal());
+    let has_entries = || ControlLog::load(&raft).is_ok_and(|controls| controls.newest().is_some());
+    matches!(Vote::load(&raft), Ok(Some(_))) && has_entries()
+}
+
+/// The index after the last entry of a node's Raft log; `None` if damage hides it.
+pub(super) fn next_index(dir: &LogDir, controls: &ControlLog) -> Result<Option<u64>, LogError> {
+    let Some(Records { lowest, next, last_batch, .. }) = Records::of(dir, controls)? else {
+        return Ok(None);
+    };
+    let newest = last_batch.into_iter().chain(controls.newest()).map(|id| id.index + 1).max();
+    Ok(Some(newest.unwrap_or(0)).filter(|_| last_batch.is_some() || next <= lowest))
 }
 
 pub(super) fn of_file(message: &str) -> Finding {

@@ -10,6 +10,7 @@ pub(in crate::log) mod losses;
 mod quarantine;
 pub(in crate::log) mod repair;
 pub(in crate::log) mod repair_plan;
+pub(in crate::log) mod replica;
 mod rewrite;
 mod segment_check;
 pub(in crate::log) mod verify;

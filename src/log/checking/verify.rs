@@ -4,16 +4,18 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::all_segments::check_all;
-use super::entries;
 use super::finding::{Finding, FindingKind};
 use super::segment_check::{Counts, SegmentCheck};
+use super::{entries, losses, replica};
+use crate::log::catalog::Checkpoint;
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::State;
+use crate::log::raft::RaftDir;
 use crate::log::segments::frame_cursor::RecordPosition;
 use crate::log::segments::segment::corruption;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
-use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position, TornTail};
+use crate::log::types::{CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail};
 
 /// The result of [`verify`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,7 +96,11 @@ pub fn verify_on(
         checks = check_all(&dir, live_writer, progress)?;
     }
     let mut findings = findings_between_segments(&dir, &checks);
-    let of_node = entries::findings(&dir, &checks, live_writer)?;
+    let node = node_with_wal(&dir)?;
+    let of_node = match node {
+        Some(_) => Vec::new(),
+        None => entries::findings(&dir, &checks, live_writer)?,
+    };
     let counts: Vec<Counts> = checks.iter().map(|check| check.counts).collect();
     let sum = |count: fn(&Counts) -> u64| counts.iter().map(count).sum();
     let mut untold = 0;
@@ -110,6 +116,9 @@ pub fn verify_on(
         findings.retain(|finding| !finding.kind.is_damage());
     }
     findings.extend(of_node);
+    if let Some((root, id)) = node {
+        compare_with_checkpoint(&root, (&dir, id), &mut findings)?;
+    }
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));
@@ -125,6 +134,54 @@ pub fn verify_on(
         findings,
         untold: untold + planned.recovery.damage_untold,
     })
+}
+
+/// The directory of the node that applies entries to this log, and the log's id.
+fn node_with_wal(dir: &LogDir) -> Result<Option<(LogDir, LogId)>, LogError> {
+    let (root, id) = dir.as_named().unwrap_or((dir.clone(), LogId::default()));
+    let raft = RaftDir::of(&root);
+    let has_wal = raft.has_wal().or_else(|_| raft.has_checkpoint())?;
+    Ok(has_wal.then_some((root, id)))
+}
+
+/// Adds what a node has lost of a log, and with the default log what is wrong with its WAL. Damage outside the
+/// checkpoint's records is none, since the next start removes it.
+fn compare_with_checkpoint(
+    root: &LogDir,
+    (dir, id): (&LogDir, LogId),
+    findings: &mut Vec<Finding>,
+) -> Result<(), LogError> {
+    let (raft, wal) = (RaftDir::of(root), root.wal());
+    let mut compare = || {
+        raft.has_wal()?;
+        let (checkpoint, runs) = (Checkpoint::load(&raft)?, wal.has_writer().unwrap_or(false));
+        if let Some(log) = checkpoint.logs.get(&id).filter(|_| !runs) {
+            let offsets = log.extent.lowest..log.extent.next;
+            findings.retain(|found| !found.kind.is_damage() || offsets.contains(&found.offset));
+            replica::check_log(root, dir, log)?;
+        }
+        if id != LogId::default() {
+            return Ok(());
+        }
+        if !runs {
+            replica::check_wal(root, &checkpoint)?;
+        }
+        let found = verify_on(Arc::clone(&wal.fs), &wal.path, &|_| {})?.findings.into_iter();
+        let damage = found.filter(|found| found.kind.is_damage());
+        findings
+            .extend(damage.map(|found| losses::of_file(&format!("in the WAL, {}", found.message))));
+        Ok(())
+    };
+    match compare() {
+        Err(LogError::NodeDamaged { finding, .. }) => {
+            findings.push(Finding::of_node(FindingKind::MissingEntry, Offset(0), finding));
+        }
+        Err(error @ LogError::MemberDamaged { .. }) => {
+            findings.push(losses::of_file(&error.to_string()))
+        }
+        compared => compared?,
+    }
+    Ok(())
 }
 
 /// Findings for segments whose first timestamp is below the last one of an earlier segment.

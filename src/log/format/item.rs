@@ -25,6 +25,7 @@ pub(in crate::log) enum FileKind {
     FreshStart = 5,
     Durable = 6,
     Catalog = 7,
+    Checkpoint = 8,
 }
 
 impl FileKind {
@@ -37,6 +38,7 @@ impl FileKind {
             FileKind::FreshStart => "fresh-start",
             FileKind::Durable => "durable",
             FileKind::Catalog => "catalog",
+            FileKind::Checkpoint => "checkpoint",
         }
     }
 }

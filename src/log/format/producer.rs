@@ -20,7 +20,6 @@ impl ProducerStamp {
     }
 
     /// `None` for fields that no version writes. They are no damage, since earlier versions accept them.
-    #[cfg(any(feature = "program", feature = "fuzzing", all(test, feature = "text")))]
     pub(super) fn from_fields(field: &[u8], sequence: u64) -> Option<ProducerStamp> {
         let (id, epoch) = field.split_first_chunk()?;
         let epoch = u16::from_be_bytes(epoch.try_into().ok()?);

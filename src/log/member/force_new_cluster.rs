@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::open::lock_member;
 use super::{Entry, MemberLog, Payload};
 use crate::log::raft::{Control, DurableFile, FreshStart, Identity, RaftDir, Vote};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
@@ -41,7 +40,7 @@ impl MemberLog {
         members: &[u8],
     ) -> Result<MemberLog, LogError> {
         config.validate()?;
-        let (dir, lock) = lock_member(fs, dir)?;
+        let (dir, lock) = MemberLog::lock(fs, dir)?;
         let raft = RaftDir::of(&dir);
         let was_interrupted = FreshStart::load(&raft)?.is_some();
         let mut member = MemberLog::recover(dir, lock, config)?;

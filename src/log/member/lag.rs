@@ -5,6 +5,11 @@ use super::entry::Lag;
 use crate::log::types::{LogError, Offset};
 
 impl MemberLog {
+    /// When the record at `offset` was appended, if it exists and can be read.
+    pub(in crate::log) fn time_of(&self, offset: Offset) -> Result<Option<u64>, LogError> {
+        Ok(self.log.view().summary(offset)?.and_then(|record| record.timestamp_us))
+    }
+
     /// The lag of a follower that has all records below `offset`.
     ///
     /// # Errors
@@ -12,7 +17,7 @@ impl MemberLog {
     pub fn lag_from(&self, offset: Offset) -> Result<Lag, LogError> {
         let view = self.log.view();
         let (from, next) = (offset.max(view.lowest()), view.next());
-        let oldest_us = view.summary(from)?.and_then(|oldest| oldest.timestamp_us);
+        let oldest_us = self.time_of(from)?;
         let mut lag = Lag { n_records: next.0.saturating_sub(from.0), store_bytes: 0, oldest_us };
         for segment in view.segments().iter().filter(|segment| segment.next() > from) {
             let start = match segment.base < from {

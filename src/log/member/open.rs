@@ -56,23 +56,30 @@ impl MemberLog {
         config.validate()?;
         let dir = LogDir::open_or_create(fs, dir)?;
         let lock = WriterLock::take(&dir)?;
-        let raft = RaftDir::of(&dir);
-        if raft.is_member()? {
+        if RaftDir::of(&dir).is_member()? {
             return Err(LogError::ClusterMember { dir: dir.path });
         }
         losses::check(&dir)?;
-        // A node would hide named logs and cursors.
-        if LogsFolder::of(&dir).exists()? {
-            return Err(LogError::HasRecords { dir: dir.path });
-        }
-        remove_empty_segments(&dir)?;
+        MemberLog::remove_empty_log(&dir)?;
+        MemberLog::create_in(dir, lock, config, Identity { node, cluster, n_starts: 0 }, snapshot)
+    }
+
+    /// Creates and opens the log in an empty directory that is locked.
+    pub(in crate::log) fn create_in(
+        dir: LogDir,
+        lock: WriterLock,
+        config: LogConfig,
+        identity: Identity,
+        snapshot: &Boundary,
+    ) -> Result<MemberLog, LogError> {
+        let raft = RaftDir::of(&dir);
         raft.create()?;
         CommittedFile::remove(&raft)?;
         FreshStart::remove(&raft)?;
         Vote::save(None, &raft)?;
         Journal::create(&raft, snapshot.clone())?;
         // The last file, since a directory with it belongs to a node.
-        Identity { node, cluster, n_starts: 0 }.save(&raft)?;
+        identity.save(&raft)?;
         MemberLog::recover(dir, lock, config)
     }
 
@@ -82,7 +89,7 @@ impl MemberLog {
     /// If there is damage, entries can be read, but [`MemberLog::refusal`] says why new ones are rejected.
     ///
     /// # Errors
-    /// `NotAMember`; `MemberDamaged`, if the node's persistent Raft state is unreadable; `NodeDamaged`, if it has lost
+    /// `NotAMember`; `Migrated`, if the node's Raft log is its WAL; `MemberDamaged`, if the node's persistent Raft state is unreadable; `NodeDamaged`, if it has lost
     /// something that it had acknowledged: then nothing was changed. Those of [`Log::open`].
     pub fn open(dir: &Path, config: LogConfig) -> Result<MemberLog, LogError> {
         MemberLog::open_on(Arc::new(OsFileSystem), dir, config)
@@ -98,11 +105,11 @@ impl MemberLog {
         config: LogConfig,
     ) -> Result<MemberLog, LogError> {
         config.validate()?;
-        let (dir, lock) = lock_member(fs, dir)?;
+        let (dir, lock) = MemberLog::lock(fs, dir)?;
         MemberLog::recover(dir, lock, config)
     }
 
-    pub(super) fn recover(
+    pub(in crate::log) fn recover(
         dir: LogDir,
         lock: WriterLock,
         config: LogConfig,
@@ -213,20 +220,41 @@ impl MemberLog {
             committed => committed,
         }
     }
-}
 
-/// Locks the directory of a node that isn't running.
-pub(super) fn lock_member(
-    fs: Arc<dyn FileSystem>,
-    dir: &Path,
-) -> Result<(LogDir, WriterLock), LogError> {
-    let dir = LogDir::open(fs, dir)?;
-    if !RaftDir::of(&dir).is_member()? {
-        losses::check(&dir)?;
-        return Err(LogError::NotAMember { dir: dir.path });
+    /// Locks the directory of a node that isn't running.
+    pub(in crate::log) fn lock(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+    ) -> Result<(LogDir, WriterLock), LogError> {
+        let dir = LogDir::open(fs, dir)?;
+        if !RaftDir::of(&dir).is_member()? {
+            losses::check(&dir)?;
+            return Err(LogError::NotAMember { dir: dir.path });
+        }
+        let lock = WriterLock::take(&dir)?;
+        if RaftDir::of(&dir).has_wal()? {
+            return Err(LogError::Migrated { wal: dir.wal().path });
+        }
+        Ok((dir, lock))
     }
-    let lock = WriterLock::take(&dir)?;
-    Ok((dir, lock))
+
+    /// Removes what a crash has left of an earlier attempt to make a log. Rejects a directory with records, named logs
+    /// or cursors.
+    pub(in crate::log) fn remove_empty_log(dir: &LogDir) -> Result<(), LogError> {
+        let has_records = || Err(LogError::HasRecords { dir: dir.path.clone() });
+        if LogsFolder::of(dir).exists()? {
+            return has_records();
+        }
+        for segment in dir.list()?.segments {
+            let path = dir.store_path(segment.base);
+            let failed = |error| LogError::io("stat", &path, error);
+            if segment.has_store && dir.fs.identify(&path).map_err(failed)?.1 > 0 {
+                return has_records();
+            }
+            dir.remove_segment(segment)?;
+        }
+        Ok(())
+    }
 }
 
 /// The newest of the control entries and the last batch.
@@ -239,20 +267,4 @@ fn newest(controls: &ControlLog, batch: Option<EntryId>) -> Option<EntryId> {
         .into_iter()
         .chain(batch)
         .max_by_key(|id| id.index)
-}
-
-/// Removes what a crash has left of an earlier attempt to make a log. Rejects a directory with records.
-fn remove_empty_segments(dir: &LogDir) -> Result<(), LogError> {
-    for segment in dir.list()?.segments {
-        let path = dir.store_path(segment.base);
-        let size = match segment.has_store {
-            true => dir.fs.identify(&path).map_err(|error| LogError::io("stat", &path, error))?.1,
-            false => 0,
-        };
-        if size > 0 {
-            return Err(LogError::HasRecords { dir: dir.path.clone() });
-        }
-        dir.remove_segment(segment)?;
-    }
-    Ok(())
 }

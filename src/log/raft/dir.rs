@@ -30,6 +30,11 @@ impl RaftDir {
         Ok(self.has(FileKind::Id)? || self.has(FileKind::Durable)?)
     }
 
+    /// Whether the log belongs to a node that has a checkpoint. Unlike `has_wal` this reads no file.
+    pub(in crate::log) fn has_checkpoint(&self) -> Result<bool, LogError> {
+        Ok(self.has(FileKind::Id)? && self.has(FileKind::Checkpoint)?)
+    }
+
     fn has(&self, kind: FileKind) -> Result<bool, LogError> {
         let path = self.path(kind);
         match self.dir.fs.is_dir(&path) {
@@ -41,7 +46,8 @@ impl RaftDir {
 
     /// Rejects a log that only a cluster node may write to.
     pub(in crate::log) fn reject_member(log: &LogDir) -> Result<(), LogError> {
-        match RaftDir::of(log).is_member()? {
+        let root = log.as_named().map(|(root, _)| RaftDir::of(&root).is_member()).transpose()?;
+        match root == Some(true) || RaftDir::of(log).is_member()? {
             true => Err(LogError::ClusterMember { dir: log.path.clone() }),
             false => Ok(()),
         }
@@ -92,7 +98,7 @@ impl RaftDir {
     }
 
     /// Removes a file, if it exists. The removal is durable after the next sync of the folder.
-    pub(super) fn remove(&self, kind: FileKind) -> Result<(), LogError> {
+    pub(in crate::log) fn remove(&self, kind: FileKind) -> Result<(), LogError> {
         self.dir.remove_if_there(&self.path(kind))
     }
 
@@ -102,7 +108,13 @@ impl RaftDir {
             self.remove(kind)?;
             self.sync()?;
         }
-        for kind in [FileKind::Vote, FileKind::Control, FileKind::Committed, FileKind::FreshStart] {
+        for kind in [
+            FileKind::Vote,
+            FileKind::Control,
+            FileKind::Committed,
+            FileKind::FreshStart,
+            FileKind::Checkpoint,
+        ] {
             self.remove(kind)?;
         }
         self.sync()
@@ -141,7 +153,7 @@ impl RaftDir {
     }
 
     /// Reads the value of a file that every node has, and that holds a single item.
-    pub(super) fn load<T>(
+    pub(in crate::log) fn load<T>(
         &self,
         kind: FileKind,
         read: impl FnOnce(&mut MessageReader<'_>) -> Result<T, DecodeError>,
@@ -156,7 +168,7 @@ impl RaftDir {
     }
 
     /// Replaces a file atomically: after a crash, it's the old one or the new one. Returns the new one.
-    pub(super) fn replace(
+    pub(in crate::log) fn replace(
         &self,
         kind: FileKind,
         bytes: &[u8],

@@ -118,7 +118,7 @@ fn what_a_newer_version_has_written_is_no_damage() {
             message.bytes(field, b"?");
         }
     };
-    for field in [6, 15] {
+    for field in [7, 15] {
         let item = item::encode(FileKind::Id, with_field(field)).expect("encoded");
         dir.replace(FileKind::Id, &item).expect("written");
         assert_eq!(Identity::load(&dir).expect_err("unknown").code(), "newer_format");

@@ -126,6 +126,10 @@ impl LogReader {
             return Ok(next);
         }
         let saved = CommittedFile::load(&raft)?.map(|committed| committed.next_offset);
+        // A node with a WAL writes only committed records to its logs.
+        if saved.is_none() && raft.has_checkpoint()? {
+            return Ok(next);
+        }
         // The file may be older than the last removal of records, which were committed.
         let committed = saved.unwrap_or_else(|| self.view.next()).max(self.view.lowest());
         Ok(next.min(committed))

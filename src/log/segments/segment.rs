@@ -205,7 +205,6 @@ impl Segment {
     }
 
     /// Where the frame at `offset` starts; for a later offset than its records have, where they end.
-    #[cfg(feature = "program")]
     pub(in crate::log) fn position_of(&self, offset: Offset) -> Result<u64, LogError> {
         let extent = self.extent();
         if offset.since(self.base) >= extent.n_records {

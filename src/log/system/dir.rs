@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile};
 use super::system_names::is_systems;
-use crate::log::types::{LogError, Offset};
+use crate::log::types::{LogError, LogId, Offset};
 
 /// The folder in which a cluster node keeps its own files. It's no stray.
 pub(in crate::log) const RAFT_DIR: &str = "raft";
@@ -20,6 +20,9 @@ pub(in crate::log) const QUARANTINE_DIR: &str = "quarantine";
 
 /// The folder with the catalog and the named logs. It's no stray.
 pub(in crate::log) const LOGS_DIR: &str = "logs";
+
+/// The folder with the WAL of a cluster node. It's no stray.
+const WAL_DIR: &str = "wal";
 
 /// What follows the name of a file while [`LogDir::replace_file`] writes its successor.
 const UNFINISHED: &str = ".new";
@@ -85,6 +88,18 @@ impl LogDir {
             }
             result => result,
         }
+    }
+
+    /// The folder in which a node keeps its WAL.
+    pub(in crate::log) fn wal(&self) -> LogDir {
+        LogDir { path: self.path.join(WAL_DIR), ..self.clone() }
+    }
+
+    /// If this is `ROOT/logs/NAME@ID`: that root, and the id.
+    pub(in crate::log) fn as_named(&self) -> Option<(LogDir, LogId)> {
+        let id = LogId::parse(self.path.file_name()?.to_str()?.rsplit_once('@')?.1)?;
+        let folder = self.path.parent().filter(|folder| folder.ends_with(LOGS_DIR))?;
+        Some((LogDir { path: parent_of(folder).to_owned(), ..self.clone() }, id))
     }
 
     /// Whether a writer on this machine holds the lock.
@@ -202,7 +217,7 @@ impl LogDir {
             match parse_name(&entry.name) {
                 Some(name) if !entry.is_dir => note(&mut segments, name),
                 _ if entry.is_dir
-                    && [RAFT_DIR, QUARANTINE_DIR, LOGS_DIR].contains(&&*entry.name) => {}
+                    && [RAFT_DIR, QUARANTINE_DIR, LOGS_DIR, WAL_DIR].contains(&&*entry.name) => {}
                 _ if is_systems(&entry.name) => {}
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);

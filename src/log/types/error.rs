@@ -188,6 +188,13 @@ pub enum LogError {
         /// The log's directory.
         dir: PathBuf,
     },
+    /// The node keeps its Raft log in a folder of its own, and its directory holds the applied records.
+    #[error("this node's Raft log is its WAL, {}", wal.display())]
+    #[non_exhaustive]
+    Migrated {
+        /// The folder of the WAL.
+        wal: PathBuf,
+    },
     /// The directory belongs to no cluster.
     #[error("{} belongs to no cluster node", dir.display())]
     NotAMember {
@@ -299,8 +306,10 @@ pub enum LogError {
     /// A batch of an idempotent producer is rejected.
     #[error(transparent)]
     Producer(#[from] ProducerError),
-    /// The log has no named logs, cursors or producers.
-    #[error("this server has only its default log, without cursors or producers: nothing was done")]
+    /// The log has no named logs, cursors or producers, or its cluster's leader is of a version without them.
+    #[error(
+        "this server or its leader has only the default log, without cursors or producers: nothing was done"
+    )]
     UpgradeNeeded,
     /// The configuration cannot work.
     #[error(transparent)]

@@ -75,7 +75,7 @@ impl fmt::Display for LogName {
 pub struct LogId(pub(crate) u64);
 
 impl LogId {
-    pub(in crate::log) fn random() -> LogId {
+    pub(crate) fn random() -> LogId {
         // The operating system seeds the hasher.
         LogId(RandomState::new().hash_one(SystemTime::now()).max(1))
     }

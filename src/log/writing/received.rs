@@ -14,7 +14,10 @@ use crate::log::types::{EntryId, LogError, Offset};
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct ReceivedBatch<'a> {
     frames: &'a [u8],
-    pub(in crate::log) entry: EntryId,
+    /// The entry that the records are stamped with; `None` keeps their own.
+    pub(in crate::log) entry: Option<EntryId>,
+    /// Whether they become one batch. Otherwise they keep their batches and producers.
+    pub(in crate::log) is_one_batch: bool,
     pub(in crate::log) size: BatchSize,
     pub(in crate::log) first_offset: Offset,
     /// The first timestamp, if a record has one. No later one is lower.
@@ -28,7 +31,24 @@ impl<'a> ReceivedBatch<'a> {
         frames: &'a [u8],
         entry: EntryId,
     ) -> Result<ReceivedBatch<'a>, LogError> {
-        let rejected = |reason: String| LogError::EntryRefused { index: entry.index, reason };
+        ReceivedBatch::check(frames, Some(entry), true)
+    }
+
+    /// Checks that `frames` are consecutive records, of any batches.
+    pub(in crate::log) fn copied(
+        frames: &'a [u8],
+        entry: Option<EntryId>,
+    ) -> Result<ReceivedBatch<'a>, LogError> {
+        ReceivedBatch::check(frames, entry, false)
+    }
+
+    fn check(
+        frames: &'a [u8],
+        entry: Option<EntryId>,
+        is_one_batch: bool,
+    ) -> Result<ReceivedBatch<'a>, LogError> {
+        let index = entry.map_or(0, |entry| entry.index);
+        let rejected = |reason: String| LogError::EntryRefused { index, reason };
         let mut size = BatchSize { n_records: 0, content_bytes: 0, max_content_bytes: 0 };
         let (mut first, mut last): (Option<RecordRef<'a>>, Option<RecordRef<'a>>) = (None, None);
         let (mut first_timestamp_us, mut last_timestamp_us) = (None, 0);
@@ -39,8 +59,8 @@ impl<'a> ReceivedBatch<'a> {
                 rejected(format!("record {} of its batch can't be read: {reason}", size.n_records))
             })?;
             let batch = record.batch();
-            let is_named = batch.raft_index != 0;
-            if is_named && (batch.raft_index, record.term) != (entry.index, entry.term) {
+            let is_named = is_one_batch && batch.raft_index != 0;
+            if is_named && entry != Some(EntryId { index: batch.raft_index, term: record.term }) {
                 return Err(rejected(format!("record {} belongs to another entry", record.offset)));
             }
             if let Some(last) = last
@@ -70,11 +90,12 @@ impl<'a> ReceivedBatch<'a> {
         let Some((first, last)) = first.zip(last) else {
             return Err(rejected("it holds no record".to_owned()));
         };
-        let is_cut_short = last.batch().has_more && last.batch().raft_index != 0;
+        let is_cut_short = is_one_batch && last.batch().has_more && last.batch().raft_index != 0;
         if is_cut_short || !rest.is_empty() {
             return Err(rejected("its batch has no end".to_owned()));
         }
-        Ok(ReceivedBatch { frames, entry, size, first_offset: first.offset, first_timestamp_us })
+        let first_offset = first.offset;
+        Ok(ReceivedBatch { frames, entry, is_one_batch, size, first_offset, first_timestamp_us })
     }
 
     /// The records, in order.

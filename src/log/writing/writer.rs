@@ -242,17 +242,24 @@ impl Writer {
         &mut self,
         batch: &ReceivedBatch<'_>,
     ) -> Result<Appended, LogError> {
-        let (first_offset, EntryId { index: raft_index, term }) = (self.next, batch.entry);
+        let first_offset = self.next;
         let mut n_more = batch.size.n_records;
         for record in batch.records() {
             n_more -= 1;
+            let own = record.batch();
+            let EntryId { index: raft_index, term } =
+                batch.entry.unwrap_or(EntryId { index: own.raft_index, term: record.term });
+            let (has_more, producer) = match batch.is_one_batch {
+                true => (n_more > 0, None),
+                false => (own.has_more, record.producer()),
+            };
             let stamp = Stamp {
                 offset: record.offset,
                 term,
                 timestamp_us: record.timestamp_us,
                 unsynced: u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX),
-                batch: BatchFields { has_more: n_more > 0, raft_index },
-                producer: None,
+                batch: BatchFields { has_more, raft_index },
+                producer,
             };
             self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
             self.buffer.add(self.active.base, self.position, record.offset, |out| {
@@ -267,7 +274,6 @@ impl Writer {
     }
 
     /// The write buffer. It is empty between two groups, so it can be exchanged then.
-    #[cfg(feature = "program")]
     pub(in crate::log) const fn buffer_mut(&mut self) -> &mut WriteBuffer {
         &mut self.buffer
     }

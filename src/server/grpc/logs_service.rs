@@ -11,7 +11,7 @@ use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, LogSettings, Offset, SettingsChange,
 };
 use crate::server::admission::Action;
-use crate::service::{LocalLogSet, ServiceError};
+use crate::service::{AnyLogSet, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self as v1, cursor_update};
 
@@ -22,7 +22,7 @@ fn respond<T, M>(result: Result<T, ServiceError>, message: impl FnOnce(T) -> M) 
 }
 
 impl LogService {
-    fn set(&self) -> Result<&LocalLogSet, Status> {
+    fn set(&self) -> Result<&dyn AnyLogSet, Status> {
         self.logs.set().map_err(|error| status(&error))
     }
 

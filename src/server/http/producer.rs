@@ -57,12 +57,11 @@ pub(super) fn of(headers: &HeaderMap, caller: &Caller) -> Result<Option<Producer
     Ok(Some(producer.not_before(integer(NOT_BEFORE)?.map(Offset))))
 }
 
-/// Appends a batch. A cluster ignores an idempotency key, as all servers of version 0.1.0 do.
+/// Appends a batch.
 pub(super) async fn append(
     log: &LogHandle,
     batch: Batch,
     producer: Option<Producer>,
 ) -> Result<Receipt, ServiceError> {
-    let producer = producer.filter(|producer| !(producer.is_key() && log.is_replicated()));
     log.submit_by(batch, producer).await?.receipt().await
 }

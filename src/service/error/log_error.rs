@@ -58,6 +58,7 @@ impl From<LogError> for ServiceError {
             | LogError::NotADirectory { .. }
             | LogError::GapTooWide { .. }
             | LogError::Config(_)
+            | LogError::Migrated { .. }
             | LogError::NotAMember { .. }
             | LogError::HasRecords { .. }
             | LogError::EntryRefused { .. }

@@ -9,8 +9,9 @@ use tokio::task;
 use super::config::LocalLogSetConfig;
 use crate::log::{
     Catalog, Change, Cursor, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
-    SyncPolicy, held_before,
+    SyncPolicy,
 };
+use crate::service::kept_for_hold;
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
 
@@ -137,14 +138,7 @@ impl SlotOwner for Directory {
 
     fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError> {
         let hold = self.refresh()?.find(&slot.name, Some(slot.id))?.hold();
-        let segments = slot.segments();
-        let held = held_before(&segments, before, hold, self.config.hold_bytes);
-        let mut removed = segments.iter().take_while(|segment| segment.next_offset <= held);
-        if let Some(hold) = hold.filter(|hold| removed.any(|segment| segment.next_offset > *hold)) {
-            let log = slot.name.as_str();
-            tracing::warn!(log, %hold, "a holding cursor is more than --hold-bytes behind: records are removed unread");
-        }
-        Ok(held)
+        Ok(kept_for_hold(&slot.name, &slot.segments(), before, hold, self.config.hold_bytes))
     }
 
     fn open_slots(&self) -> Vec<Arc<Slot>> {

@@ -5,7 +5,7 @@ use super::table::ProducerTable;
 use crate::log::{Log, LogError, Offset};
 
 /// Adds the batches in the `max_bytes` of frames before the table's start.
-pub(in crate::service) fn rebuild(
+pub(crate) fn rebuild(
     table: &mut ProducerTable,
     log: &Log,
     max_bytes: u64,

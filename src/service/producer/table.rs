@@ -19,7 +19,7 @@ type ProducerId = [u8; 16];
 
 /// The newest batches of the producers of one log.
 #[derive(Debug)]
-pub(in crate::service) struct ProducerTable {
+pub(crate) struct ProducerTable {
     producers: HashMap<ProducerId, VecDeque<StoredBatch>>,
     /// Producers, and keys, by the offset of their newest batch.
     by_age: [BTreeMap<Offset, ProducerId>; 2],
@@ -40,7 +40,7 @@ struct StoredBatch {
 
 /// What to do with a batch that isn't rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::service) enum Decision {
+pub(crate) enum Decision {
     Append,
     /// The log has it already, from this offset on.
     Duplicate(Offset),
@@ -48,7 +48,7 @@ pub(in crate::service) enum Decision {
 
 impl ProducerTable {
     /// An empty table that gets all batches from `start` on.
-    pub(in crate::service) fn new(start: Offset) -> ProducerTable {
+    pub(crate) fn new(start: Offset) -> ProducerTable {
         ProducerTable {
             producers: HashMap::new(),
             by_age: Default::default(),
@@ -68,7 +68,7 @@ impl ProducerTable {
     }
 
     /// Whether frames before the table's start may change the decision about this batch, and haven't been read yet.
-    pub(in crate::service) fn needs_rebuild(&self, producer: &Producer, next: Offset) -> bool {
+    pub(crate) fn needs_rebuild(&self, producer: &Producer, next: Offset) -> bool {
         // An offset beyond the end is from before a power cut or a restore, and proves nothing.
         let is_recent = producer.not_before.is_some_and(|at| (self.horizon()..=next).contains(&at));
         let newest = self.producers.get(&producer.stamp.id).and_then(VecDeque::back);
@@ -77,7 +77,7 @@ impl ProducerTable {
     }
 
     /// Decides a batch for a log whose next offset is `next`.
-    pub(in crate::service) fn decide(
+    pub(crate) fn decide(
         &self,
         producer: &Producer,
         content: Content,
@@ -112,12 +112,7 @@ impl ProducerTable {
     }
 
     /// Notes a batch. Offsets have to ascend from call to call.
-    pub(in crate::service) fn note(
-        &mut self,
-        stamp: ProducerStamp,
-        content: Content,
-        first_offset: Offset,
-    ) {
+    pub(crate) fn note(&mut self, stamp: ProducerStamp, content: Content, first_offset: Offset) {
         let kind = usize::from(stamp.epoch == KEY_EPOCH);
         let batches = self.producers.entry(stamp.id).or_insert_with(|| VecDeque::with_capacity(1));
         if let Some(newest) = batches.back() {

@@ -29,3 +29,6 @@ mod promises;
 mod random;
 mod snapshots;
 mod truncations;
+
+// For `memory_disk`.
+use crate::disk_call;

@@ -133,7 +133,7 @@ impl Cluster {
         self.servers.iter_mut().try_for_each(Server::wait)?;
         self.check_messages()?;
         self.servers.iter().try_for_each(|server| {
-            run(&["verify", "--dir", &server.log_dir().display().to_string()])
+            run(&["verify", "--all", "--dir", &server.log_dir().display().to_string()])
         })
     }
 }

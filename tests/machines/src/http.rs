@@ -38,10 +38,14 @@ impl Connection {
 
     /// Sends JSON, or lines of it.
     pub(crate) fn post(&mut self, path: &str, media_type: &str, body: &str) -> io::Result<Reply> {
+        self.call(&format!("POST {path}"), &format!("Content-Type: {media_type}\r\n"), body)
+    }
+
+    /// Sends `request`, a method and a path. Each of the `headers` ends with CRLF.
+    pub(crate) fn call(&mut self, request: &str, headers: &str, body: &str) -> io::Result<Reply> {
         let n_bytes = body.len();
         self.send(&format!(
-            "POST {path} HTTP/1.1\r\nHost: log\r\nContent-Type: {media_type}\r\n\
-             Content-Length: {n_bytes}\r\n\r\n{body}"
+            "{request} HTTP/1.1\r\nHost: log\r\n{headers}Content-Length: {n_bytes}\r\n\r\n{body}"
         ))
     }
 

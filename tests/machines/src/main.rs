@@ -1,6 +1,6 @@
 //! Runs the `proglog` binary as a cluster of three nodes, each on a machine and a disk of its own, and lets them
 //! fail: kills, power cuts, partitions, disks that hang, fail or are full, wrong clocks. What clients were told is
-//! compared with the log in the end.
+//! compared with the log in the end, and each of 20 named logs with what its only client knows.
 //!
 //! A machine is a network namespace, and a disk a file system of this program's own (FUSE), which tracks what has been
 //! synced. `PROGLOG_MACHINES_SECONDS` is how long it runs, `PROGLOG_SEED` repeats the choices of an earlier run, and
@@ -18,10 +18,13 @@ mod fuse;
 #[path = "../../support/history/mod.rs"]
 mod history;
 mod http;
+#[path = "../../support/log_owner.rs"]
+mod log_owner;
 mod needs;
 mod network;
 #[path = "../../power_cut/src/numbers.rs"]
 mod numbers;
+mod owners;
 mod progress;
 mod response;
 mod rounds;

@@ -10,6 +10,7 @@ use crate::clients::Clients;
 use crate::cluster::{Cluster, TIMEOUT};
 use crate::history::{History, Records};
 use crate::numbers::Numbers;
+use crate::owners::{self, Owners};
 use crate::rounds::Rounds;
 use crate::server::Server;
 
@@ -45,21 +46,26 @@ fn run_cluster(
 ) -> Result<String, String> {
     let clients = Clients::start(12, 6, seed);
     let progress = Arc::clone(&clients.progress);
+    let owners = Owners::start(&progress, seed);
     let mut rounds = Rounds::new(dir, Arc::clone(&progress), seed)?;
     let mut result = progress.wait_for_append(Duration::ZERO, TIMEOUT);
     while result.is_ok() && progress.check_responses().is_ok() && progress.now() < time {
         result = rounds.run_one(cluster);
     }
-    let history = clients.end();
+    let (history, owners) = (clients.end(), owners.end());
     result.and_then(|()| rounds.check_links())?;
     cluster.wait_until_ready()?;
     let records = cluster.records(rounds.take_archive())?;
     let summary = history.check(&records).inspect_err(|_| keep(dir, &history, &records))?;
     progress.check_responses()?;
+    let named = owners::check_all(owners)?;
     notices_a_lost_batch(&history, records)?;
     cluster.stop_and_verify()?;
+    let n_snapshots: usize = cluster.servers.iter().map(Server::n_snapshots).sum();
     let longest = progress.longest_pause().as_secs_f64();
-    Ok(format!("{rounds}: {summary}, longest pause {longest:.1} s; 0 lost, 0 wrong"))
+    Ok(format!(
+        "{rounds}: {summary}, longest pause {longest:.1} s; {named}; {n_snapshots} snapshots; 0 lost, 0 wrong"
+    ))
 }
 
 /// Keeps what clients were told and what the log has, for a person to compare.

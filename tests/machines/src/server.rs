@@ -74,6 +74,8 @@ impl Server {
         command.args(["setpriv", "--pdeathsig", "KILL"]);
         command.arg(needs::proglog()).arg("--dir").arg(self.log_dir());
         command.args(["serve", "--insecure", "--segment-bytes", "64KiB", "--node-name", self.name]);
+        // Small, so that a node which was away for some seconds needs a snapshot.
+        command.args(["--wal-bytes", "1MiB", "--max-open-logs", "16"]);
         command.args(["--initial-nodes", &list.collect::<Vec<_>>().join(",")]);
         command.args(["--http-addr", &format!("{}:8080", self.address)]);
         command.args(["--grpc-addr", &format!("{}:8400", self.address)]);
@@ -141,6 +143,14 @@ impl Server {
             Some(line) => Err(format!("{} says: {line}", self.name)),
             None => Ok(()),
         }
+    }
+
+    /// How many snapshots it has installed.
+    pub(crate) fn n_snapshots(&self) -> usize {
+        fs::read_to_string(&self.messages)
+            .unwrap_or_default()
+            .matches("a snapshot was installed")
+            .count()
     }
 
     /// Copies the log to a directory that stays when the disk is gone, for a person to look at.

@@ -92,11 +92,17 @@ impl DeviceFileSystem {
         })?
     }
 
-    fn rename(&self, dir: INodeNo, from: &OsStr, to: &OsStr) -> Result<(), Errno> {
-        let (from, to) = (text(from)?, text(to)?);
+    fn rename(&self, from: (INodeNo, &OsStr), to: (INodeNo, &OsStr)) -> Result<(), Errno> {
+        let (from_dir, from, to_dir, to) = (from.0.0, text(from.1)?, to.0.0, text(to.1)?);
         self.0.change(|disk| {
-            let inode = disk.child(dir.0, from).ok_or(Errno::ENOENT)?;
-            disk.dir(dir.0).ok_or(Errno::ENOTDIR)?.rename(from, to, inode);
+            let inode = disk.child(from_dir, from).ok_or(Errno::ENOENT)?;
+            if from_dir == to_dir {
+                disk.dir(to_dir).ok_or(Errno::ENOTDIR)?.rename(from, to, inode);
+                return Ok(());
+            }
+            // Each directory is synced by itself.
+            disk.dir(to_dir).ok_or(Errno::ENOTDIR)?.add(to, inode);
+            disk.dir(from_dir).ok_or(Errno::ENOTDIR)?.remove(from);
             Ok(())
         })?
     }
@@ -238,10 +244,10 @@ impl Filesystem for DeviceFileSystem {
         flags: RenameFlags,
         reply: ReplyEmpty,
     ) {
-        if parent != new_parent || !flags.is_empty() {
-            return reply.error(Errno::EXDEV);
+        if !flags.is_empty() {
+            return reply.error(Errno::EINVAL);
         }
-        reply_empty(self.rename(parent, name, new_name), reply);
+        reply_empty(self.rename((parent, name), (new_parent, new_name)), reply);
     }
 
     /// Opens files with the page cache, without which there are no shared mappings.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::cli::reporting::failure::Failure;
-use crate::log::{LogError, LogReader};
+use crate::log::LogError;
 
 /// How to start the node of a new one-node cluster.
 pub(super) fn start_line(dir: &Path, name: &str) -> String {
@@ -20,13 +20,10 @@ pub(super) fn not_done(error: &LogError) -> Failure {
     }
 }
 
-/// How to migrate a standalone log into a cluster.
+/// How to make a cluster of a standalone directory.
 pub(crate) fn migration_hint(dir: &Path, name: &str) -> String {
-    let lowest = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
+    let dir = dir.display();
     format!(
-        "bootstrap the cluster in another directory, with `proglog -d NEW cluster init --node-name {name} \
-         --first-offset {lowest}`, start it, and copy: `proglog -d {} read --format json | proglog append \
-         --format json --expect-offset {lowest} --server HOST:PORT`",
-        dir.display()
+        "`proglog -d {dir} cluster init --node-name {name}` makes it a cluster of one, with all its logs and cursors"
     )
 }

@@ -1,11 +1,12 @@
 //! `proglog cluster init`: bootstraps a one-node cluster.
 
 use std::io::Write;
+use std::path::Path;
 
 use clap::{Args, value_parser};
 use serde_json::json;
 
-use super::hints::{migration_hint, start_line};
+use super::hints::start_line;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -16,6 +17,9 @@ use crate::log::{LogError, Offset};
 const DETAILS: &str = "\
 Run it once, by hand. Other nodes join as learners with --join, and `proglog cluster add` promotes them to voters.
 
+The directory of a stopped standalone server is converted in place, with all its logs and cursors. Every record is
+read first. There is no way back, so keep a backup.
+
 Examples:
   proglog -d a cluster init --node-name a
   proglog -d a serve --node-name a
@@ -24,7 +28,7 @@ Examples:
 /// The highest offset at which a cluster may begin. With the last offset in use, its nodes would fail.
 const MAX_FIRST_OFFSET: u64 = 1 << 63;
 
-/// Bootstrap a one-node cluster in an empty directory; other nodes can join it
+/// Bootstrap a one-node cluster in an empty or a standalone directory; other nodes can join it
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(super) struct InitArgs {
@@ -44,9 +48,15 @@ pub(super) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let InitArgs { node_name: name, first_offset } = args;
-    let created = StoppedServer::create(&context.dir, name, Offset(*first_offset));
-    let cluster = created.map_err(|error| explain(&error, name))?.membership.cluster;
-    let cluster = format!("{cluster:016x}");
+    let created = match StoppedServer::create(&context.dir, name, Offset(*first_offset)) {
+        Err(LogError::HasRecords { .. }) if *first_offset == 0 => {
+            StoppedServer::convert(&context.dir, name)
+        }
+        created => created,
+    };
+    let created = created.map_err(|error| explain(&error, &context.dir))?;
+    let (cluster, first_offset) =
+        (format!("{:016x}", created.membership.cluster), created.offsets.start.0);
     if context.is_json() {
         print_json(out, &json!({ "cluster": cluster, "first_offset": first_offset }))?;
         return Ok(Exit::Done);
@@ -58,9 +68,18 @@ pub(super) fn run(
     Ok(Exit::Done)
 }
 
-fn explain(error: &LogError, name: &str) -> Failure {
+fn explain(error: &LogError, data: &Path) -> Failure {
     let hint = match error {
-        LogError::HasRecords { dir } => migration_hint(dir, name),
+        LogError::HasRecords { dir } if dir == data => {
+            "leave out --first-offset: its records keep their offsets".to_owned()
+        }
+        LogError::HasRecords { .. } => {
+            "the catalog doesn't list that directory, so a node would remove it: move it aside"
+                .to_owned()
+        }
+        LogError::RecordTooLarge { .. } => {
+            "nodes can't send such a record to each other: truncate the log past it".to_owned()
+        }
         LogError::ClusterMember { dir } => {
             format!("`proglog -d {} serve` starts that node", quoted(dir.as_os_str()))
         }

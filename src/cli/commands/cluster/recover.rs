@@ -150,10 +150,11 @@ fn salvage(dir: &Path) -> String {
     let first = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
     format!(
         "nothing was changed. If another node's directory is intact, recover that one, and keep this one. If this is the \
-         last copy, keep it, and copy its intact records to a new cluster; those after a gap get lower offsets. SAVED and \
-         NEW are new directories:
+         last copy, keep it, and copy its intact records to a new cluster; those after a gap get lower offsets, and \
+         after a crash the newest may be missing. Each directory in SAVED/logs is a named log: copy it in the same way. \
+         SAVED and NEW are new directories:
   cp -R {}/. SAVED
-  rm -rf SAVED/raft
+  rm -rf SAVED/raft SAVED/wal
   proglog -d NEW cluster init --node-name NAME --first-offset {first}
   proglog -d NEW serve --max-record-bytes 8MiB
   proglog -d SAVED read --skip-corrupt --format json | proglog append --format json --expect-offset {first} \

@@ -9,7 +9,7 @@ use tokio::task;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cluster::{Node, NodeConfig};
+use crate::cluster::{Node, NodeConfig, NodeLimits};
 use crate::log::{Log, LogConfig};
 use crate::service::{
     DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, LogRegistry, Retention, ServiceError,
@@ -41,7 +41,7 @@ impl Opened {
     pub(super) fn offer(&self, logs: &LogRegistry) {
         match self {
             Opened::Local(set) => logs.open_set(Arc::clone(set)),
-            Opened::Cluster(node) => logs.open_log(node.log()),
+            Opened::Cluster(node) => logs.open_all(node.log(), Arc::new(node.logs())),
         }
     }
 
@@ -58,6 +58,7 @@ impl Opened {
 pub(super) struct ClusterOpener {
     pub(super) listener: TcpListener,
     pub(super) config: NodeConfig,
+    pub(super) limits: NodeLimits,
     pub(super) metrics: Arc<Metrics>,
     pub(super) disk: DiskWatch,
     pub(super) retention: Retention,
@@ -68,7 +69,9 @@ impl ClusterOpener {
     async fn run(self) -> anyhow::Result<Node> {
         let (dir, marks) = (self.config.dir.clone(), self.disk.watermarks);
         self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
-        let node = Node::start(self.listener, self.config, Some(Arc::clone(&self.metrics))).await?;
+        let metrics = Some(Arc::clone(&self.metrics));
+        let node =
+            Node::start_with_limits(self.listener, self.config, self.limits, metrics).await?;
         let watched = node.log().watch_disk(self.disk);
         watched.map_err(|error| failed("start the thread for the disk", &error))?;
         let retained = node.log().retain(self.retention);

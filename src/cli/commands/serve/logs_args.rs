@@ -5,7 +5,7 @@ use clap::Args;
 use crate::service::{LocalLogSetConfig, Retention};
 use crate::text::values::{parse_bytes, parse_positive};
 
-/// The limits of a standalone server's logs.
+/// The limits of a server's logs.
 #[derive(Args, Clone, Debug)]
 pub(super) struct LogSetArgs {
     /// Create no more named logs than this
@@ -24,10 +24,16 @@ pub(super) struct LogSetArgs {
     #[arg(value_parser = parse_bytes)]
     hold_bytes: u64,
 
-    /// Read this much of a log's end to recognize retries of appends from before a restart
+    /// Read this much of a log's end to recognize retries of appends from before a restart or a failover
     #[arg(long, env = "PROGLOG_DEDUP_BYTES", value_name = "SIZE", default_value = "64MiB")]
     #[arg(value_parser = parse_bytes)]
     dedup_bytes: u64,
+
+    /// In a cluster: keep this much of the WAL, for nodes that lag [default: 1GiB, at most 5 % of the disk]
+    ///
+    /// A node that lags further gets a snapshot: it copies the records that it lacks.
+    #[arg(long, env = "PROGLOG_WAL_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
+    pub(super) wal_bytes: Option<u64>,
 }
 
 impl LogSetArgs {

@@ -61,7 +61,7 @@ fn only_a_node_that_says_so_leads() {
     peer_table.note_gossip(NodeInfo { id: 7, ..NodeInfo::default() });
     peer_table.note_response(7);
     assert!(peer_table.is_available(7, within) && !peer_table.has_led(7, within));
-    peer_table.follow(7);
+    peer_table.follow(7, 2);
     assert!(peer_table.has_led(7, within));
 }
 

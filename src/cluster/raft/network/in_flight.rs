@@ -38,10 +38,10 @@ impl SentRange {
     }
 }
 
-/// The bytes of the records in an entry that is sent.
+/// The bytes of an entry, unless it is blank or a membership.
 pub(crate) fn n_bytes(entry: &EntryOf<Types>) -> usize {
     match &entry.payload {
-        EntryPayload::Normal(Data::Frames(frames)) => frames.len(),
+        EntryPayload::Normal(Data::Entry(_, bytes)) => bytes.len(),
         _ => 0,
     }
 }

@@ -1,6 +1,7 @@
 //! The RPCs that openraft sends: heartbeats, replication, votes, snapshots and leadership transfers.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use futures_util::{Stream, stream};
 use openraft::base::{BoxFuture, BoxStream};
@@ -11,15 +12,17 @@ use openraft::raft::{
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
+use tonic::Response;
 
 use super::in_flight::SentRange;
-use super::links::{ENTRIES_TIMEOUT, Link, Links, unreachable, with_timeout};
+use super::links::{Link, Links, unreachable, with_timeout};
 use super::replication_stream::ReplicationStream;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
-use crate::log::member::Boundary;
+use crate::log::replica::Checkpoint;
+use crate::wire::peers::InstallSnapshotRequest;
 
 type Appended = Result<StreamAppendResult<Types>, RPCError<Types>>;
 
@@ -36,7 +39,7 @@ impl RaftNetworkFactory<Types> for Links {
 }
 
 impl RaftNetworkV2<Types> for Link {
-    type SnapshotData = Boundary;
+    type SnapshotData = Arc<Checkpoint>;
 
     /// For heartbeats.
     async fn append_entries(
@@ -97,13 +100,20 @@ impl RaftNetworkV2<Types> for Link {
     async fn full_snapshot(
         &mut self,
         vote: VoteOf<Types>,
-        snapshot: SnapshotOf<Types, Boundary>,
-        _: impl Future<Output = ReplicationClosed> + Send + 'static,
+        snapshot: SnapshotOf<Types, Arc<Checkpoint>>,
+        cancelled: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let mut client = self.client(Lane::Entries)?;
-        let request = messages::from_snapshot(&vote, snapshot.snapshot, self.route());
-        let vote = with_timeout(ENTRIES_TIMEOUT, client.install_boundary(request)).await;
+        let checkpoint = snapshot.snapshot.encode().map_err(Unreachable::from_string)?.into();
+        let (route, vote) = (Some(self.route()), Some(messages::from_vote(&vote)));
+        // There is no timeout, since the peer copies all records first. Keepalive pings detect a dead one.
+        let vote = tokio::select! {
+            response = client.install_snapshot(InstallSnapshotRequest { route, vote, checkpoint }) => {
+                response.map(Response::into_inner)
+            }
+            closed = cancelled => return Err(closed.into()),
+        };
         let vote = vote.and_then(|vote| messages::to_vote(Some(vote)));
         Ok(SnapshotResponse::new(vote.map_err(unreachable)?))
     }

@@ -19,6 +19,8 @@ struct State {
     n_waiting: usize,
     /// Whether the node is stopping, so that nothing is retried.
     is_aborted: bool,
+    /// Whether the last checkpoint had no space.
+    lacks_checkpoint: bool,
 }
 
 impl DiskFull {
@@ -52,6 +54,14 @@ impl DiskFull {
                 state.error = Some(error.clone());
             }
             Err(_) => {}
+        }
+    }
+
+    /// Logs once that checkpoints have no space. They block nothing, but the WAL grows and trimmed records stay.
+    pub(crate) fn note_checkpoint(&self, error: Option<&LogError>) {
+        let lacked = std::mem::replace(&mut self.state().lacks_checkpoint, error.is_some());
+        if let Some(error) = error.filter(|_| !lacked) {
+            tracing::error!("{error}; there is no checkpoint until space is freed");
         }
     }
 

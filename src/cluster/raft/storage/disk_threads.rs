@@ -3,14 +3,13 @@
 
 use std::io;
 
-use openraft::EntryPayload;
 use openraft::storage::IOFlushed;
 use openraft::type_config::alias::EntryOf;
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::sync::oneshot;
 
 use super::shared_log::SharedLog;
-use crate::cluster::raft::types::{self, Data, Types};
+use crate::cluster::raft::types::{self, Types};
 use crate::cluster::runtime::machine::start_worker;
 use crate::log::member::MemberLog;
 
@@ -40,7 +39,9 @@ impl DiskThreads {
                     let is_taken = appended.send(flushed).is_ok();
                     is_taken.then_some(()).ok_or_else(|| io::Error::other("nothing is synced"))
                 });
-                remember(&log, &entries);
+                if done.is_ok() {
+                    log.cache.add(entries);
+                }
                 let _ = written.send(done);
             }
         })?;
@@ -63,7 +64,7 @@ impl DiskThreads {
 fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
     let mut missing = entries;
     let write_missing = |member: &MemberLog| {
-        let written = types::append(member, missing).map(drop);
+        let written = types::append(member, missing);
         if written.is_err() {
             // Some may have been written before the disk filled up.
             let next_index = member.last().map_or(0, |last| last.index + 1);
@@ -73,15 +74,6 @@ fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
         written
     };
     log.waits.during(|| log.write(write_missing)).map_err(io::Error::other)
-}
-
-/// Caches the entries that this node has proposed, since it has to replicate them.
-fn remember(log: &SharedLog, entries: &[EntryOf<Types>]) {
-    if let (Some(first), Some(last)) = (entries.first(), entries.last())
-        && matches!(first.payload, EntryPayload::Normal(Data::Proposal(_)))
-    {
-        log.remember(first.log_id.index..last.log_id.index + 1);
-    }
 }
 
 /// Syncs, and reports the appends as durable. Those that arrive during an fsync share the next one.

@@ -1,5 +1,5 @@
-//! Caches the leader's newest entries, so that followers which have caught up get them without a disk read or a
-//! blocking thread.
+//! Caches the newest entries, so that the applier and the followers which have caught up get them without a disk read
+//! or a blocking thread.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use crate::cluster::raft::network::in_flight::n_bytes;
 use crate::cluster::raft::types::Types;
 
 /// The cache's capacity, in bytes of records.
-const MAX_BYTES: usize = 4 << 20;
+const MAX_BYTES: usize = 16 << 20;
 
 /// Consecutive entries, in the form in which they are replicated. Must be cleared before the log's tail is truncated.
 #[derive(Debug, Default)]
@@ -72,12 +72,13 @@ mod tests {
     use super::*;
     use crate::cluster::raft::types::{Data, log_id};
     use crate::log::member::EntryId;
+    use crate::log::replica::EntryKind;
 
     fn entries(indexes: Range<u64>, n_bytes: usize) -> Vec<EntryOf<Types>> {
         let frames = vec![0; n_bytes];
         let entry = |index| Entry {
             log_id: log_id(EntryId { index, term: 1 }),
-            payload: EntryPayload::Normal(Data::Frames(frames.clone().into())),
+            payload: EntryPayload::Normal(Data::Entry(EntryKind::Round, frames.clone().into())),
         };
         indexes.map(entry).collect()
     }

@@ -4,17 +4,17 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 
-use futures_util::{Stream, stream};
+use futures_util::{Stream, TryStreamExt, stream};
 use openraft::storage::RaftLogReader;
 use openraft::type_config::alias::{EntryOf, VoteOf};
 use openraft::{Entry, EntryPayload};
 
-use super::shared_log::{SharedLog, blocking, look_up};
+use super::shared_log::{SharedLog, blocking};
 use crate::cluster::peers::local_damage::is_local_failure;
 use crate::cluster::raft::network::links::Links;
 use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
 use crate::log::LogError;
-use crate::log::member::{EntryId, MemberLog, Stored};
+use crate::log::member::{EntryId, MemberLog};
 
 #[derive(Clone)]
 pub(crate) struct LogReader {
@@ -23,14 +23,14 @@ pub(crate) struct LogReader {
 }
 
 impl RaftLogReader<Types> for LogReader {
-    /// Reads entries for their ids and memberships, at the start from the saved commit index on. Damaged records don't
-    /// keep the node from starting: a peer may have them.
+    /// Reads entries for their ids and memberships. Damaged ones before the checkpoint don't keep the node from
+    /// starting.
     async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<EntryOf<Types>>>
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
         let range = indexes(&range);
-        let entries = blocking(&self.log.member, move |member| {
+        let entries = blocking(&self.log.wal, move |member| {
             existing(member, range)
                 .filter_map(|index| read_one(member, index).transpose())
                 .collect()
@@ -39,7 +39,7 @@ impl RaftLogReader<Types> for LogReader {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<VoteOf<Types>>> {
-        Ok(blocking(&self.log.member, |member| Ok(member.vote())).await?.and_then(raft_vote))
+        Ok(blocking(&self.log.wal, |member| Ok(member.vote())).await?.and_then(raft_vote))
     }
 
     /// Reads entries for replication.
@@ -51,14 +51,14 @@ impl RaftLogReader<Types> for LogReader {
         match (self.log.read(start..end).await, &self.links) {
             (Err(error), Some(links)) if is_local_failure(&error) => {
                 links.damage.note(&error);
-                let id = blocking(&self.log.member, move |member| member.id_at(start)).await;
+                let id = blocking(&self.log.wal, move |member| member.id_at(start)).await;
                 Ok(links.fetch_entries(start..end, id.ok().flatten().map(|id| id.term)).await)
             }
             (read, _) => read.map_err(io::Error::other),
         }
     }
 
-    /// Reads entries to apply them, which needs no records.
+    /// Reads entries to apply them, some at a time. A damaged one stops the node.
     async fn entries_stream<R>(
         &mut self,
         range: R,
@@ -66,12 +66,17 @@ impl RaftLogReader<Types> for LogReader {
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let range = indexes(&range);
-        let outlined = look_up(&self.log.member, range.start, move |member| {
-            let entries = existing(member, range).map(|index| outline(member, index));
-            Ok(entries.collect::<Vec<_>>())
+        let range = existing(&self.log.wal, indexes(&range));
+        let chunks = stream::try_unfold((self.log.clone(), range), async |(log, range)| {
+            if range.is_empty() {
+                return io::Result::Ok(None);
+            }
+            let entries = log.read(range.clone()).await.map_err(io::Error::other)?;
+            let missing = || io::Error::other(format!("entry {} isn't in the WAL", range.start));
+            let rest = entries.last().ok_or_else(missing)?.log_id.index + 1..range.end;
+            Ok(Some((stream::iter(entries.into_iter().map(Ok)), (log, rest))))
         });
-        stream::iter(outlined.await.unwrap_or_else(|error| vec![Err(error)]))
+        chunks.try_flatten()
     }
 }
 
@@ -108,16 +113,4 @@ fn existing(member: &MemberLog, range: Range<u64>) -> Range<u64> {
     let after = |id: Option<EntryId>| id.map_or(0, |id| id.index + 1);
     let end = range.end.min(after(member.last()));
     range.start.max(after(member.boundary().last)).min(end)..end
-}
-
-/// An entry without its records.
-fn outline(member: &MemberLog, index: u64) -> io::Result<EntryOf<Types>> {
-    let missing = || io::Error::other(format!("entry {index} isn't in the log"));
-    let (id, stored) = member.stored(index).map_err(io::Error::other)?.ok_or_else(missing)?;
-    if stored != Stored::Control {
-        let payload = EntryPayload::Normal(Data::Stored(stored));
-        return Ok(Entry { log_id: log_id(id), payload });
-    }
-    let control = member.entries(index..index + 1, 0).map_err(io::Error::other)?.pop();
-    raft_entry(control.ok_or_else(missing)?)
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariants
 //! - An entry is reported as flushed only once it and all before it are durable, and in append order.
-//! - The leader's log assigns a proposal's offsets. Followers receive what is read back from there.
+//! - Nothing is purged beyond the checkpoint, whatever openraft asks.
 
 use std::io;
 
@@ -33,8 +33,8 @@ impl RaftLogStorage<Types> for LogStore {
     type LogReader = LogReader;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
-        let last_purged_log_id = self.log.member.boundary().last.map(log_id);
-        Ok(LogState { last_purged_log_id, last_log_id: self.log.member.last().map(log_id) })
+        let last_purged_log_id = self.log.wal.boundary().last.map(log_id);
+        Ok(LogState { last_purged_log_id, last_log_id: self.log.wal.last().map(log_id) })
     }
 
     async fn get_log_reader(&mut self) -> LogReader {
@@ -55,7 +55,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<Types>>> {
-        Ok(self.log.member.committed().map(log_id))
+        Ok(self.log.wal.committed().map(log_id))
     }
 
     async fn append<I>(&mut self, entries: I, written: IOFlushed<Types>) -> io::Result<()>
@@ -71,6 +71,8 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, last: LogIdOf<Types>) -> io::Result<()> {
-        self.log.write_blocking(move |member| member.purge(entry_id(last))).await
+        let Some(checkpointed) = self.log.replica.durable().last else { return Ok(()) };
+        let last = if last.index < checkpointed.index { entry_id(last) } else { checkpointed };
+        self.log.write_blocking(move |wal| wal.purge(last)).await
     }
 }

@@ -1,7 +1,7 @@
-//! openraft's log storage and state machine, both over the same segments.
+//! openraft's log storage, which is the WAL, and its state machine, which is the logs.
 //!
 //! - `log_store`, `log_reader`, `state_machine`: the traits of openraft; the last one builds and installs snapshots
-//! - `shared_log`: the log that they share, and how far clients see it
+//! - `shared_log`: what they share, and how far clients see the logs
 //! - `disk_threads`, `entry_cache`: the writer and fsync threads, and the newest entries
 //! - `disk_full`, `write_retry`, `disk_stalls`: a full or stalled disk
 

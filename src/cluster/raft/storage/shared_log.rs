@@ -1,13 +1,13 @@
-//! The log that openraft's log store and state machine share: both are the same records.
+//! What openraft's log store and state machine share: the WAL and the logs of this node.
 //!
 //! Invariants
-//! - The commit index that openraft reads back is never ahead of the log.
+//! - The commit index that openraft reads back is never ahead of the WAL.
 //! - Disk I/O runs on threads that may block.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -18,72 +18,62 @@ use tokio::sync::watch;
 use super::disk_full::DiskFull;
 use super::disk_stalls::DiskStalls;
 use super::entry_cache::EntryCache;
-use crate::cluster::raft::types::{Types, raft_entry};
+use crate::cluster::raft::types::{Types, entry_id, raft_entry, wal_entry};
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::member::{Boundary, EntryId, MemberLog};
-use crate::log::{LogError, Offset};
+use crate::log::member::{EntryId, MemberLog};
+use crate::log::replica::{Checkpoint, Replica};
+use crate::log::{LogError, LogId, Offset};
 
 /// The read size for one replication request. A larger batch is sent alone.
 const MESSAGE_BYTES: usize = 1 << 20;
 
 /// Runs disk I/O on the blocking pool.
-pub(crate) async fn blocking<T: Send + 'static>(
-    member: &Arc<MemberLog>,
-    call: impl FnOnce(&MemberLog) -> Result<T, LogError> + Send + 'static,
+pub(crate) async fn blocking<S: Send + Sync + 'static, T: Send + 'static>(
+    storage: &Arc<S>,
+    call: impl FnOnce(&S) -> Result<T, LogError> + Send + 'static,
 ) -> io::Result<T> {
-    let member = Arc::clone(member);
-    let called = spawn_blocking(move || call(&member)).await;
+    let storage = Arc::clone(storage);
+    let called = spawn_blocking(move || call(&storage)).await;
     called.map_err(io::Error::other)?.map_err(io::Error::other)
 }
 
-/// Looks up metadata of the entries from `index` on. Only old entries need disk I/O, and with it the blocking pool.
-pub(crate) async fn look_up<T: Send + 'static>(
-    member: &Arc<MemberLog>,
-    index: u64,
-    call: impl FnOnce(&MemberLog) -> Result<T, LogError> + Send + 'static,
-) -> io::Result<T> {
-    match member.remembers(index) {
-        true => call(member).map_err(io::Error::other),
-        false => blocking(member, call).await,
-    }
+fn read_message(wal: &MemberLog, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
+    let entries = wal.entries(range, MESSAGE_BYTES as u64)?.into_iter().map(raft_entry);
+    let newer = |_| LogError::NewerFormat { path: wal.path().to_owned() };
+    entries.collect::<io::Result<_>>().map_err(newer)
 }
 
-fn read_message(member: &MemberLog, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
-    let entries = member.entries(range, MESSAGE_BYTES as u64)?.into_iter().map(raft_entry);
-    entries.collect::<io::Result<_>>().map_err(|_| LogError::Panicked)
-}
-
-/// How far the log is visible to clients.
+/// How far the entries are applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Visible {
-    /// One past the index of the last visible entry.
+    /// One past the index of the last applied entry.
     pub(crate) next_index: u64,
-    /// The offset after its last record.
+    /// The next offset of the default log.
     pub(crate) next_offset: Offset,
 }
 
-/// A node's log, and the publisher of its visible end.
+/// A node's storage, and the publisher of what it has applied.
 #[derive(Clone)]
 pub(crate) struct SharedLog {
-    pub(crate) member: Arc<MemberLog>,
-    cache: Arc<EntryCache>,
+    pub(crate) replica: Arc<Replica>,
+    pub(crate) wal: Arc<MemberLog>,
+    pub(crate) cache: Arc<EntryCache>,
     /// The disk operations that block all appends.
     pub(crate) waits: DiskStalls,
     pub(crate) disk_full: DiskFull,
     visible: Arc<watch::Sender<Visible>>,
-    /// The first entry that openraft still replicates. Older ones may stay in the log while they are in use.
-    planned_start: Arc<AtomicU64>,
+    /// The logs that readers wait for.
+    watched: Arc<Mutex<BTreeMap<LogId, watch::Sender<()>>>>,
     /// Role and membership, once openraft has started.
     metrics: Arc<OnceLock<WatchReceiverOf<Types, RaftServerMetrics<Types>>>>,
 }
 
 impl SharedLog {
-    pub(crate) fn new(member: Arc<MemberLog>) -> SharedLog {
-        let (waits, visible, metrics) = (DiskStalls::default(), Arc::default(), Arc::default());
-        let (cache, disk_full, planned_start) =
-            (Arc::default(), DiskFull::default(), Arc::default());
-        let log = SharedLog { member, cache, waits, disk_full, visible, planned_start, metrics };
-        log.publish();
+    pub(crate) fn new(replica: Arc<Replica>) -> SharedLog {
+        let (cache, waits, disk_full, visible, watched, metrics) = Default::default();
+        let wal = Arc::clone(replica.wal());
+        let log = SharedLog { replica, wal, cache, waits, disk_full, visible, watched, metrics };
+        log.publish(None);
         log
     }
 
@@ -108,51 +98,49 @@ impl SharedLog {
         })
     }
 
-    /// The commit index, if this is the only node: then a read index needs no quorum, and reads work while openraft
+    /// The applied index, if this is the only node: then a read index needs no quorum, and reads work while openraft
     /// waits for free space.
-    pub(crate) fn commit_index_if_alone(&self) -> Option<u64> {
+    pub(crate) fn read_index_if_alone(&self) -> Option<u64> {
         if !self.is_sole_member() {
             return None;
         }
-        let committed = self.member.committed()?;
+        let applied = self.replica.applied()?;
         let metrics = self.metrics.get()?.borrow_watched();
-        // After a restart, the saved commit index may be stale until an entry of the new term is committed.
+        // After a restart, acknowledged entries may be unapplied until an entry of the new term is committed.
         let knows_all =
-            metrics.state == ServerState::Leader && metrics.vote.leader_id.term == committed.term;
-        knows_all.then_some(committed.index)
+            metrics.state == ServerState::Leader && metrics.vote.leader_id.term == applied.term;
+        knows_all.then_some(applied.index)
     }
 
-    /// To be called before openraft is asked to remove the entries up to this one.
-    pub(crate) fn plan_purge(&self, last: u64) {
-        self.planned_start.fetch_max(last + 1, Ordering::Relaxed);
-    }
-
-    /// The snapshot at which the log starts, or will start after the planned purge.
-    pub(crate) async fn planned_snapshot(&self) -> io::Result<Boundary> {
-        let planned_start = self.planned_start.load(Ordering::Relaxed);
-        let boundary = blocking(&self.member, move |member| {
-            let boundary = member.boundary();
-            let start = boundary.last.map_or(0, |last| last.index + 1);
-            match planned_start.checked_sub(1).filter(|_| planned_start > start) {
-                Some(last) => match member.id_at(last)? {
-                    Some(id) => match member.boundary_after(id) {
-                        // The log begins later by now.
-                        Err(LogError::NoSuchEntry { .. }) => Ok(member.boundary()),
-                        boundary => boundary,
-                    },
-                    None => Ok(member.boundary()),
-                },
-                None => Ok(boundary),
-            }
+    /// Applies committed entries, and returns for each whether it was executed. Waits while the disk is full.
+    pub(crate) async fn apply(&self, entries: Vec<EntryOf<Types>>) -> io::Result<Vec<bool>> {
+        let log = self.clone();
+        let applied = blocking(&self.replica, move |replica| {
+            let (mut executed, mut changed) = (Vec::with_capacity(entries.len()), Vec::new());
+            let apply_rest = |wal: &MemberLog| {
+                entries.last().map_or(Ok(()), |last| wal.commit(last.log_id.index))?;
+                entries[executed.len()..].iter().try_for_each(|entry| {
+                    let (id, entry) = (entry_id(entry.log_id), wal_entry(entry)?);
+                    let is_executed = replica.apply(id, entry, &mut |log| changed.push(log));
+                    // A reader may wait for what was applied before.
+                    executed.push(is_executed.inspect_err(|_| log.publish(None))?);
+                    Ok(())
+                })
+            };
+            log.waits.during(|| log.write(apply_rest))?;
+            Ok((executed, changed))
         });
-        boundary.await
+        let (executed, changed) = applied.await?;
+        self.publish(Some(&changed));
+        Ok(executed)
     }
 
-    /// Installs a snapshot: the log restarts after it.
-    pub(crate) async fn install(&self, boundary: Boundary) -> io::Result<()> {
+    pub(crate) async fn install(&self, checkpoint: Arc<Checkpoint>) -> io::Result<()> {
         self.cache.clear();
-        self.write_blocking(move |member| member.install(&boundary)).await?;
-        self.publish();
+        let (next_index, n_logs) = (checkpoint.next_index(), checkpoint.logs.len());
+        blocking(&self.replica, move |replica| replica.install(&checkpoint)).await?;
+        tracing::info!(next_index, n_logs, "a snapshot was installed");
+        self.publish(None);
         Ok(())
     }
 
@@ -160,15 +148,29 @@ impl SharedLog {
         self.visible.subscribe()
     }
 
-    fn publish(&self) {
-        let next_index = self.member.committed().map_or(0, |committed| committed.index + 1);
-        let visible = Visible { next_index, next_offset: self.member.records().next_offset() };
-        self.visible.send_if_modified(|now| {
-            // Another call may have published a later state.
-            let is_newer = visible.next_index > now.next_index;
-            *now = if is_newer { visible } else { *now };
-            is_newer
-        });
+    fn watched(&self) -> MutexGuard<'_, BTreeMap<LogId, watch::Sender<()>>> {
+        self.watched.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn watch(&self, id: LogId) -> watch::Receiver<()> {
+        self.watched().entry(id).or_default().subscribe()
+    }
+
+    /// Publishes the applied index, and wakes the readers of the logs that have `changed`, or else of all.
+    fn publish(&self, changed: Option<&[LogId]>) {
+        let next_index = self.replica.applied().map_or(0, |applied| applied.index + 1);
+        let next_offset = self.replica.default_log().extent().next;
+        self.visible.send_replace(Visible { next_index, next_offset });
+        // Sending fails if nobody waits any more.
+        let mut watched = self.watched();
+        let Some(changed) = changed else {
+            return watched.retain(|_, readers| readers.send(()).is_ok());
+        };
+        for id in changed {
+            if watched.get(id).is_some_and(|readers| readers.send(()).is_err()) {
+                watched.remove(id);
+            }
+        }
     }
 
     /// Reads what fits into one replication request, at least one entry.
@@ -176,17 +178,9 @@ impl SharedLog {
         if let Some(cache) = self.cache.get(&range, MESSAGE_BYTES) {
             return Ok(cache);
         }
-        let member = Arc::clone(&self.member);
-        let read = spawn_blocking(move || read_message(&member, range));
+        let wal = Arc::clone(&self.wal);
+        let read = spawn_blocking(move || read_message(&wal, range));
         read.await.map_err(|_| LogError::Panicked)?
-    }
-
-    /// Caches entries that were just written, so that replication needn't wait for a read.
-    pub(crate) fn remember(&self, range: Range<u64>) {
-        // A later read of a damaged entry reports the error.
-        if let Ok(entries) = read_message(&self.member, range) {
-            self.cache.add(entries);
-        }
     }
 
     /// Truncates the tail after this entry.
@@ -195,16 +189,16 @@ impl SharedLog {
         self.write_blocking(move |member| member.undo_after(last)).await
     }
 
-    /// Makes the records up to this entry visible. Does nothing if the log doesn't have the entry yet.
+    /// Notes that an entry is committed, for the next start. Does nothing if the WAL doesn't have it yet.
     pub(crate) async fn commit(&self, id: EntryId) -> io::Result<()> {
-        let committed = look_up(&self.member, id.index, move |member| {
-            match member.id_at(id.index)? == Some(id) {
-                true => member.commit(id.index),
-                false => Ok(()),
-            }
-        });
-        committed.await?;
-        self.publish();
-        Ok(())
+        let commit = move |wal: &MemberLog| match wal.id_at(id.index)? == Some(id) {
+            true => wal.commit(id.index),
+            false => Ok(()),
+        };
+        // Only old entries need disk I/O.
+        match self.wal.remembers(id.index) {
+            true => commit(&self.wal).map_err(io::Error::other),
+            false => blocking(&self.wal, commit).await,
+        }
     }
 }

@@ -1,43 +1,34 @@
-//! openraft's state machine: applies entries by making their records visible, and builds and installs snapshots.
+//! openraft's state machine: the applier. Its snapshot is the durable checkpoint.
 //!
 //! An entry's records are visible before its proposer gets the result.
 
 use std::io;
+use std::sync::Arc;
 
-use futures_util::{Stream, TryStreamExt};
-use openraft::EntryPayload;
-use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
-use openraft::type_config::alias::{
-    EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf,
-};
+use futures_util::{Stream, StreamExt};
+use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
+use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
 
 use super::shared_log::{SharedLog, blocking};
-use crate::cluster::raft::messages::snapshot;
-use crate::cluster::raft::types::{Data, Outcome, Types, entry_id};
-use crate::log::member::{Boundary, EntryId};
+use crate::cluster::raft::messages::{snapshot, snapshot_meta};
+use crate::cluster::raft::types::Types;
+use crate::log::replica::Checkpoint;
 
-/// The visible records. A snapshot is metadata only (a [`Boundary`]): the entries after it carry the records.
+/// The most entries that are applied in one go. Fewer are if the next ones have to be read first.
+const MAX_APPLIED_TOGETHER: usize = 256;
+
 #[derive(Clone)]
-pub(crate) struct StateMachine {
-    log: SharedLog,
-    /// The last applied entry.
-    applied: Option<EntryId>,
-}
-
-impl StateMachine {
-    pub(crate) fn new(log: SharedLog) -> StateMachine {
-        StateMachine { applied: log.member.committed(), log }
-    }
-}
+pub(crate) struct StateMachine(pub(crate) SharedLog);
 
 impl RaftStateMachine<Types> for StateMachine {
-    type SnapshotData = Boundary;
+    type SnapshotData = Arc<Checkpoint>;
     type SnapshotBuilder = StateMachine;
 
     async fn applied_state(
         &mut self,
     ) -> io::Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
-        let Snapshot { meta, .. } = self.build_snapshot().await?;
+        let applied = blocking(&self.0.replica, |replica| replica.applied_boundary()).await?;
+        let meta = snapshot_meta(applied.last, applied.membership.as_ref())?;
         Ok((meta.last_log_id, meta.last_membership))
     }
 
@@ -45,14 +36,14 @@ impl RaftStateMachine<Types> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
     {
-        let entries: Vec<EntryResponder<Types>> = entries.try_collect().await?;
-        let Some((last, _)) = entries.last() else { return Ok(()) };
-        let last = entry_id(last.log_id);
-        self.log.commit(last).await?;
-        self.applied = Some(last);
-        for (entry, proposer) in entries {
-            if let Some(proposer) = proposer {
-                proposer.send(outcome(&entry));
+        let mut chunks = entries.ready_chunks(MAX_APPLIED_TOGETHER);
+        while let Some(chunk) = chunks.next().await {
+            let (entries, proposers): (Vec<_>, Vec<_>) =
+                chunk.into_iter().collect::<io::Result<_>>()?;
+            for (is_executed, proposer) in self.0.apply(entries).await?.into_iter().zip(proposers) {
+                if let Some(proposer) = proposer {
+                    proposer.send(is_executed);
+                }
             }
         }
         Ok(())
@@ -65,46 +56,33 @@ impl RaftStateMachine<Types> for StateMachine {
     async fn install_snapshot(
         &mut self,
         _: &SnapshotMetaOf<Types>,
-        boundary: Boundary,
+        checkpoint: Arc<Checkpoint>,
     ) -> io::Result<()> {
-        let last = boundary.last;
-        self.log.install(boundary).await?;
-        self.applied = last;
-        Ok(())
+        self.0.install(checkpoint).await
     }
 
-    /// The snapshot at the log's start. With a later one, a new node would miss records that are still retained. With
-    /// an earlier one, it would need entries that openraft no longer sends.
-    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Boundary>>> {
-        let boundary = self.log.planned_snapshot().await?;
-        boundary.last.is_some().then(|| snapshot(boundary)).transpose()
+    async fn get_current_snapshot(
+        &mut self,
+    ) -> io::Result<Option<SnapshotOf<Types, Arc<Checkpoint>>>> {
+        let checkpoint = self.0.replica.durable();
+        checkpoint.last.is_some().then(|| snapshot(checkpoint)).transpose()
     }
 }
 
 impl RaftSnapshotBuilder<Types> for StateMachine {
-    type SnapshotData = Boundary;
+    type SnapshotData = Arc<Checkpoint>;
 
-    /// Tells openraft how far it may purge.
-    async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, Boundary>> {
-        let applied = self.applied;
-        let boundary = blocking(&self.log.member, move |member| {
-            let boundary = member.boundary();
-            // A later one than that may have been installed meanwhile.
-            match applied
-                .filter(|applied| boundary.last.is_none_or(|last| last.index < applied.index))
-            {
-                Some(applied) => member.boundary_after(applied),
-                None => Ok(boundary),
+    /// Takes a checkpoint. On a full disk the last one stays, and another is due.
+    async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, Arc<Checkpoint>>> {
+        let disk_full = self.0.disk_full.clone();
+        let taken = blocking(&self.0.replica, move |replica| match replica.checkpoint() {
+            Err(error) if error.is_full_disk() && replica.wal().lasting_refusal().is_none() => {
+                disk_full.note_checkpoint(Some(&error));
+                Ok(())
             }
+            taken => taken.inspect(|()| disk_full.note_checkpoint(None)),
         });
-        snapshot(boundary.await?)
-    }
-}
-
-/// The result for an entry's proposer.
-fn outcome(entry: &EntryOf<Types>) -> Outcome {
-    match &entry.payload {
-        EntryPayload::Normal(Data::Stored(stored)) => stored.into(),
-        _ => Outcome::Noted,
+        taken.await?;
+        snapshot(self.0.replica.durable())
     }
 }

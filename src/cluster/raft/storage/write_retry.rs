@@ -14,20 +14,20 @@ impl SharedLog {
         mut call: impl FnMut(&MemberLog) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
         let is_full = |written: &Result<T, LogError>| match written {
-            Err(error) => error.is_full_disk() && self.member.lasting_refusal().is_none(),
+            Err(error) => error.is_full_disk() && self.wal.lasting_refusal().is_none(),
             Ok(_) => false,
         };
-        let mut written = call(&self.member);
+        let mut written = call(&self.wal);
         if is_full(&written) && may_sleep() {
             // Counted first, so that no other write clears the disk-full state.
             self.disk_full.begin_wait();
             self.disk_full.note(&written);
             self.waits.during(|| {
                 while is_full(&written) && self.disk_full.wait() {
-                    written = match self.member.resume() {
+                    written = match self.wal.resume() {
                         Err(error) if !error.is_full_disk() => Err(error),
                         // There may be space for this write, though not for all that failed.
-                        _ => call(&self.member),
+                        _ => call(&self.wal),
                     };
                 }
             });
@@ -35,7 +35,7 @@ impl SharedLog {
         }
         // A small write may succeed while records are still rejected. The log is asked only while the disk is full,
         // since that call waits for the write in progress.
-        let is_over = || self.disk_full.error().is_some() && self.member.refusal().is_none();
+        let is_over = || self.disk_full.error().is_some() && self.wal.refusal().is_none();
         if written.is_ok() && is_over() {
             self.disk_full.note(&written);
         }
@@ -51,7 +51,7 @@ impl SharedLog {
             return Ok(());
         }
         let log = self.clone();
-        let looked = blocking(&self.member, move |member| {
+        let looked = blocking(&self.wal, move |member| {
             log.disk_full.note(&member.resume());
             member.lasting_refusal().map_or(Ok(()), Err)
         });
@@ -65,6 +65,6 @@ impl SharedLog {
         call: impl FnMut(&MemberLog) -> Result<T, LogError> + Send + 'static,
     ) -> io::Result<T> {
         let log = self.clone();
-        blocking(&self.member, move |_| log.write(call)).await
+        blocking(&self.wal, move |_| log.write(call)).await
     }
 }

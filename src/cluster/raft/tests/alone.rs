@@ -5,17 +5,18 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::cluster::until;
+use super::cluster::{TIMEOUT, until};
 use super::device::{Device, FullFor};
 use super::history::batch;
+use super::rounds::{Outcome, decide};
 use crate::cluster::peers::channels::Channels;
 use crate::cluster::peers::peer::Peer;
-use crate::cluster::raft::types::Outcome;
-use crate::cluster::raft::{Consensus, Links, Timing};
+use crate::cluster::raft::{Consensus, Links, ProposeError, Timing};
 use crate::cluster::runtime::thread::TaskThread;
+use crate::log::Offset;
 use crate::log::fs::{FileSystem, OsFileSystem};
-use crate::log::member::{Boundary, MemberLog};
-use crate::log::{LogConfig, Offset};
+use crate::log::member::Boundary;
+use crate::log::replica::{Replica, ReplicaConfig};
 use crate::wire::peers::{EntryId, Incarnation, RaftVote, VoteRequest};
 
 /// Starts a member of a cluster that isn't bootstrapped.
@@ -24,7 +25,7 @@ pub(crate) async fn start(dir: &Path) -> (Consensus, Links) {
 }
 
 async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
-    let log = MemberLog::create_on(fs, dir, LogConfig::default(), (7, 1), &Boundary::default());
+    let log = Replica::create(fs, dir, ReplicaConfig::default(), (7, 1), Boundary::default());
     let thread = TaskThread::start("raft").expect("a thread");
     let links = Links {
         cluster: 1,
@@ -46,16 +47,43 @@ async fn bootstrap_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Consensus {
     let (consensus, _) = start_on(fs, dir).await;
     consensus.bootstrap(BTreeMap::from([(7, Peer::default())])).await.expect("a cluster of one");
     // The membership is an entry, too, and can't be changed before that is committed.
-    until("it leads", || consensus.log.commit_index_if_alone().map(drop)).await;
+    until("it leads", || consensus.log.read_index_if_alone().map(drop)).await;
     consensus
+}
+
+/// The only member of a cluster, which commits nothing until the closure is called.
+pub(crate) async fn stalled(dir: &Path) -> (Consensus, impl FnOnce() + use<>) {
+    let device = Device::default();
+    let consensus = bootstrap_on(Arc::new(device.clone()), dir).await;
+    until("its term has begun", || consensus.settled_term()).await;
+    device.hang();
+    (consensus, move || device.resume())
+}
+
+async fn propose(
+    consensus: &Consensus,
+    n_records: usize,
+) -> impl Future<Output = Result<Outcome, ProposeError>> + use<> {
+    let (round, outcome) = decide(consensus.replica(), &batch("x", n_records, None));
+    let executed = consensus.propose(round).await;
+    async move { executed.await.map(|()| outcome) }
+}
+
+/// Takes a checkpoint, and purges all of the WAL.
+async fn purge(consensus: &Consensus, before_purge: impl FnOnce()) -> u64 {
+    let last = consensus.wal().last().expect("an entry").index;
+    consensus.compact(true, None).await;
+    let is_built = |metrics: &openraft::RaftMetrics<_>| metrics.snapshot.is_some();
+    consensus.raft.wait(Some(TIMEOUT)).metrics(is_built, "a checkpoint").await.expect("in time");
+    before_purge();
+    consensus.compact(false, Some(last)).await;
+    last
 }
 
 /// Appends a record for each of these offsets.
 async fn append(consensus: &Consensus, offsets: Range<u64>) {
     for offset in offsets {
-        let batches = vec![Arc::new(batch("x", 1, None))];
-        let proposed = consensus.propose(batches).await.expect("a leader");
-        let outcome = proposed.await.expect("a quorum");
+        let outcome = propose(consensus, 1).await.await.expect("a quorum");
         assert_eq!(outcome, Outcome::Appended(Offset(offset)));
     }
 }
@@ -79,12 +107,16 @@ async fn a_sole_voter_acknowledges_what_is_durable() {
     append(&consensus, 0..3).await;
     device.cut_power();
     consensus.close().await.expect_err("nothing can be written any more");
-    let log = Arc::downgrade(consensus.member());
+    let log = Arc::downgrade(consensus.replica());
     drop(consensus);
     until("nobody uses the log", || (log.strong_count() == 0).then_some(())).await;
     device.turn_on(|_| 0);
-    let log = MemberLog::open_on(Arc::new(device), &path, LogConfig::default()).expect("a log");
-    assert_eq!(log.last().map(|last| last.index), Some(4), "members, a blank entry, 3 batches");
+    let log = Replica::open(Arc::new(device), &path, ReplicaConfig::default()).expect("a log");
+    assert_eq!(
+        log.wal().last().map(|last| last.index),
+        Some(4),
+        "members, a blank entry, 3 batches"
+    );
 }
 
 #[tokio::test]
@@ -94,12 +126,12 @@ async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_sp
         let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
         let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
         device.fill(full_for);
-        let proposed = consensus.propose(vec![Arc::new(batch("x", 10_000, None))]).await;
+        let proposed = propose(&consensus, 10_000).await;
         let error = until("it says so", || consensus.disk_full_as_sole_voter()).await;
         assert!(error.to_string().contains(file), "{error}");
         consensus.read_index().await.expect("reads still work");
         device.resume();
-        assert_eq!(proposed.expect("a leader").await.expect("space"), Outcome::Appended(Offset(0)));
+        assert_eq!(proposed.await.expect("space"), Outcome::Appended(Offset(0)));
         assert!(consensus.disk_full_as_sole_voter().is_none());
         assert_eq!(consensus.status().failure, None);
     }
@@ -110,8 +142,8 @@ async fn a_sole_member_stops_if_its_disk_turns_out_to_be_full_at_a_sync() {
     let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
     let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
     device.fill(FullFor::Syncs);
-    let proposed = consensus.propose(vec![Arc::new(batch("x", 1, None))]).await;
-    proposed.expect("a leader").await.expect_err("it isn't durable");
+    let proposed = propose(&consensus, 1).await;
+    proposed.await.expect_err("it isn't durable");
     until("it says so", || consensus.status().failure).await;
 }
 
@@ -134,25 +166,12 @@ async fn a_sole_member_that_another_node_deposes_keeps_what_it_has_written() {
 }
 
 #[tokio::test]
-async fn a_new_member_gets_nothing_that_waits_to_be_removed() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let consensus = bootstrap_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
-    append(&consensus, 0..20).await;
-    let last = consensus.member().last().expect("an entry");
-    consensus.log.plan_purge(last.index);
-    let planned = consensus.log.planned_snapshot().await.expect("a snapshot");
-    assert_eq!((planned.last, planned.next_offset), (Some(last), Offset(20)));
-    assert_eq!(consensus.member().boundary().last, None, "the log still has them");
-}
-
-#[tokio::test]
 async fn a_sole_member_forgets_entries_that_it_has_just_written() {
     let dir = tempfile::tempdir().expect("a directory");
     let consensus = bootstrap_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
-    let last = consensus.member().last().expect("an entry");
-    consensus.purge(last.index).await.expect("openraft takes it");
-    let is_purged = || consensus.member().boundary().last == Some(last);
+    let last = purge(&consensus, || {}).await;
+    let is_purged = || consensus.wal().boundary().last.is_some_and(|id| id.index == last);
     until("the log begins after them", || is_purged().then_some(())).await;
 }
 
@@ -162,13 +181,11 @@ async fn a_sole_member_serves_reads_while_old_entries_wait_for_space_to_be_remov
     let device = Device::default();
     let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
-    let last = consensus.member().last().expect("an entry");
-    device.fill(FullFor::Everything);
-    consensus.purge(last.index).await.expect("openraft takes it");
+    let last = purge(&consensus, || device.fill(FullFor::Everything)).await;
     until("it waits", || consensus.log.disk_full.is_awaited().then_some(())).await;
     assert!(!consensus.waits_for_free_space());
-    assert_eq!(consensus.read_index().await.expect("a response"), last.index);
+    assert_eq!(consensus.read_index().await.expect("a response"), last);
     device.resume();
-    let is_purged = || consensus.member().boundary().last == Some(last);
+    let is_purged = || consensus.wal().boundary().last.is_some_and(|id| id.index == last);
     until("the log begins after them", || is_purged().then_some(())).await;
 }

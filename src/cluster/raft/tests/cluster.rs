@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::cluster::Peer;
 use crate::log::member::{Boundary, MemberLog};
+use crate::log::replica::{EntryKind, Replica, ReplicaConfig};
 use crate::log::{LogConfig, Offset};
 use crate::service::{Batch, NewRecord};
 use openraft::async_runtime::watch::WatchReceiver;
@@ -15,10 +16,11 @@ use tempfile::TempDir;
 
 use super::device::Device;
 use super::network::{Network, Node};
+use super::rounds::{Outcome, decide};
 use crate::cluster::raft::storage::log_store::LogStore;
 use crate::cluster::raft::storage::shared_log::SharedLog;
 use crate::cluster::raft::storage::state_machine::StateMachine;
-use crate::cluster::raft::types::{Outcome, Types};
+use crate::cluster::raft::types::{Data, Types};
 
 pub(super) const MEMBERS: [u64; 3] = [1, 2, 3];
 
@@ -49,7 +51,7 @@ pub(super) fn config() -> Config {
 pub(super) enum Response {
     /// The cluster has decided.
     Decided(Outcome),
-    /// It was rejected, and is in no log.
+    /// It was rejected or skipped.
     Rejected,
     /// It may be appended, now or later.
     Unknown,
@@ -60,7 +62,7 @@ pub(super) struct Cluster {
     config: Arc<Config>,
     pub(super) network: Network,
     devices: BTreeMap<u64, Device>,
-    logs: Mutex<BTreeMap<u64, Weak<MemberLog>>>,
+    logs: Mutex<BTreeMap<u64, Weak<Replica>>>,
 }
 
 /// Waits until `condition` returns something.
@@ -87,7 +89,7 @@ impl Cluster {
         };
         for member in MEMBERS {
             let (path, fs) = (cluster.path(member), Arc::new(cluster.device(member).clone()));
-            let log = MemberLog::create_on(fs, &path, LOG, (member, 1), &Boundary::default());
+            let log = Replica::create(fs, &path, storage(), (member, 1), Boundary::default());
             log.and_then(|log| log.close()).expect("a new member");
             cluster.start(member).await;
         }
@@ -116,12 +118,16 @@ impl Cluster {
         self.network.node(member).expect("a member that runs")
     }
 
-    /// The log of a member that runs.
+    /// The WAL of a member that runs.
     pub(super) fn log(&self, member: u64) -> Arc<MemberLog> {
+        Arc::clone(self.replica(member).wal())
+    }
+
+    pub(super) fn replica(&self, member: u64) -> Arc<Replica> {
         self.logs()[&member].upgrade().expect("a member that runs")
     }
 
-    fn logs(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, Weak<MemberLog>>> {
+    fn logs(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, Weak<Replica>>> {
         self.logs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -131,14 +137,13 @@ impl Cluster {
 
     pub(super) async fn start(&self, member: u64) {
         let fs = Arc::new(self.device(member).clone());
-        let log = MemberLog::open_on(fs, &self.path(member), LOG).expect("the member's log");
-        assert_eq!(log.refusal().map(|refusal| refusal.to_string()), None, "member {member}");
+        let log = Replica::open(fs, &self.path(member), storage()).expect("the member's log");
         let log = Arc::new(log);
         self.logs().insert(member, Arc::downgrade(&log));
         let log = SharedLog::new(log);
         let store = LogStore::new(log.clone(), None).expect("a thread");
         let (config, links) = (Arc::clone(&self.config), self.network.links_of(member));
-        let node = Raft::new(member, config, links, store, StateMachine::new(log)).await;
+        let node = Raft::new(member, config, links, store, StateMachine(log)).await;
         self.network.connect(member, node.expect("a member that starts"));
     }
 
@@ -199,10 +204,11 @@ impl Cluster {
     /// Proposes a batch to a member.
     pub(super) async fn propose(&self, member: u64, proposal: Batch) -> Response {
         let Some(node) = self.network.node(member) else { return Response::Rejected };
-        let data = super::super::types::Data::Proposal(vec![Arc::new(proposal)]);
+        let (round, outcome) = decide(&self.replica(member), &proposal);
+        let data = Data::Entry(EntryKind::Round, round);
         match tokio::time::timeout(Duration::from_secs(3), node.client_write(data)).await {
-            Ok(Ok(written)) => Response::Decided(written.data),
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
+            Ok(Ok(written)) if written.data => Response::Decided(outcome),
+            Ok(Ok(_) | Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
                 Response::Rejected
             }
             Ok(Err(_)) | Err(_) => Response::Unknown,
@@ -234,19 +240,14 @@ impl Cluster {
         let offset = self.append(&["the end"]).await;
         for member in MEMBERS {
             until("all members have caught up", || {
-                (self.log(member).records().next_offset() > offset).then_some(())
+                (self.replica(member).default_log().extent().next > offset).then_some(())
             })
             .await;
         }
     }
 }
 
-const LOG: LogConfig = LogConfig {
-    segment_bytes: 64 << 10,
-    max_record_bytes: crate::log::DEFAULT_MAX_RECORD_BYTES,
-    sync: crate::log::SyncPolicy::Always,
-    initial_offset: Offset(0),
-    max_waiting_bytes: crate::log::DEFAULT_MAX_WAITING_BYTES,
-    commit: crate::log::CommitPolicy::Explicit,
-    observer: None,
-};
+fn storage() -> ReplicaConfig {
+    let log = LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() };
+    ReplicaConfig { log, wal_bytes: 1 << 20, ..ReplicaConfig::default() }
+}

@@ -200,6 +200,11 @@ impl FileSystem for Device {
         OsFileSystem.remove_file(path)
     }
 
+    fn remove_dir(&self, dir: &Path) -> io::Result<()> {
+        let _powered = self.powered()?;
+        OsFileSystem.remove_dir(dir)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let _powered = self.powered()?;
         OsFileSystem.rename(from, to)

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::log::member::{MemberLog, StoredPayload};
+use crate::log::member::StoredPayload;
+use crate::log::replica::Replica;
 use crate::log::{Offset, Record, Verdict};
 use crate::service::{Batch, NewRecord};
 
 use super::cluster::{Cluster, MEMBERS, Response};
-use crate::cluster::raft::types::Outcome;
+use super::rounds::Outcome;
 
 /// The records that anybody could read, and the responses to those who proposed them.
 #[derive(Debug, Default)]
@@ -38,18 +39,18 @@ impl History {
             Response::Decided(Outcome::Mismatch(_)) | Response::Rejected => {
                 self.rejected.insert(name.to_owned());
             }
-            Response::Decided(Outcome::Noted) => panic!("batch {name} was no proposal"),
             Response::Unknown => self.n_unknown += 1,
         }
     }
 
     /// Notes what users see of a log. No two members may show different records.
-    fn see(&mut self, log: &MemberLog) {
-        let mut scan = log.records().scan(log.records().lowest_offset()).expect("a scan");
+    fn see(&mut self, replica: &Replica) {
+        let scan = replica.with_log(replica.default_log(), |log| log.committed().scan(Offset(0)));
+        let mut scan = scan.expect("a scan");
         while let Some(record) = scan.next_record() {
             let record = record.expect("an intact record").to_record();
             let known = self.records.entry(record.offset.0).or_insert_with(|| record.clone());
-            assert_eq!(*known, record, "member {}", log.identity().node);
+            assert_eq!(*known, record, "member {}", replica.wal().identity().node);
         }
     }
 
@@ -87,8 +88,8 @@ impl History {
     pub(super) async fn conclude(mut self, name: &str, cluster: Cluster) {
         cluster.recover().await;
         let logs = MEMBERS.map(|member| cluster.log(member));
-        for log in &logs {
-            self.see(log);
+        for member in MEMBERS {
+            self.see(&cluster.replica(member));
         }
         self.check();
         let first = logs.iter().filter_map(|log| log.boundary().last).map(|id| id.index + 1).max();
@@ -104,7 +105,6 @@ impl History {
                 }
             }
         }
-        assert_eq!(cluster.network.n_undecided(), 0, "what was proposed stays on the leader");
         drop(logs);
         for member in MEMBERS {
             cluster.stop(member).await;

@@ -4,8 +4,8 @@
 //! - `probes`: one test for each case that broke an earlier design
 //! - `alone`: a member without others
 //!
-//! Helpers: `cluster` of three members, the `network` between them, a `device` below each, the `writers`, and the
-//! `history` that all logs and responses have to agree on.
+//! Helpers: `cluster` of three members, the `network` between them, a `device` below each, the `writers` with
+//! their `rounds`, and the `history` that all logs and responses have to agree on.
 
 pub(crate) mod alone;
 mod cluster;
@@ -13,5 +13,6 @@ mod device;
 mod history;
 mod network;
 mod probes;
+mod rounds;
 mod suite;
 mod writers;

@@ -1,22 +1,21 @@
 //! Links between members in one process. Each direction of a link can be cut.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::cluster::Peer;
-use crate::log::member::Boundary;
+use crate::log::replica::Checkpoint;
+use openraft::Raft;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
 };
-use openraft::type_config::alias::{EntryOf, SnapshotOf, VoteOf};
-use openraft::{EntryPayload, Raft};
+use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use std::future::Future;
 
 use crate::cluster::raft::storage::state_machine::StateMachine;
-use crate::cluster::raft::types::{Data, Types};
+use crate::cluster::raft::types::Types;
 
 pub(super) type Node = Raft<Types, StateMachine>;
 
@@ -31,8 +30,6 @@ struct Shared {
     nodes: Mutex<BTreeMap<u64, Node>>,
     /// The links that lose what is sent: from one member to another.
     cut: Mutex<BTreeSet<(u64, u64)>>,
-    /// Entries that were sent although no log had decided about them.
-    n_undecided: AtomicU64,
 }
 
 impl Network {
@@ -59,10 +56,6 @@ impl Network {
 
     pub(super) fn is_cut(&self, from: u64, to: u64) -> bool {
         self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).contains(&(from, to))
-    }
-
-    pub(super) fn n_undecided(&self) -> u64 {
-        self.shared.n_undecided.load(Ordering::Relaxed)
     }
 
     /// What one member uses to reach the others.
@@ -112,22 +105,14 @@ impl Link {
     }
 }
 
-/// Whether an entry is one that members send to each other. Their protocol has no form for any other.
-fn is_decided(entry: &EntryOf<Types>) -> bool {
-    !matches!(entry.payload, EntryPayload::Normal(Data::Proposal(_) | Data::Stored(_)))
-}
-
 impl RaftNetworkV2<Types> for Link {
-    type SnapshotData = Boundary;
+    type SnapshotData = Arc<Checkpoint>;
 
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        if !request.entries.iter().all(is_decided) {
-            self.network.shared.n_undecided.fetch_add(1, Ordering::Relaxed);
-        }
         Ok(self.call(async |node| node.append_entries(request).await).await?)
     }
 
@@ -150,7 +135,7 @@ impl RaftNetworkV2<Types> for Link {
     async fn full_snapshot(
         &mut self,
         vote: VoteOf<Types>,
-        snapshot: SnapshotOf<Types, Boundary>,
+        snapshot: SnapshotOf<Types, Arc<Checkpoint>>,
         _: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {

@@ -12,8 +12,9 @@ use openraft::{Config, RaftMetrics};
 use super::cluster::{Cluster, MEMBERS, Response, TIMEOUT, config, until};
 use super::device::FullFor;
 use super::history::{History, batch};
+use super::rounds::Outcome;
 use super::writers::Writers;
-use crate::cluster::raft::types::{Outcome, Types, log_id, raft_entry};
+use crate::cluster::raft::types::{Types, log_id, raft_entry};
 
 /// The two members besides this one.
 fn others(member: u64) -> [u64; 2] {
@@ -66,14 +67,13 @@ async fn cut_off_leaders(broadcast: bool) {
     conclude(&format!("offsets expected, broadcast {broadcast}"), history, cluster).await;
 }
 
-/// openraft reads from storage what it replicates and applies. Its traits don't promise that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_leaders_log_decides_about_expected_offsets() {
+async fn of_competing_rounds_one_is_executed() {
     cut_off_leaders(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_leaders_log_decides_also_if_entries_are_sent_at_once() {
+async fn of_competing_rounds_one_is_executed_also_if_they_are_sent_at_once() {
     cut_off_leaders(true).await;
 }
 
@@ -88,6 +88,11 @@ async fn members_continue_by_themselves_once_their_disks_have_space() {
         let full = if hits_leader { leader } else { others(leader)[0] };
         cluster.device(full).fill(FullFor::Everything);
         until("it needs space", || (cluster.device(full).n_rejected() > 0).then_some(())).await;
+        if hits_leader {
+            // As a node does when its disk stalls: only its applier may wait, and then its heartbeats continue.
+            let node = cluster.network.node(leader).expect("a running member");
+            node.trigger().transfer_leader(others(leader)[0]).await.expect("a transfer");
+        }
         writers.wait_for(50).await;
         cluster.device(full).resume();
     }

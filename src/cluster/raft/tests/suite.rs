@@ -1,20 +1,19 @@
-//! openraft's own tests of a storage, over the log of a member.
+//! openraft's own tests of a storage, over the WAL and the applier.
 //!
 //! They treat log and state machine as two things. Some append to an empty log at index 1 or 2, or apply entries that
 //! were never appended. [`FilledLog`] and [`FilledStateMachine`] bring the log into the state that such a case starts
 //! from, and leave the rest to the storage that is tried.
 //!
-//! Seven cases need a state machine that has applied what the log doesn't have. With one log for both there is no such
-//! state, so these must fail: see `impossible`.
+//! Eight cases need a state machine that contradicts the log. A checkpoint is taken only of what the WAL has, and the
+//! WAL is purged only behind one, so these must fail: see `impossible`.
 
 use std::sync::Arc;
 
-use crate::log::LogConfig;
+use crate::log::fs::OsFileSystem;
 use crate::log::member::{Boundary, EntryId, MemberLog};
+use crate::log::replica::{Checkpoint, Replica, ReplicaConfig};
 use futures_util::{Stream, TryStreamExt};
-use openraft::storage::{
-    EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftSnapshotBuilder, RaftStateMachine,
-};
+use openraft::storage::{EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::type_config::alias::{
     EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
@@ -95,7 +94,8 @@ impl RaftLogStorage<Types> for FilledLog {
             let boundary = Boundary { last: Some(entry_id(last)), ..self.member.boundary() };
             self.member.install(&boundary).map_err(std::io::Error::other)?;
         }
-        self.store.purge(last).await
+        // The store itself purges only behind a checkpoint, which these cases don't take.
+        self.member.purge(entry_id(last)).map_err(std::io::Error::other)
     }
 }
 
@@ -105,8 +105,8 @@ struct FilledStateMachine {
 }
 
 impl RaftStateMachine<Types> for FilledStateMachine {
-    type SnapshotData = Boundary;
-    type SnapshotBuilder = PurgingBuilder;
+    type SnapshotData = Arc<Checkpoint>;
+    type SnapshotBuilder = StateMachine;
 
     async fn applied_state(
         &mut self,
@@ -125,29 +125,20 @@ impl RaftStateMachine<Types> for FilledStateMachine {
         self.state_machine.apply(futures_util::stream::iter(entries.into_iter().map(Ok))).await
     }
 
-    async fn get_snapshot_builder(&mut self) -> PurgingBuilder {
-        PurgingBuilder(self.state_machine.get_snapshot_builder().await, Arc::clone(&self.member))
+    async fn get_snapshot_builder(&mut self) -> StateMachine {
+        self.state_machine.get_snapshot_builder().await
     }
 
-    async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, to: Boundary) -> Result<()> {
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMetaOf<Types>,
+        to: Arc<Checkpoint>,
+    ) -> Result<()> {
         self.state_machine.install_snapshot(meta, to).await
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, Boundary>>> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, Arc<Checkpoint>>>> {
         self.state_machine.get_current_snapshot().await
-    }
-}
-
-/// Purges right after a snapshot was built, since the current snapshot is where the log begins.
-struct PurgingBuilder(StateMachine, Arc<MemberLog>);
-
-impl RaftSnapshotBuilder<Types> for PurgingBuilder {
-    type SnapshotData = Boundary;
-
-    async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types, Boundary>> {
-        let snapshot = self.0.build_snapshot().await?;
-        self.1.install(&snapshot.snapshot).map_err(std::io::Error::other)?;
-        Ok(snapshot)
     }
 }
 
@@ -159,11 +150,12 @@ impl StoreBuilder<Types, FilledLog, FilledStateMachine, TempDir> for Builder {
     ) -> std::result::Result<(TempDir, FilledLog, FilledStateMachine), StorageError<Types>> {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("log");
-        let member = MemberLog::create(&path, LogConfig::default(), (0, 1), &Boundary::default());
-        let member = Arc::new(member.expect("a new member"));
-        let shared = SharedLog::new(Arc::clone(&member));
+        let (fs, config) = (Arc::new(OsFileSystem), ReplicaConfig::default());
+        let replica = Replica::create(fs, &path, config, (0, 1), Boundary::default());
+        let shared = SharedLog::new(Arc::new(replica.expect("a new member")));
+        let member = Arc::clone(&shared.wal);
         let store = LogStore::new(shared.clone(), None).expect("a thread");
-        let state_machine = StateMachine::new(shared);
+        let state_machine = StateMachine(shared);
         let log = FilledLog { store, member: Arc::clone(&member) };
         Ok((dir, log, FilledStateMachine { state_machine, member }))
     }
@@ -201,7 +193,6 @@ mod possible {
         get_initial_state_membership_from_empty_log_and_sm
         get_initial_state_membership_from_sm_inlog_is_smaller
         get_initial_state_membership_from_log_insm_is_smaller
-        get_initial_state_log_ids
         get_initial_state_re_apply_committed
         save_vote
         get_log_entries
@@ -250,5 +241,7 @@ mod impossible {
         get_initial_state_last_log_gt_sm
         get_initial_state_inverted_log_order
         get_initial_state_conflict_at_same_index
+        // An entry was purged, and never applied.
+        get_initial_state_log_ids
     }
 }

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use super::cluster::{Cluster, Response, until};
 use super::history::{History, batch};
-use crate::cluster::raft::types::Outcome;
+use super::rounds::Outcome;
 
 /// Writers that run until they are stopped.
 pub(super) struct Writers {

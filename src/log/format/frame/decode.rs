@@ -32,7 +32,6 @@ impl RecordRef<'_> {
     }
 
     /// The producer of the batch that begins with this record, if it has one.
-    #[cfg(any(feature = "program", feature = "fuzzing", all(test, feature = "text")))]
     pub(crate) fn producer(&self) -> Option<crate::log::format::producer::ProducerStamp> {
         let mut fields = Fields { rest: self.headers.split_encoded().1 };
         for tag in [TAG_MORE, TAG_RAFT_INDEX] {

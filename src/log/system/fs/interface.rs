@@ -126,7 +126,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// # Errors
     /// Those of `unlink`.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
-    /// Removes an empty directory. Only deleting a named log needs it.
+    /// Removes an empty directory. Only named logs and cluster nodes need it.
     ///
     /// # Errors
     /// Those of `rmdir`.

@@ -32,7 +32,7 @@ impl LogError {
             LogError::Closed => "closed",
             LogError::Damaged { .. } => "damaged",
             LogError::MemberDamaged { .. } | LogError::NodeDamaged { .. } => "member_damaged",
-            LogError::ClusterMember { .. } => "cluster_member",
+            LogError::ClusterMember { .. } | LogError::Migrated { .. } => "cluster_member",
             LogError::NewerFormat { .. } => "newer_format",
             LogError::NotAMember { .. } => "not_a_member",
             LogError::HasRecords { .. } => "has_records",
@@ -102,6 +102,7 @@ impl LogError {
             | LogError::MemberDamaged { .. }
             | LogError::NodeDamaged { .. }
             | LogError::ClusterMember { .. }
+            | LogError::Migrated { .. }
             | LogError::NewerFormat { .. }
             | LogError::NotAMember { .. }
             | LogError::HasRecords { .. }

@@ -48,7 +48,8 @@ impl Writer {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
-        let rejected = |reason| Err(LogError::EntryRefused { index: batch.entry.index, reason });
+        let index = batch.entry.map_or(0, |entry| entry.index);
+        let rejected = |reason| Err(LogError::EntryRefused { index, reason });
         if batch.first_offset != self.next {
             let (first, next) = (batch.first_offset, self.next);
             return rejected(format!(

@@ -1,0 +1,163 @@
+//! What all logs of a node share towards its clients: the queue to the leader, the read index, health, and the
+//! background threads.
+
+use std::io;
+use std::sync::Arc;
+
+use tokio::runtime::Handle;
+use tokio::sync::{Mutex, watch};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::health::monitor::{self, Health};
+use super::health::{disk_monitor, metrics, rejection};
+use super::member::local_member::Member;
+use super::member::node_state::NodeState;
+use super::member::outcome::no_leader;
+use super::requests::read_index::ReadIndex;
+use super::requests::retention::LeaderRetention;
+use super::requests::router::{LEADER_WAIT, Router, Submission};
+use super::runtime::machine::spawn_blocking;
+use crate::log::LogError;
+use crate::service::{
+    Background, DiskWatch, LocalLogConfig, Meter, Queue, RETENTION_TICK, Retention, ServiceError,
+};
+use crate::telemetry::Metrics;
+use crate::wire::peers;
+
+pub(super) struct Frontend {
+    pub(super) state: Arc<NodeState>,
+    pub(super) member: Member,
+    pub(super) queue: Queue<Submission>,
+    pub(super) health: watch::Sender<Health>,
+    pub(super) meters: Arc<metrics::Meters>,
+    read_index: ReadIndex,
+    /// Ends when the last request has its outcome.
+    router: Mutex<Option<JoinHandle<()>>>,
+    tasks: [JoinHandle<()>; 2],
+    /// The threads for retention and for the disk monitor.
+    threads: Background,
+}
+
+impl Frontend {
+    pub(super) fn start(
+        state: Arc<NodeState>,
+        member: Member,
+        metrics: Option<&Arc<Metrics>>,
+    ) -> Frontend {
+        let (queue, waiting) = Queue::new(&LocalLogConfig::default());
+        let router =
+            Mutex::new(Some(member.consensus.spawn(Router::new(member.clone()).run(waiting))));
+        let health = watch::Sender::new(Health::unavailable(no_leader()));
+        let tasks = [
+            tokio::spawn(monitor::monitor(Arc::clone(&state), member.clone(), health.clone())),
+            tokio::spawn(rejection::probe_free_space(member.consensus.clone())),
+        ];
+        let meters = Arc::new(metrics::Meters::new(Meter::new(metrics)));
+        if let Some(metrics) = metrics {
+            metrics::watch_logs(metrics, &member, &meters, &health.subscribe());
+            metrics::watch(metrics, &state, health.subscribe());
+        }
+        let (read_index, threads) = (ReadIndex::new(member.clone()), Background::default());
+        Frontend { state, member, queue, health, meters, read_index, router, tasks, threads }
+    }
+
+    pub(super) fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
+        let (member, runtime, pause) = (self.member.clone(), Handle::current(), watch.pause);
+        let work = move || disk_monitor::check(&member, &watch, &runtime);
+        self.threads.start("proglog-disk", pause, work)
+    }
+
+    pub(super) fn retain(&self, retention: Retention) -> io::Result<()> {
+        let max_age_ms =
+            retention.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
+        let max_bytes = retention.max_bytes;
+        let _ = self.state.retention.set(peers::Retention { max_age_ms, max_bytes });
+        let mut enforcer = LeaderRetention::new(self.member.clone(), retention);
+        self.threads.start("proglog-retain", RETENTION_TICK, move || enforcer.tick())
+    }
+
+    /// Runs disk I/O on the runtime's blocking pool.
+    pub(super) async fn blocking<T: Send + 'static>(
+        work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        match spawn_blocking(work).await {
+            Ok(done) => done.map_err(ServiceError::from),
+            Err(error) => Err(ServiceError::Internal { message: error.to_string() }),
+        }
+    }
+
+    /// Waits until this node has applied the leader's read index. Fails at once if it can't catch up any more.
+    pub(super) async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
+        if self.state.is_removed() {
+            return Err(ServiceError::Failed(LogError::Removed));
+        }
+        let rejection = self.health.borrow().rejection.clone();
+        match rejection {
+            Some(rejection) if rejection::is_final(&rejection) => Err(rejection),
+            Some(rejection @ ServiceError::DiskFull(_))
+                if self.member.consensus.waits_for_free_space() =>
+            {
+                Err(rejection)
+            }
+            _ => self.read_index.wait().await,
+        }
+    }
+
+    /// Returns once this node gets no more records, with the reason. A tailing reader here would wait forever.
+    pub(super) async fn cut_off(&self) -> ServiceError {
+        let mut health = self.health.subscribe();
+        let is_final = |health: &Health| health.rejection.as_ref().is_some_and(rejection::is_final);
+        tokio::select! {
+            rejected = health.wait_for(is_final) => {
+                rejected.ok().and_then(|health| health.rejection.clone()).unwrap_or(ServiceError::Closed)
+            }
+            () = self.partitioned() => no_leader(),
+        }
+    }
+
+    /// Returns once this node has been leaderless for so long that a quorum may be committing without it.
+    async fn partitioned(&self) {
+        let mut health = self.health.subscribe();
+        let has_no_leader = |health: &Health| {
+            matches!(health.unready, Some(ServiceError::Failed(LogError::NoLeader)))
+        };
+        loop {
+            // This fails only if the sender is dropped, which `self` keeps.
+            let _ = health.wait_for(has_no_leader).await;
+            // A node that has just started may not have heard from the leader yet.
+            if timeout(LEADER_WAIT, self.member.consensus.wait_for_leader()).await.is_err() {
+                return;
+            }
+            let _ = health.changed().await;
+        }
+    }
+
+    pub(super) async fn close(&self) -> Result<(), ServiceError> {
+        let Some(router) = self.router.lock().await.take() else { return Ok(()) };
+        self.queue.close();
+        let threads = self.threads.take();
+        // Dropping a thread waits for its work.
+        let _ = spawn_blocking(move || drop(threads)).await;
+        // It fails only if it panicked, which has been reported.
+        let _ = router.await;
+        self.tasks.iter().for_each(JoinHandle::abort);
+        self.health.send_modify(|health| {
+            (health.rejection, health.unready) =
+                (Some(ServiceError::Closed), Some(ServiceError::Closed));
+        });
+        self.member.transfer_leadership().await;
+        self.member.consensus.close().await.map_err(ServiceError::from)
+    }
+}
+
+impl Drop for Frontend {
+    /// Stops everything as a crash would, unless it was closed.
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(JoinHandle::abort);
+        if let Some(router) = self.router.get_mut() {
+            router.abort();
+            self.member.consensus.abort();
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! Decides requests against the state that the leader's rounds will lead to, and collects their commands.
+//!
+//! That state begins as the applied one. If a round of another leader comes between, the applier skips all of ours, so
+//! nothing that was decided here counts.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::Arc;
+
+use super::config::NodeLimits;
+use super::outcome::Outcome;
+use super::request::{LogRef, Request};
+use crate::cluster::runtime::machine::{now_us, spawn_blocking};
+use crate::log::replica::{Command, Extent, Replica, Round};
+use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo};
+use crate::service::{
+    Batch, Content, Decision, NewRecord, Producer, ProducerTable, kept_for_hold, rebuild_producers,
+};
+
+/// The decisions of one leader, until one of its rounds fails.
+pub(super) struct Decider {
+    pub(super) term: u64,
+    replica: Arc<Replica>,
+    limits: NodeLimits,
+    max_record_bytes: u64,
+    catalog: Catalog,
+    /// The logs that requests have named. All others are as they were applied.
+    tails: BTreeMap<LogId, Tail>,
+    round: Round<'static>,
+    /// Where in the round each log's appends are gathered.
+    appends: BTreeMap<LogId, usize>,
+}
+
+/// The end of a log, with all that was decided.
+struct Tail {
+    extent: Extent,
+    producers: ProducerTable,
+}
+
+impl Decider {
+    /// Starts at the applied state. Its rounds get the ids from `first_round` on.
+    pub(super) fn new(
+        replica: &Arc<Replica>,
+        (term, first_round): (u64, u64),
+        limits: NodeLimits,
+        max_record_bytes: u64,
+    ) -> Decider {
+        // This is read first: if it is still the last round later, the catalog hasn't changed.
+        let round = Round { id: first_round, after: replica.last_round(), commands: Vec::new() };
+        let (catalog, replica) = (Catalog::clone(&replica.catalog()), Arc::clone(replica));
+        let (tails, appends) = Default::default();
+        Decider { term, replica, limits, max_record_bytes, catalog, tails, round, appends }
+    }
+
+    /// The id of the round that is being decided.
+    pub(super) const fn round_id(&self) -> u64 {
+        self.round.id
+    }
+
+    /// Ends the round, which may have no commands, and returns its bytes.
+    pub(super) fn finish_round(&mut self) -> Vec<u8> {
+        let next = Round { id: self.round.id + 1, after: self.round.id, commands: Vec::new() };
+        self.appends.clear();
+        mem::replace(&mut self.round, next).encode()
+    }
+
+    /// Forgets the producers of logs that were closed for lack of use. All rounds have to be applied.
+    pub(super) fn forget_idle(&mut self) {
+        if self.tails.len() > 2 * self.limits.max_open_logs {
+            self.tails.retain(|id, _| self.replica.is_open(*id));
+        }
+    }
+
+    /// The outcome of a request, if its round is executed.
+    pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
+        let decided = match request {
+            Request::Append { log, batch, producer } => self.append(log, batch, *producer).await,
+            Request::Change(change) => self.change(change).map(Outcome::Changed),
+            Request::Trim { log, before, segments } => self.trim(log, *before, segments),
+        };
+        decided.unwrap_or_else(|rejection| Outcome::Rejected(rejection.into()))
+    }
+
+    fn tail(&mut self, id: LogId) -> &mut Tail {
+        self.tails.entry(id).or_insert_with(|| {
+            let extent = self.replica.log(id).map(|log| log.extent()).unwrap_or_default();
+            Tail { extent, producers: ProducerTable::new(extent.next) }
+        })
+    }
+
+    async fn append(
+        &mut self,
+        (name, id): &LogRef,
+        batch: &Batch,
+        producer: Option<Producer>,
+    ) -> Result<Outcome, LogError> {
+        let own_limit = self.catalog.find(name, Some(*id))?.settings.max_record_bytes;
+        let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
+        let next = self.tail(*id).extent.next;
+        let producer = producer.map(|producer| (producer, Content::of(&batch.records)));
+        if let Some((producer, content)) = &producer {
+            if self.tail(*id).producers.needs_rebuild(producer, next) {
+                self.rebuild(*id).await?;
+            }
+            if let Decision::Duplicate(first) =
+                self.tail(*id).producers.decide(producer, *content, next)?
+            {
+                return Ok(Outcome::Appended { first, is_duplicate: true });
+            }
+        }
+        if let Some(expected) = batch.expected_offset.filter(|expected| *expected != next) {
+            return Err(LogError::OffsetMismatch { expected, next });
+        }
+        batch.records.iter().try_for_each(|record| record.check(max_record_bytes))?;
+        if batch.records.len() as u64 > u64::MAX - next.0 {
+            return Err(LogError::NoOffsetsLeft { next });
+        }
+        let (mut extent, stamp) =
+            (self.tail(*id).extent, producer.map(|(producer, _)| producer.stamp));
+        extent.append(
+            self.frames(*id),
+            batch.records.iter().map(NewRecord::borrowed),
+            stamp,
+            now_us(),
+        );
+        let tail = self.tail(*id);
+        tail.extent = extent;
+        if let Some((producer, content)) = producer {
+            tail.producers.note(producer.stamp, content, next);
+        }
+        Ok(Outcome::Appended { first: next, is_duplicate: false })
+    }
+
+    /// The frames that this round appends to a log. They take one write, and commute with its other commands.
+    fn frames(&mut self, id: LogId) -> &mut Vec<u8> {
+        let commands = &mut self.round.commands;
+        let number = *self.appends.entry(id).or_insert_with(|| {
+            commands.push((id, Command::Append(Cow::default())));
+            commands.len() - 1
+        });
+        let Command::Append(frames) = &mut commands[number].1 else {
+            unreachable!("it was noted as an append")
+        };
+        frames.to_mut()
+    }
+
+    /// Reads the producers of the records from before this leader's first one.
+    async fn rebuild(&mut self, id: LogId) -> Result<(), LogError> {
+        let (Some(log), Some(mut tail)) = (self.replica.log(id), self.tails.remove(&id)) else {
+            return Err(LogError::NoLeader);
+        };
+        let (replica, max_bytes) = (Arc::clone(&self.replica), self.limits.dedup_bytes);
+        let read = spawn_blocking(move || {
+            let read = replica
+                .with_log(&log, |log| rebuild_producers(&mut tail.producers, log, max_bytes));
+            (tail, read)
+        });
+        // The tail is lost with a panic, and must not be read again while rounds are in flight.
+        let (tail, read) = read.await.expect("reading producers doesn't panic");
+        self.tails.insert(id, tail);
+        read
+    }
+
+    fn change(&mut self, change: &Change) -> Result<Vec<CursorStatus>, LogError> {
+        let mut change = change.clone();
+        match &mut change {
+            Change::Create { max_logs, .. } => *max_logs = self.limits.max_logs,
+            Change::SetCursors(updates) => {
+                for (name, id, update) in updates {
+                    self.catalog.find(name, Some(*id))?;
+                    self.check_range(*id, update.offset)?;
+                }
+            }
+            _ => {}
+        }
+        let cursors = self.catalog.apply(&change)?;
+        let command = match change {
+            Change::Create { name, id, settings, .. } => (id, Command::Create(name, settings)),
+            Change::Configure { name, id, .. } => {
+                (id, Command::Configure(self.catalog.get(&name)?.settings))
+            }
+            Change::Delete { id, .. } | Change::Forget(id) => {
+                self.catalog.apply(&Change::Forget(id))?;
+                self.tails.remove(&id);
+                (id, Command::Delete)
+            }
+            Change::DeleteCursor { id, cursor, .. } => (id, Command::DeleteCursor(cursor)),
+            Change::SetCursors(updates) => {
+                let set = updates.into_iter().zip(cursors).map(|((_, id, _), cursor)| {
+                    self.round.commands.push((id, Command::SetCursor(cursor.clone())));
+                    CursorStatus::of(cursor, self.tail(id).extent.next)
+                });
+                return Ok(set.collect());
+            }
+        };
+        self.round.commands.push(command);
+        Ok(Vec::new())
+    }
+
+    fn check_range(&mut self, id: LogId, offset: Offset) -> Result<(), LogError> {
+        let Extent { lowest, next, .. } = self.tail(id).extent;
+        if offset > next { Err(LogError::OutOfRange { offset, lowest, next }) } else { Ok(()) }
+    }
+
+    fn trim(
+        &mut self,
+        (name, id): &LogRef,
+        before: Offset,
+        segments: &[SegmentInfo],
+    ) -> Result<Outcome, LogError> {
+        let hold = self.catalog.find(name, Some(*id))?.hold();
+        self.check_range(*id, before)?;
+        let before = kept_for_hold(name, segments, before, hold, self.limits.hold_bytes);
+        let ends = segments.iter().map(|segment| segment.next_offset);
+        let cut = ends.take_while(|end| *end <= before).last();
+        let extent = &mut self.tail(*id).extent;
+        let Some(lowest) = cut.filter(|cut| *cut > extent.lowest) else {
+            return Ok(Outcome::Trimmed(extent.lowest));
+        };
+        extent.lowest = lowest;
+        self.round.commands.push((*id, Command::Trim(lowest)));
+        Ok(Outcome::Trimmed(lowest))
+    }
+}

@@ -1,0 +1,193 @@
+//! The outcome of a request, and its encoding between the leader and the node that forwarded it.
+
+use crate::cluster::raft::ProposeError;
+use crate::log::{CatalogError, CursorStatus, LogError, Offset, ProducerError};
+use crate::service::ServiceError;
+use crate::wire::peers::{self, Done, proposal_response};
+
+#[derive(Clone, Debug)]
+pub(crate) enum Outcome {
+    /// The batch is committed, from this offset on.
+    Appended { first: Offset, is_duplicate: bool },
+    /// The change is committed, and has set these cursors.
+    Changed(Vec<CursorStatus>),
+    /// The log has this lowest offset now.
+    Trimmed(Offset),
+    /// Any leader would reject it.
+    Rejected(ServiceError),
+    /// It is in no log, so it can be retried at the next leader.
+    NotLeader,
+    /// It may be committed, now or later.
+    Unknown,
+}
+
+impl Outcome {
+    /// The error for a client whose request has no other result.
+    pub(crate) fn into_error(self) -> ServiceError {
+        match self {
+            Outcome::Rejected(rejection) => rejection,
+            Outcome::NotLeader => no_leader(),
+            _ => ServiceError::AnswerLost,
+        }
+    }
+}
+
+impl From<ProposeError> for Outcome {
+    fn from(error: ProposeError) -> Outcome {
+        match error {
+            ProposeError::NotLeader => Outcome::NotLeader,
+            ProposeError::Unknown => Outcome::Unknown,
+        }
+    }
+}
+
+impl From<Outcome> for peers::ProposalResponse {
+    fn from(outcome: Outcome) -> peers::ProposalResponse {
+        use proposal_response::Outcome as Message;
+        let message = match outcome {
+            Outcome::Appended { first, is_duplicate: false } => Message::FirstOffset(first.0),
+            Outcome::Appended { first, is_duplicate: true } => Message::DuplicateOffset(first.0),
+            Outcome::Changed(cursors) => Message::Changed(peers::Cursors {
+                cursors: cursors.into_iter().map(Into::into).collect(),
+            }),
+            Outcome::NotLeader => Message::NotLeader(Done {}),
+            Outcome::Unknown | Outcome::Trimmed(_) => Message::Unknown(Done {}),
+            Outcome::Rejected(ServiceError::OffsetMismatch { next, .. }) => {
+                Message::NextOffset(next.0)
+            }
+            Outcome::Rejected(rejection) => Message::Rejection(to_rejection(&rejection)),
+        };
+        peers::ProposalResponse { outcome: Some(message) }
+    }
+}
+
+/// Decodes the leader's response. `expected` is the batch's expected offset.
+pub(crate) fn from_response(
+    response: peers::ProposalResponse,
+    expected: Option<Offset>,
+) -> Outcome {
+    use proposal_response::Outcome as Message;
+    let appended = |first, is_duplicate| Outcome::Appended { first: Offset(first), is_duplicate };
+    match response.outcome {
+        Some(Message::FirstOffset(first)) => appended(first, false),
+        Some(Message::DuplicateOffset(first)) => appended(first, true),
+        Some(Message::Changed(changed)) => {
+            Outcome::Changed(changed.cursors.into_iter().map(Into::into).collect())
+        }
+        Some(Message::NotLeader(Done {})) => Outcome::NotLeader,
+        Some(Message::NextOffset(next)) => Outcome::Rejected(ServiceError::OffsetMismatch {
+            expected: expected.unwrap_or_default(),
+            next: Offset(next),
+        }),
+        Some(Message::Rejection(rejection)) => Outcome::Rejected(from_rejection(rejection)),
+        Some(Message::Unknown(Done {})) | None => Outcome::Unknown,
+    }
+}
+
+pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
+    let name = match rejection {
+        ServiceError::Failed(LogError::Catalog(
+            CatalogError::NoSuchLog { name }
+            | CatalogError::LogExists { name }
+            | CatalogError::LogReplaced { name }
+            | CatalogError::NoSuchCursor { name }
+            | CatalogError::CursorMismatch { name, .. },
+        )) => name.clone(),
+        _ => String::new(),
+    };
+    let numbers = rejection.numbers();
+    let nth = |number: usize| numbers.get(number).map_or(0, |(_, value)| *value);
+    let (code, message) = (rejection.code().to_owned(), rejection.to_string());
+    let (number, max) = (nth(0), nth(1));
+    let numbers = numbers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    peers::Rejection { code, message, number, max, numbers, name }
+}
+
+pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
+    let peers::Rejection { code, message, number, max, numbers, name } = rejection;
+    let optional = |name| numbers.get(name).copied().map(Offset);
+    let (offset, percent) = (Offset(number), |number| u8::try_from(number).unwrap_or(100));
+    let small = |number| u32::try_from(number).unwrap_or(u32::MAX);
+    ServiceError::from(match &code[..] {
+        "disk_nearly_full" => {
+            let (used_percent, low_percent) = (percent(number), percent(max));
+            return ServiceError::DiskNearlyFull { used_percent, low_percent };
+        }
+        "record_too_large" => LogError::RecordTooLarge { bytes: number, max },
+        "batch_too_large" => LogError::BatchTooLarge { bytes: number, max },
+        "reserved_type" => LogError::ReservedType { record_type: small(number) },
+        "empty_batch" => LogError::EmptyBatch,
+        "offset_out_of_range" => LogError::OutOfRange {
+            offset,
+            lowest: Offset(max),
+            next: optional("next").unwrap_or_default(),
+        },
+        "no_such_log" => CatalogError::NoSuchLog { name }.into(),
+        "log_exists" => CatalogError::LogExists { name }.into(),
+        "log_replaced" => CatalogError::LogReplaced { name }.into(),
+        "too_many_logs" => CatalogError::TooManyLogs { max: number }.into(),
+        "catalog_full" => CatalogError::Full { max: number }.into(),
+        "no_such_cursor" => CatalogError::NoSuchCursor { name }.into(),
+        "cursor_mismatch" => {
+            let (expected, actual) = (optional("expected"), optional("actual"));
+            CatalogError::CursorMismatch { name, expected, actual }.into()
+        }
+        "sequence_reused" => ProducerError::SequenceReused { first_offset: offset }.into(),
+        "producer_unknown" => ProducerError::Unknown { next: offset }.into(),
+        "producer_fenced" => {
+            ProducerError::Fenced { epoch: number.try_into().unwrap_or(u16::MAX) }.into()
+        }
+        "sequence_out_of_order" => {
+            ProducerError::OutOfOrder { sequence: small(number), expected: small(max) }.into()
+        }
+        _ => return ServiceError::Internal { message },
+    })
+}
+
+/// The error of a request that needs a leader while there is none.
+pub(crate) fn no_leader() -> ServiceError {
+    ServiceError::Failed(LogError::NoLeader)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_outcome_comes_through_whole() {
+        let (name, expected) = (|| "a".to_owned(), Offset(3));
+        let errors: [LogError; 17] = [
+            LogError::OffsetMismatch { expected, next: Offset(9) },
+            LogError::RecordTooLarge { bytes: 7, max: 5 },
+            LogError::BatchTooLarge { bytes: 7, max: 5 },
+            LogError::ReservedType { record_type: 9 },
+            LogError::EmptyBatch,
+            LogError::OutOfRange { offset: Offset(9), lowest: Offset(1), next: Offset(5) },
+            CatalogError::NoSuchLog { name: name() }.into(),
+            CatalogError::LogExists { name: name() }.into(),
+            CatalogError::LogReplaced { name: name() }.into(),
+            CatalogError::TooManyLogs { max: 4 }.into(),
+            CatalogError::Full { max: 4 }.into(),
+            CatalogError::NoSuchCursor { name: name() }.into(),
+            CatalogError::CursorMismatch { name: name(), expected: None, actual: Some(Offset(0)) }
+                .into(),
+            ProducerError::SequenceReused { first_offset: Offset(2) }.into(),
+            ProducerError::Unknown { next: Offset(2) }.into(),
+            ProducerError::Fenced { epoch: 2 }.into(),
+            ProducerError::OutOfOrder { sequence: 2, expected: 1 }.into(),
+        ];
+        let others = [
+            Outcome::Appended { first: Offset(7), is_duplicate: false },
+            Outcome::Appended { first: Offset(0), is_duplicate: true },
+            Outcome::Changed(vec![CursorStatus { lag: 2, ..CursorStatus::default() }]),
+            Outcome::NotLeader,
+            Outcome::Unknown,
+            Outcome::Rejected(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 }),
+        ];
+        for outcome in errors.map(|error| Outcome::Rejected(error.into())).into_iter().chain(others)
+        {
+            let decoded = from_response(outcome.clone().into(), Some(expected));
+            assert_eq!(format!("{decoded:?}"), format!("{outcome:?}"));
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! A request that only the leader can decide, and its encoding for a node that forwards it.
+
+use crate::log::{
+    Change, CursorUpdate, Expected, LogId, LogName, Offset, ProducerStamp, SegmentInfo,
+    SettingsChange,
+};
+use crate::service::{Batch, NewRecord, Producer};
+use crate::wire::peers::catalog_change::Kind;
+use crate::wire::peers::{self, cursor_update};
+use crate::wire::v1;
+
+/// A log by name and id, so that a request never reaches one that was created again.
+pub(crate) type LogRef = (LogName, LogId);
+
+#[derive(Debug)]
+pub(crate) enum Request {
+    Append {
+        log: LogRef,
+        batch: Batch,
+        producer: Option<Producer>,
+    },
+    Change(Change),
+    /// Removes those of the leader's `segments` that lie wholly below an offset. It is never forwarded.
+    Trim {
+        log: LogRef,
+        before: Offset,
+        segments: Vec<SegmentInfo>,
+    },
+}
+
+impl Request {
+    /// The expected offset of a conditional append.
+    pub(crate) fn expected_offset(&self) -> Option<Offset> {
+        let Request::Append { batch, .. } = self else { return None };
+        batch.expected_offset
+    }
+
+    /// Whether a leader of protocol 1 can take it. That ignores an idempotency key, as it does for its own clients.
+    pub(crate) fn fits_protocol_1(&self) -> bool {
+        matches!(self, Request::Append { log, producer, .. }
+            if log.0.is_default() && producer.is_none_or(|producer| producer.is_key()))
+    }
+
+    pub(crate) fn to_message(&self) -> peers::Proposal {
+        match self {
+            Request::Append { log, batch, producer } => peers::Proposal {
+                records: batch.records.iter().cloned().map(v1::Record::from).collect(),
+                expected_offset: batch.expected_offset.map(|offset| offset.0),
+                log: from_log(&log.0, log.1),
+                producer: producer.map(|Producer { stamp, not_before }| peers::Producer {
+                    id: stamp.id.to_vec().into(),
+                    epoch: stamp.epoch.into(),
+                    sequence: stamp.sequence,
+                    not_before: not_before.map(|offset| offset.0),
+                }),
+                ..peers::Proposal::default()
+            },
+            Request::Change(change) => {
+                peers::Proposal { change: from_change(change), ..peers::Proposal::default() }
+            }
+            Request::Trim { .. } => peers::Proposal::default(),
+        }
+    }
+
+    /// `None` if the message is malformed.
+    pub(crate) fn of_message(message: peers::Proposal) -> Option<Request> {
+        if let Some(change) = message.change {
+            return to_change(change).map(Request::Change);
+        }
+        let producer = match message.producer {
+            Some(peers::Producer { id, epoch, sequence, not_before }) => {
+                let (id, epoch) = (id[..].try_into().ok()?, epoch.try_into().ok()?);
+                let stamp = ProducerStamp { id, epoch, sequence };
+                Some(Producer { stamp, not_before: not_before.map(Offset) })
+            }
+            None => None,
+        };
+        let batch = Batch {
+            records: message.records.into_iter().map(NewRecord::from).collect(),
+            expected_offset: message.expected_offset.map(Offset),
+        };
+        Some(Request::Append { log: to_log(message.log)?, batch, producer })
+    }
+}
+
+pub(crate) fn from_log(name: &LogName, id: LogId) -> Option<peers::LogRef> {
+    (!name.is_default()).then(|| peers::LogRef { name: name.to_string(), id: id.0 })
+}
+
+pub(crate) fn to_log(log: Option<peers::LogRef>) -> Option<LogRef> {
+    let Some(peers::LogRef { name, id }) = log else { return Some(LogRef::default()) };
+    Some((LogName::new(&name).ok()?, LogId(id)))
+}
+
+fn from_change(change: &Change) -> Option<peers::CatalogChange> {
+    let of_log = |kind: Kind, name, id, SettingsChange(settings)| peers::CatalogChange {
+        kind: kind.into(),
+        log: from_log(name, id),
+        settings: Vec::from_iter(settings.map(|setting| peers::Setting {
+            is_changed: setting.is_some(),
+            value: setting.flatten(),
+        })),
+        cursors: Vec::new(),
+    };
+    let of_cursors = |kind: Kind, cursors| peers::CatalogChange {
+        kind: kind.into(),
+        cursors,
+        ..peers::CatalogChange::default()
+    };
+    Some(match change {
+        Change::Create { name, id, settings, .. } => {
+            of_log(Kind::Create, name, *id, SettingsChange::to(*settings))
+        }
+        Change::Configure { name, id, change } => of_log(Kind::Configure, name, *id, *change),
+        Change::Delete { name, id } => of_log(Kind::Delete, name, *id, SettingsChange::default()),
+        Change::SetCursors(updates) => {
+            let updates = updates.iter().map(|(name, id, update)| from_update(name, *id, update));
+            of_cursors(Kind::SetCursors, updates.collect())
+        }
+        Change::DeleteCursor { name, id, cursor, expected } => {
+            let update = CursorUpdate::new(cursor, Offset(0)).expecting(*expected);
+            of_cursors(Kind::DeleteCursor, vec![from_update(name, *id, &update)])
+        }
+        Change::Forget(_) => return None,
+    })
+}
+
+fn to_change(message: peers::CatalogChange) -> Option<Change> {
+    let (kind, (name, id)) = (message.kind(), to_log(message.log)?);
+    let setting = |number| {
+        let setting: &peers::Setting = message.settings.get(number)?;
+        setting.is_changed.then_some(setting.value)
+    };
+    let change = SettingsChange(std::array::from_fn(setting));
+    let mut updates = message.cursors.into_iter().map(to_update).collect::<Option<Vec<_>>>()?;
+    Some(match kind {
+        // The leader has its own limit.
+        Kind::Create => Change::Create { name, id, settings: change.settings(), max_logs: 0 },
+        Kind::Configure => Change::Configure { name, id, change },
+        Kind::Delete => Change::Delete { name, id },
+        Kind::SetCursors => Change::SetCursors(updates),
+        Kind::DeleteCursor => {
+            let (name, id, update) = updates.pop()?;
+            Change::DeleteCursor { name, id, cursor: update.name, expected: update.expected }
+        }
+        Kind::Unspecified => return None,
+    })
+}
+
+fn from_update(name: &LogName, id: LogId, update: &CursorUpdate) -> peers::CursorUpdate {
+    peers::CursorUpdate {
+        log: from_log(name, id),
+        name: update.name.clone(),
+        offset: update.offset.0,
+        expected: match update.expected {
+            Expected::Any => None,
+            Expected::Absent => Some(cursor_update::Expected::Absent(peers::Done {})),
+            Expected::At(offset) => Some(cursor_update::Expected::At(offset.0)),
+        },
+        note: update.note.clone(),
+        hold: update.hold,
+    }
+}
+
+fn to_update(message: peers::CursorUpdate) -> Option<(LogName, LogId, CursorUpdate)> {
+    let peers::CursorUpdate { log, name, offset, expected, note, hold } = message;
+    let expected = match expected {
+        None => Expected::Any,
+        Some(cursor_update::Expected::Absent(_)) => Expected::Absent,
+        Some(cursor_update::Expected::At(offset)) => Expected::At(Offset(offset)),
+    };
+    let (log, id) = to_log(log)?;
+    Some((log, id, CursorUpdate { name, offset: Offset(offset), expected, note, hold }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::LogSettings;
+
+    #[test]
+    fn every_request_comes_through_whole() {
+        let (name, id) = (LogName::new("orders").expect("a name"), LogId(7));
+        let change = SettingsChange([None, Some(None), Some(Some(4096)), None]);
+        let update =
+            CursorUpdate { note: Some(String::new()), ..CursorUpdate::new("c", Offset(3)) };
+        let held = CursorUpdate { hold: Some(false), ..update.clone().expecting(Expected::Absent) };
+        let settings = LogSettings { retain_bytes: Some(9), ..LogSettings::default() };
+        let expected = Expected::At(Offset(0));
+        let changes = [
+            Change::Create { name: name.clone(), id, settings, max_logs: 0 },
+            Change::Configure { name: name.clone(), id, change },
+            Change::Delete { name: name.clone(), id },
+            Change::SetCursors(vec![
+                (name.clone(), id, update),
+                (LogName::default(), LogId(0), held),
+            ]),
+            Change::DeleteCursor { name: name.clone(), id, cursor: "c".to_owned(), expected },
+        ];
+        let producer = Producer::key("", b"k").expect("a key").not_before(Some(Offset(0)));
+        let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
+        let append = Request::Append { log: (name, id), batch, producer: Some(producer) };
+        for request in changes.map(Request::Change).into_iter().chain([append]) {
+            let decoded = Request::of_message(request.to_message()).expect("a request");
+            assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! The leader's write path. The requests that wait together are decided as one round, which is one Raft entry: so
+//! appends to many logs share a sync. While rounds are in flight further requests accumulate, and a lone one never
+//! waits.
+//!
+//! Invariant: every outcome waits until its round is executed here. A rejection or a duplicate may rest on a round that
+//! is never committed.
+
+use std::future::{Future, ready};
+use std::mem;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, MissedTickBehavior, interval};
+
+use super::config::NodeLimits;
+use super::decider::Decider;
+use super::disk::Disk;
+use super::outcome::Outcome;
+use super::request::Request;
+use crate::cluster::raft::{Consensus, ProposeError};
+use crate::log::Change;
+use crate::service::ServiceError;
+
+/// With this many rounds in flight, requests accumulate. A full round never waits.
+const MAX_IN_FLIGHT: usize = 2;
+
+/// How long requests accumulate without progress. After that the quorum may be lost, and only openraft knows whether
+/// this node still accepts proposals.
+const MAX_WAIT: Duration = Duration::from_millis(250);
+
+/// The size limit of a round that requests share. A larger one would delay those behind it.
+const SHARED_BYTES: u64 = 1 << 20;
+
+/// The size limit of a request. It is replicated in one message.
+const MAX_REQUEST_BYTES: u64 = 16 << 20;
+
+/// What a record adds to its request for its frame, and the most that a cursor does.
+const FRAME_BYTES: u64 = 64;
+const CURSOR_BYTES: u64 = 4500;
+
+/// The longest record that nodes of every version accept.
+pub(crate) const MAX_RECORD_BYTES: u64 = 8 << 20;
+
+/// The leader's queue of requests.
+#[derive(Clone)]
+pub(crate) struct Sequencer {
+    disk: Arc<Disk>,
+    waiting: mpsc::UnboundedSender<Proposal>,
+    pending_bytes: Arc<AtomicU64>,
+}
+
+/// A request, and the channel for its outcome.
+struct Proposal {
+    request: Arc<Request>,
+    /// What it adds to its round, about.
+    n_bytes: u64,
+    outcome: oneshot::Sender<Outcome>,
+    _pending: PendingBytes,
+}
+
+/// Counts the bytes of a batch until its outcome is known.
+#[derive(Default)]
+struct PendingBytes(Arc<AtomicU64>, u64);
+
+impl Drop for PendingBytes {
+    fn drop(&mut self) {
+        self.0.fetch_sub(self.1, Ordering::Relaxed);
+    }
+}
+
+impl Sequencer {
+    pub(crate) fn start(
+        consensus: &Consensus,
+        limits: NodeLimits,
+        max_record_bytes: u64,
+        disk: Arc<Disk>,
+    ) -> Sequencer {
+        let (waiting, proposals) = mpsc::unbounded_channel();
+        consensus.spawn(Rounds::new(consensus.clone(), limits, max_record_bytes).run(proposals));
+        Sequencer { disk, waiting, pending_bytes: Arc::default() }
+    }
+
+    /// The bytes of values, keys and headers in all batches without an outcome yet.
+    pub(crate) fn pending_bytes(&self) -> u64 {
+        self.pending_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Requests are decided in call order, whether or not the returned future is polled.
+    pub(crate) fn submit(
+        &self,
+        request: Arc<Request>,
+    ) -> impl Future<Output = Outcome> + Send + use<> {
+        let (outcome, decided) = oneshot::channel();
+        let proposed = self.measure(&request).map(|(content_bytes, n_bytes)| {
+            self.pending_bytes.fetch_add(content_bytes, Ordering::Relaxed);
+            let pending = PendingBytes(Arc::clone(&self.pending_bytes), content_bytes);
+            // If the task has stopped, the outcome's sender is dropped with the proposal.
+            let _ = self.waiting.send(Proposal { request, n_bytes, outcome, _pending: pending });
+        });
+        async move {
+            match proposed {
+                Ok(()) => decided.await.unwrap_or(Outcome::Unknown),
+                Err(rejection) => Outcome::Rejected(rejection),
+            }
+        }
+    }
+
+    /// The bytes of a request's content, and of all of it. Rejects what no state of the logs can make acceptable.
+    fn measure(&self, request: &Request) -> Result<(u64, u64), ServiceError> {
+        let (content_bytes, overhead) = match request {
+            Request::Append { batch, .. } if batch.records.is_empty() => {
+                return Err(ServiceError::EmptyBatch);
+            }
+            Request::Append { batch, .. } => {
+                batch.records.iter().try_for_each(|record| record.check(u64::MAX))?;
+                (batch.size().content_bytes, FRAME_BYTES * batch.records.len() as u64)
+            }
+            Request::Change(Change::SetCursors(updates)) => {
+                (0, CURSOR_BYTES * updates.len() as u64)
+            }
+            Request::Change(_) | Request::Trim { .. } => (0, CURSOR_BYTES),
+        };
+        // The other requests may be what frees space.
+        let needs_space =
+            matches!(request, Request::Append { .. } | Request::Change(Change::Create { .. }));
+        if let Some(rejection) = self.disk.rejection_as_leader().filter(|_| needs_space) {
+            return Err(rejection);
+        }
+        match content_bytes + overhead {
+            bytes @ ..=MAX_REQUEST_BYTES => Ok((content_bytes, bytes)),
+            bytes => Err(ServiceError::BatchTooLarge { bytes, max: MAX_REQUEST_BYTES }),
+        }
+    }
+}
+
+/// Combines requests into rounds, in order.
+struct Rounds {
+    consensus: Consensus,
+    limits: NodeLimits,
+    max_record_bytes: u64,
+    /// With the id of its first round.
+    decider: Option<(Decider, u64)>,
+    /// The requests of the next round.
+    gathered: Vec<Proposal>,
+    gathered_bytes: u64,
+    /// When a round was last proposed or committed.
+    progress: Instant,
+    /// Each future delivers the outcomes of one round. If that has failed, it returns its decider's first round.
+    in_flight: FuturesUnordered<BoxFuture<'static, Option<u64>>>,
+}
+
+impl Rounds {
+    fn new(consensus: Consensus, limits: NodeLimits, max_record_bytes: u64) -> Rounds {
+        let (decider, gathered, gathered_bytes, in_flight) = Default::default();
+        let progress = Instant::now();
+        Rounds {
+            consensus,
+            limits,
+            max_record_bytes,
+            decider,
+            gathered,
+            gathered_bytes,
+            progress,
+            in_flight,
+        }
+    }
+
+    /// Runs until all senders are dropped.
+    async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Proposal>) {
+        let mut checks = interval(MAX_WAIT);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let waits = !self.gathered.is_empty();
+            let is_due = waits
+                && (self.in_flight.len() < MAX_IN_FLIGHT || self.progress.elapsed() >= MAX_WAIT);
+            tokio::select! {
+                biased;
+                proposal = waiting.recv() => match proposal {
+                    Some(proposal) => self.gather(proposal).await,
+                    None => return,
+                },
+                Some(failed) = self.in_flight.next() => {
+                    self.progress = Instant::now();
+                    self.decider.take_if(|(_, first_round)| Some(*first_round) == failed);
+                }
+                () = ready(()), if is_due => self.propose().await,
+                _ = checks.tick(), if waits => {}
+            }
+        }
+    }
+
+    async fn gather(&mut self, proposal: Proposal) {
+        if self.gathered_bytes + proposal.n_bytes > SHARED_BYTES && !self.gathered.is_empty() {
+            self.propose().await;
+        }
+        self.gathered_bytes += proposal.n_bytes;
+        self.gathered.push(proposal);
+    }
+
+    /// Makes sure that the decider is that of the current term, or that there is none.
+    fn renew_decider(&mut self) {
+        let term = self.consensus.settled_term();
+        self.decider.take_if(|(decider, _)| Some(decider.term) != term);
+        if self.decider.is_none()
+            && let Some(term) = term
+            && let Ok(random) = getrandom::u64()
+        {
+            // The ids that follow never wrap around to 0, which stands for no round.
+            let ids = (term, random / 2 + 1);
+            let decider =
+                Decider::new(self.consensus.replica(), ids, self.limits, self.max_record_bytes);
+            let first_round = decider.round_id();
+            self.decider = Some((decider, first_round));
+        }
+    }
+
+    async fn propose(&mut self) {
+        self.gathered_bytes = 0;
+        let mut proposals = mem::take(&mut self.gathered);
+        // A caller that timed out may have retried its request.
+        proposals.retain(|proposal| !proposal.outcome.is_closed());
+        self.renew_decider();
+        let Some((decider, first_round)) = self.decider.as_mut().filter(|_| !proposals.is_empty())
+        else {
+            return deliver(proposals, Err(ProposeError::NotLeader));
+        };
+        if self.in_flight.is_empty() {
+            decider.forget_idle();
+        }
+        let mut outcomes = Vec::with_capacity(proposals.len());
+        for proposal in &proposals {
+            outcomes.push(decider.decide(&proposal.request).await);
+        }
+        let (round, first_round) = (decider.finish_round(), *first_round);
+        let executed = self.consensus.propose(round.into()).await;
+        self.progress = Instant::now();
+        self.in_flight.push(Box::pin(async move {
+            let executed = executed.await;
+            let failed = executed.is_err().then_some(first_round);
+            deliver(proposals, executed.map(|()| outcomes));
+            failed
+        }));
+    }
+}
+
+fn deliver(proposals: Vec<Proposal>, outcomes: Result<Vec<Outcome>, ProposeError>) {
+    let outcomes = outcomes.unwrap_or_else(|error| vec![error.into(); proposals.len()]);
+    for (proposal, outcome) in proposals.into_iter().zip(outcomes) {
+        // The caller may have timed out.
+        let _ = proposal.outcome.send(outcome);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use tokio::time::timeout;
+
+    use super::super::local_member::tests::leaderless;
+    use super::*;
+    use crate::cluster::raft::tests::alone::stalled;
+    use crate::service::{Batch, NewRecord, Producer};
+
+    #[tokio::test]
+    async fn a_duplicate_waits_until_the_first_attempt_is_committed() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (consensus, resume) = stalled(&dir.path().join("log")).await;
+        let sequencer = Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
+        let (batch, producer) = (Batch::of(NewRecord::new("paid")), Producer::key("", b"7").ok());
+        let request = Arc::new(Request::Append { log: Default::default(), batch, producer });
+        let _first = sequencer.submit(Arc::clone(&request));
+        let mut retry = Box::pin(sequencer.submit(request));
+        let early = timeout(Duration::from_millis(500), &mut retry).await;
+        resume();
+        assert!(early.is_err(), "EARLY: {early:?}");
+        assert!(matches!(retry.await, Outcome::Appended { is_duplicate: true, .. }));
+    }
+
+    #[tokio::test]
+    async fn rounds_that_nobody_agrees_on_do_not_hold_up_a_rejection() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let rounds =
+            Rounds::new(leaderless(dir.path()).await.consensus, NodeLimits::default(), 1000);
+        for _ in 0..MAX_IN_FLIGHT {
+            rounds.in_flight.push(Box::pin(pending()));
+        }
+        let (waiting, proposals) = mpsc::unbounded_channel();
+        let running = tokio::spawn(rounds.run(proposals));
+        let sequencer = Sequencer { disk: Arc::default(), waiting, pending_bytes: Arc::default() };
+        let batch = Batch::of(NewRecord::new("a record"));
+        let request = Request::Append { log: Default::default(), batch, producer: None };
+        let decided = timeout(Duration::from_secs(10), sequencer.submit(Arc::new(request))).await;
+        assert!(matches!(decided, Ok(Outcome::NotLeader)), "{decided:?}");
+        running.abort();
+    }
+}

@@ -1,0 +1,29 @@
+//! A leader's decisions, reduced to one batch of the default log at a time. Each is made at the applied state, so that
+//! of concurrent rounds all but one are skipped.
+
+use bytes::Bytes;
+
+use crate::log::replica::{Command, Replica, Round};
+use crate::log::{LogId, Offset};
+use crate::service::{Batch, NewRecord};
+
+/// What becomes of a batch if its round is executed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Appended(Offset),
+    /// Its expected offset differs from this one.
+    Mismatch(Offset),
+}
+
+pub(super) fn decide(replica: &Replica, batch: &Batch) -> (Bytes, Outcome) {
+    let mut round =
+        Round { id: fastrand::u64(1..), after: replica.last_round(), commands: Vec::new() };
+    let (mut extent, mut frames) = (replica.default_log().extent(), Vec::new());
+    let next = extent.next;
+    if batch.expected_offset.is_some_and(|expected| expected != next) {
+        return (round.encode().into(), Outcome::Mismatch(next));
+    }
+    extent.append(&mut frames, batch.records.iter().map(NewRecord::borrowed), None, 1);
+    round.commands.push((LogId::default(), Command::Append(frames.into())));
+    (round.encode().into(), Outcome::Appended(next))
+}

@@ -1,0 +1,78 @@
+//! What a cluster node needs of the logs that it applies entries to: frames in, frames out, and a complete sync.
+
+use std::mem;
+use std::ops::Range;
+
+use crate::log::log::Log;
+use crate::log::reading::scan::Scan;
+use crate::log::segments::index::Index;
+use crate::log::system::fs::Access;
+use crate::log::types::{EntryId, LogError, Offset};
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::WriteBuffer;
+
+/// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
+const READ_BYTES: usize = 2 << 20;
+
+impl Log {
+    /// Appends frames that have the next offsets, all or none. They are stamped with `entry`, if there is one. After a
+    /// full disk the call can be repeated.
+    pub(in crate::log) fn append_frames(
+        &self,
+        frames: &[u8],
+        entry: Option<EntryId>,
+        buffer: &mut WriteBuffer,
+    ) -> Result<(), LogError> {
+        let (batch, mut writer) = (ReceivedBatch::copied(frames, entry)?, self.writer());
+        writer.resume()?;
+        writer.check_received(&batch)?;
+        writer.roll_if_full(batch.size)?;
+        mem::swap(writer.buffer_mut(), buffer);
+        let written = writer.stage_received(&batch).and_then(|_| writer.write_staged());
+        mem::swap(writer.buffer_mut(), buffer);
+        written
+    }
+
+    /// The first frames of a range, at least one, and the offset after them.
+    pub(crate) fn read_frames(&self, range: Range<Offset>) -> Result<(Vec<u8>, Offset), LogError> {
+        let (mut scan, mut frames) = (Scan::with_tombstones(&self.view, range.start)?, Vec::new());
+        let mut next = range.start;
+        while next < range.end {
+            let record = scan.next_record().unwrap_or_else(|| Err(self.view.out_of_range(next)));
+            let (n_bytes, has_more) = match record {
+                Ok(record) => (record.frame_bytes, record.batch().has_more),
+                // The next call reports it.
+                Err(_) if !frames.is_empty() => break,
+                Err(error) => return Err(error),
+            };
+            frames.extend_from_slice(scan.last_frame(n_bytes));
+            next = next.next();
+            if frames.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
+                break;
+            }
+        }
+        Ok((frames, next))
+    }
+
+    /// Makes the records durable together with their index entries, so that no recovery has to read them.
+    pub(in crate::log) fn sync_with_index(&self) -> Result<(), LogError> {
+        // A log that waits for free space has to be synced, too: a checkpoint may be what frees some.
+        self.permanent_rejection().map_or(Ok(()), Err)?;
+        self.group_commit.sync(self.config.observer.as_ref())?;
+        let segments = self.view.segments();
+        let Some(active) = segments.last() else { return Ok(()) };
+        let Index::Mapped(index) = &active.files()?.index else { return Ok(()) };
+        let synced = index.file().sync_all();
+        synced.map_err(|error| LogError::io("sync", &self.dir.index_path(active.base), error))
+    }
+
+    /// Syncs the files of all segments, whoever has written them.
+    pub(in crate::log) fn sync_all_files(&self) -> Result<(), LogError> {
+        let bases = self.segments().into_iter().map(|segment| segment.base_offset);
+        for path in bases.flat_map(|base| [self.dir.store_path(base), self.dir.index_path(base)]) {
+            let synced = self.dir.open_file(&path, Access::Read)?.sync_all();
+            synced.map_err(|error| LogError::io("sync", &path, error))?;
+        }
+        self.dir.sync()
+    }
+}

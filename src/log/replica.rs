@@ -1,0 +1,199 @@
+//! `Replica`: all that a cluster node stores. The Raft log is a WAL of commands, which are applied to plain log
+//! directories without a sync. A checkpoint says where each log ended at one entry.
+//!
+//! - `round`, `wal_entry`: the commands, and how the WAL holds them
+//! - `applied_log`, `open_logs`, `apply`: one log, the limit of open ones, and the applier
+//! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
+//! - `snapshot`: copying records from a peer, and installing them
+//! - `config`, `open`, `migrate`, `create`, `inspect`: the start, and what is done to a stopped node
+//!
+//! Invariants
+//! - The state after an entry depends on the entries alone.
+//! - The checkpoint, the logs up to it, and the WAL reproduce everything that the node has acknowledged.
+//! - Nothing that the durable checkpoint lists is removed, and the WAL is never purged beyond it.
+//! - After a failed write or sync there is no further checkpoint: the next start writes the records again.
+
+mod applied_log;
+mod apply;
+mod checkpointing;
+mod config;
+mod create;
+mod inspect;
+mod migrate;
+mod open;
+mod open_logs;
+mod rollback;
+mod round;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+mod wal_entry;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+
+pub(crate) use self::applied_log::AppliedLog;
+pub(crate) use self::config::{DEFAULT_WAL_BYTES, ReplicaConfig};
+pub(crate) use self::round::{Command, Round};
+pub(crate) use self::snapshot::LogCopy;
+pub(crate) use self::wal_entry::{EntryKind, WalEntry};
+use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
+pub(crate) use crate::log::catalog::{Checkpoint, Extent};
+use crate::log::member::MemberLog;
+use crate::log::types::{EntryId, LogError, LogId, LogName, Recovery};
+use crate::log::writing::writer::WriteBuffer;
+
+/// The WAL and the logs of a running node.
+#[derive(Debug)]
+pub(crate) struct Replica {
+    folder: LogsFolder,
+    config: ReplicaConfig,
+    default: Arc<AppliedLog>,
+    /// Held during a checkpoint or an installation. Locked first.
+    checkpointing: Mutex<()>,
+    /// Held while an entry is applied. Locked before any log.
+    applier: Mutex<Applier>,
+    /// Held briefly, never across a system call.
+    state: Mutex<State>,
+    /// The named logs that are open.
+    open: Mutex<Vec<Weak<AppliedLog>>>,
+    /// Counts the uses of logs, to find the least recently used one.
+    n_uses: AtomicU64,
+    /// Why nothing more is applied or checkpointed.
+    failure: OnceLock<LogError>,
+    /// Its lock keeps other processes out of all logs, so it is dropped last.
+    wal: Arc<MemberLog>,
+}
+
+#[derive(Debug, Default)]
+struct Applier {
+    /// The commands of the next entry that were executed before the disk filled up.
+    n_executed: usize,
+    /// Shared, so that a thousand open logs don't keep one each.
+    buffer: WriteBuffer,
+}
+
+/// The state machine.
+#[derive(Debug)]
+struct State {
+    applied: Option<EntryId>,
+    last_round: u64,
+    n_appended: u64,
+    catalog: Arc<Catalog>,
+    logs: BTreeMap<LogId, Arc<AppliedLog>>,
+    /// Logs whose directories wait for a checkpoint.
+    deleted: Vec<Arc<AppliedLog>>,
+    /// The index after the last entry that has created, deleted or trimmed a log.
+    reshaped_before: u64,
+    /// `n_appended` after each of the newest entries.
+    history: VecDeque<u64>,
+    durable: Arc<Checkpoint>,
+}
+
+impl State {
+    fn next_index(&self) -> u64 {
+        self.applied.map_or(0, |applied| applied.index + 1)
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Replica {
+    fn state(&self) -> MutexGuard<'_, State> {
+        locked(&self.state)
+    }
+
+    pub(crate) const fn wal(&self) -> &Arc<MemberLog> {
+        &self.wal
+    }
+
+    pub(crate) const fn default_log(&self) -> &Arc<AppliedLog> {
+        &self.default
+    }
+
+    pub(crate) fn log(&self, id: LogId) -> Option<Arc<AppliedLog>> {
+        self.state().logs.get(&id).cloned()
+    }
+
+    pub(crate) fn catalog(&self) -> Arc<Catalog> {
+        Arc::clone(&self.state().catalog)
+    }
+
+    pub(crate) fn settings(&self, name: &LogName) -> LogSettings {
+        self.state().catalog.get(name).map(|log| log.settings).unwrap_or_default()
+    }
+
+    /// The last entry that was applied.
+    pub(crate) fn applied(&self) -> Option<EntryId> {
+        self.state().applied
+    }
+
+    /// The id of the last round that was executed. It changes after the round's commands.
+    pub(crate) fn last_round(&self) -> u64 {
+        self.state().last_round
+    }
+
+    /// The records that all logs together have ever got.
+    pub(crate) fn n_appended(&self) -> u64 {
+        self.state().n_appended
+    }
+
+    /// The same before the entry `index`, if that is a recent one.
+    pub(crate) fn n_appended_before(&self, index: u64) -> Option<u64> {
+        let state = self.state();
+        let n_later = usize::try_from(state.next_index().saturating_sub(index)).ok()?;
+        state.history.iter().rev().nth(n_later).copied()
+    }
+
+    /// The checkpoint that is on the disk.
+    pub(crate) fn durable(&self) -> Arc<Checkpoint> {
+        Arc::clone(&self.state().durable)
+    }
+
+    pub(crate) fn n_open(&self) -> usize {
+        locked(&self.open).len()
+    }
+
+    /// Whether a log's files are open. Never blocks.
+    pub(crate) fn is_open(&self, id: LogId) -> bool {
+        let is_it = |open: &Weak<AppliedLog>| open.upgrade().is_some_and(|log| log.id == id);
+        id == LogId::default() || locked(&self.open).iter().any(is_it)
+    }
+
+    /// What opening the WAL found and repaired.
+    pub(crate) fn recovery(&self) -> &Recovery {
+        self.wal.recovery()
+    }
+
+    fn check_working(&self) -> Result<(), LogError> {
+        self.failure.get().cloned().map_or(Ok(()), Err)
+    }
+
+    /// Stops the applier and checkpoints. Free space doesn't undo that.
+    fn fail(&self, mut failure: LogError) -> LogError {
+        while let LogError::Failed { cause } = failure {
+            failure = *cause;
+        }
+        self.failure.get_or_init(|| failure.into_unknown()).clone()
+    }
+
+    fn damaged(&self, finding: String) -> LogError {
+        LogError::NodeDamaged { dir: self.folder.root.path.clone(), finding }
+    }
+
+    /// Writes a checkpoint, so that the logs have all applied records, and closes all files.
+    pub(crate) fn close(&self) -> Result<(), LogError> {
+        // Without one, the next start only has more to replay.
+        let checkpointed = self
+            .checkpoint()
+            .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) });
+        let (_checkpointing, _applier) = (locked(&self.checkpointing), locked(&self.applier));
+        self.fail(LogError::Closed);
+        let logs = Vec::from_iter(self.state().logs.values().cloned());
+        let closed = logs.iter().map(|log| log.stop()).fold(Ok(()), Result::and);
+        self.wal.close().and(checkpointed).and(closed)
+    }
+}

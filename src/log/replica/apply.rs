@@ -1,0 +1,167 @@
+//! The applier: executes committed entries. It applies no limit and reads no clock, since the leader has decided.
+
+use std::sync::Arc;
+
+use super::applied_log::AppliedLog;
+use super::open_logs::open_unsynced;
+use super::round::Command;
+use super::wal_entry::WalEntry;
+use super::{Replica, State, locked};
+use crate::log::catalog::{Catalog, Extent, LogSettings};
+use crate::log::format::message::DecodeError;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::system::dir::LogDir;
+use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
+use crate::log::writing::writer::WriteBuffer;
+
+/// For how many entries the number of records is remembered, to measure a follower's lag.
+const MAX_HISTORY: usize = 1 << 16;
+
+impl Replica {
+    /// Applies the next entry, and calls `changed` for each log that grows or goes. `entry` is `None` for a blank entry
+    /// or a membership. Returns `false` if it is a round that was skipped, since another one came between.
+    ///
+    /// After a full disk, the same call continues where it has stopped. Any other failure is final.
+    pub(crate) fn apply(
+        &self,
+        id: EntryId,
+        entry: Option<WalEntry<'_>>,
+        changed: &mut dyn FnMut(LogId),
+    ) -> Result<bool, LogError> {
+        let mut applier = locked(&self.applier);
+        self.check_working()?;
+        let last_round = self.last_round();
+        let round = entry.map(|entry| entry.to_round(last_round)).transpose();
+        let round = round.map_err(|flaw| self.fail(self.unreadable(id, flaw)))?;
+        let is_skipped = round.as_ref().is_some_and(|round| round.after != last_round);
+        let round = round.filter(|_| !is_skipped);
+        let commands = round.as_ref().map_or(&[][..], |round| &round.commands);
+        while let Some((log, command)) = commands.get(applier.n_executed) {
+            let executed = self.execute(id, *log, command, &mut applier.buffer);
+            executed
+                .map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
+            applier.n_executed += 1;
+            if matches!(command, Command::Append(_) | Command::Delete) {
+                changed(*log);
+            }
+        }
+        applier.n_executed = 0;
+        let mut state = self.state();
+        (state.applied, state.last_round) = (Some(id), round.map_or(last_round, |round| round.id));
+        if state.history.len() == MAX_HISTORY {
+            state.history.pop_front();
+        }
+        let n_appended = state.n_appended;
+        state.history.push_back(n_appended);
+        Ok(!is_skipped)
+    }
+
+    pub(super) fn unreadable(&self, id: EntryId, flaw: DecodeError) -> LogError {
+        match flaw {
+            DecodeError::Newer => LogError::NewerFormat { path: self.wal.path().to_owned() },
+            DecodeError::Damage(reason) => self.damaged(format!("entry {id} of its WAL: {reason}")),
+        }
+    }
+
+    /// Executes a command, or nothing of it.
+    fn execute(
+        &self,
+        entry: EntryId,
+        id: LogId,
+        command: &Command<'_>,
+        buffer: &mut WriteBuffer,
+    ) -> Result<(), LogError> {
+        let log = match (self.log(id), command) {
+            (None, Command::Create(name, settings)) => {
+                return self.create_log(entry, (name.clone(), id), *settings);
+            }
+            (Some(log), _) if !matches!(command, Command::Create(..)) => log,
+            _ => {
+                let reason = format!("its command doesn't fit log {id}, which is a bug in proglog");
+                return Err(LogError::EntryRefused { index: entry.index, reason });
+            }
+        };
+        let name = &log.name;
+        match command {
+            Command::Append(frames) => self.append(&log, entry, frames, buffer)?,
+            Command::Trim(lowest) => {
+                log.trim(*lowest);
+                self.state().reshaped_before = entry.index + 1;
+            }
+            Command::Configure(settings) => {
+                self.state().change(|catalog| catalog.put_settings(name, *settings));
+                // They apply when it is opened again.
+                self.close_log(&log, &mut log.exclusive())?;
+            }
+            Command::Delete => {
+                let mut state = self.state();
+                log.mark_deleted();
+                state.change(|catalog| catalog.remove_log(name));
+                state.logs.remove(&id);
+                state.deleted.push(Arc::clone(&log));
+                state.reshaped_before = entry.index + 1;
+            }
+            Command::SetCursor(cursor) => {
+                self.state().change(|catalog| catalog.put_cursor(name, cursor.clone()));
+            }
+            Command::DeleteCursor(cursor) => {
+                self.state().change(|catalog| catalog.remove_cursor(name, cursor));
+            }
+            Command::Create(..) => {}
+        }
+        Ok(())
+    }
+
+    fn append(
+        &self,
+        log: &Arc<AppliedLog>,
+        entry: EntryId,
+        frames: &[u8],
+        buffer: &mut WriteBuffer,
+    ) -> Result<(), LogError> {
+        self.with_log(log, |open| {
+            let appended = open.append_frames(frames, Some(entry), buffer);
+            appended.map_err(|error| match open.permanent_rejection() {
+                Some(_) => self.fail(error),
+                None => error,
+            })?;
+            let (before, next) = (log.extent(), open.next_offset());
+            let last_timestamp_us = open.last_timestamp_us().unwrap_or(0);
+            open.commit(next);
+            log.set_extent(Extent { next, last_timestamp_us, ..before });
+            self.state().n_appended += next.since(before.next);
+            Ok(())
+        })
+    }
+
+    fn create_log(
+        &self,
+        entry: EntryId,
+        (name, id): (LogName, LogId),
+        settings: LogSettings,
+    ) -> Result<(), LogError> {
+        let dir = self.create_dir(&name, id)?;
+        open_unsynced(&dir, self.config_of(&name, Offset(0)))?.close()?;
+        let (base_offset, next_offset) = Default::default();
+        let first = SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 };
+        let log = AppliedLog::new((name.clone(), id), dir, Extent::default(), vec![first]);
+        let mut state = self.state();
+        state.change(|catalog| catalog.put_log(name, id, settings));
+        state.logs.insert(id, log);
+        state.reshaped_before = entry.index + 1;
+        Ok(())
+    }
+
+    pub(super) fn create_dir(&self, name: &LogName, id: LogId) -> Result<LogDir, LogError> {
+        let dir = self.folder.log_dir(name, id);
+        self.folder.create(&self.folder.dir)?;
+        self.folder.create(&dir)?;
+        Ok(dir)
+    }
+}
+
+impl State {
+    fn change(&mut self, change: impl FnOnce(&mut Catalog)) {
+        change(Arc::make_mut(&mut self.catalog));
+    }
+}

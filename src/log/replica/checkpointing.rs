@@ -1,0 +1,168 @@
+//! Takes checkpoints beside the applier, and decides how much of the WAL they make obsolete.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::applied_log::AppliedLog;
+use super::{Replica, locked};
+use crate::log::catalog::{Checkpoint, StoredLog};
+use crate::log::member::Boundary;
+use crate::log::raft::RaftDir;
+use crate::log::types::{LogError, Offset};
+
+/// How long an applied entry may wait for a checkpoint.
+const MAX_WAIT: Duration = Duration::from_secs(60);
+
+/// How long the WAL keeps entries for followers that lag. They may hold records that were trimmed or deleted.
+const MAX_WAL_AGE: Duration = Duration::from_secs(3600);
+
+/// The state at the applied entry.
+struct Captured {
+    checkpoint: Checkpoint,
+    logs: Vec<(Arc<AppliedLog>, StoredLog)>,
+    deleted: Vec<Arc<AppliedLog>>,
+}
+
+impl StoredLog {
+    /// Whether trimmed records would stay, since they are in the active segment.
+    fn needs_sealing(&self) -> bool {
+        self.segment < self.extent.lowest
+    }
+}
+
+fn is_older(timestamp_us: Option<u64>, age: Duration, now_us: u64) -> bool {
+    timestamp_us.is_some_and(|at| Duration::from_micros(now_us.saturating_sub(at)) >= age)
+}
+
+impl Replica {
+    /// Whether files wait for a checkpoint to be removed or listed, or a start would have much to replay.
+    pub(crate) fn needs_checkpoint(&self, now_us: u64) -> bool {
+        let (durable, next_index, reshaped_before) = {
+            let state = self.state();
+            (Arc::clone(&state.durable), state.next_index(), state.reshaped_before)
+        };
+        let is_behind = || {
+            let start = self.wal.start_of(durable.next_index());
+            start.and_then(|start| self.wal.lag_from(start)).map_or(true, |lag| {
+                lag.store_bytes >= self.config.wal_bytes / 4
+                    || is_older(lag.oldest_us, MAX_WAIT, now_us)
+            })
+        };
+        durable.is_installed
+            || reshaped_before > durable.next_index()
+            || durable.logs.values().any(StoredLog::needs_sealing)
+            || next_index > durable.next_index() && is_behind()
+    }
+
+    /// Makes the applied state durable, and then removes what was trimmed or deleted. After a full disk it can be
+    /// called again.
+    pub(crate) fn checkpoint(&self) -> Result<(), LogError> {
+        let _checkpointing = locked(&self.checkpointing);
+        self.check_working()?;
+        let logs = Vec::from_iter(self.state().logs.values().cloned());
+        for log in logs.iter().filter(|log| log.stored().needs_sealing()) {
+            // Removing the other segments may be what frees space. The sync below reports any other failure.
+            let _ = self.seal(log);
+        }
+        let Some(Captured { checkpoint, logs, deleted }) = self.capture()? else { return Ok(()) };
+        let durable = self.durable();
+        if checkpoint == *durable {
+            return Ok(());
+        }
+        // The leader may have applied an entry that is durable only on its followers.
+        self.wal.sync()?;
+        let written = logs.iter().filter(|(log, now)| durable.logs.get(&log.id) != Some(now));
+        for (log, _) in written {
+            log.sync().map_err(|failure| self.fail(failure))?;
+        }
+        self.check_working()?;
+        self.save(checkpoint)?;
+        self.state().deleted.drain(..deleted.len());
+        logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))?;
+        deleted.iter().try_for_each(|log| self.remove_deleted(log))
+    }
+
+    pub(super) fn save(&self, checkpoint: Checkpoint) -> Result<(), LogError> {
+        let saved = checkpoint.save(&RaftDir::of(&self.folder.root));
+        saved.map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
+        self.state().durable = Arc::new(checkpoint);
+        Ok(())
+    }
+
+    /// `None` while an entry is half applied.
+    fn capture(&self) -> Result<Option<Captured>, LogError> {
+        let applier = locked(&self.applier);
+        if applier.n_executed > 0 {
+            return Ok(None);
+        }
+        let Boundary { last, membership, .. } = self.applied_boundary()?;
+        let state = self.state();
+        let (last_round, n_appended) = (state.last_round, state.n_appended);
+        let (catalog, deleted) = (Arc::clone(&state.catalog), state.deleted.clone());
+        let logs = Vec::from_iter(state.logs.values().cloned());
+        drop(state);
+        let logs = Vec::from_iter(logs.iter().map(|log| (Arc::clone(log), log.stored())));
+        let stored = logs.iter().map(|(log, stored)| (log.id, *stored)).collect();
+        let is_installed = false;
+        let checkpoint = Checkpoint {
+            last,
+            membership,
+            last_round,
+            n_appended,
+            is_installed,
+            catalog,
+            logs: stored,
+        };
+        Ok(Some(Captured { checkpoint, logs, deleted }))
+    }
+
+    /// The last applied entry, and the membership as of that one.
+    pub(crate) fn applied_boundary(&self) -> Result<Boundary, LogError> {
+        self.applied().map_or(Ok(Boundary::default()), |applied| self.wal.boundary_after(applied))
+    }
+
+    fn remove_trimmed(&self, log: &Arc<AppliedLog>, stored: &StoredLog) -> Result<(), LogError> {
+        // The checkpoint's last segment stays, even if it was sealed since.
+        let before = stored.extent.lowest.min(stored.segment);
+        if log.second_base().is_none_or(|second| second > before) {
+            return Ok(());
+        }
+        match self.with_log(log, |log| log.truncate_before(before)) {
+            Err(_) if log.check_exists().is_err() => Ok(()),
+            removed => removed.map(drop),
+        }
+    }
+
+    pub(super) fn remove_deleted(&self, log: &AppliedLog) -> Result<(), LogError> {
+        self.discard_log(log);
+        self.folder.remove(&log.dir.path)
+    }
+
+    /// The last entry that may be purged: whole segments before the checkpoint, beyond the WAL's size or age.
+    pub(crate) fn purge_limit(&self, now_us: u64) -> Result<Option<u64>, LogError> {
+        let (wal, durable) = (self.wal.records(), self.durable());
+        let has_age =
+            |offset, age| Ok::<_, LogError>(is_older(self.wal.time_of(offset)?, age, now_us));
+        if let Some(active) = wal.segments().last()
+            && has_age(active.base_offset, MAX_WAL_AGE / 4)?
+        {
+            self.wal.seal()?;
+        }
+        let (segments, end) = (wal.segments(), self.wal.start_of(durable.next_index())?);
+        let (mut n_bytes, mut last) = (wal.size_bytes(), None);
+        for segment in &segments[..segments.len().saturating_sub(1)] {
+            let newest = Offset(segment.next_offset.0.saturating_sub(1));
+            if segment.next_offset > end
+                || n_bytes <= self.config.wal_bytes && !has_age(newest, MAX_WAL_AGE)?
+            {
+                break;
+            }
+            n_bytes = n_bytes.saturating_sub(segment.store_bytes + segment.index_bytes);
+            last = Some(newest);
+        }
+        match last.map(|last| self.wal.entry_of(last)).transpose() {
+            Err(LogError::Corrupt(_)) => Ok(durable.last.map(|last| last.index)),
+            found => Ok(found?.map(|entry| entry.index)),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The local limits of a node's storage, and the configuration of its WAL.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::log::types::{
+    Commit, LogConfig, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Recovery, RecoveryProgress,
+};
+
+/// The default limit on the size of the WAL.
+pub(crate) const DEFAULT_WAL_BYTES: u64 = 1 << 30;
+
+/// The WAL is purged in this many steps.
+const WAL_SEGMENTS: u64 = 16;
+
+/// How much of the WAL is read at a time.
+pub(super) const READ_BYTES: u64 = 4 << 20;
+
+/// The local limits of a node's storage. They may differ between nodes.
+#[derive(Clone, Debug)]
+pub(crate) struct ReplicaConfig {
+    /// That of the default log, and of named logs without settings.
+    pub(crate) log: LogConfig,
+    pub(crate) wal_bytes: u64,
+    pub(crate) max_open_logs: usize,
+}
+
+impl Default for ReplicaConfig {
+    fn default() -> ReplicaConfig {
+        ReplicaConfig { log: LogConfig::default(), wal_bytes: DEFAULT_WAL_BYTES, max_open_logs: 16 }
+    }
+}
+
+impl ReplicaConfig {
+    pub(super) fn of_wal(&self) -> LogConfig {
+        let observer = self.log.observer.clone().map(|observer| Arc::new(WalObserver(observer)));
+        LogConfig {
+            segment_bytes: (self.wal_bytes / WAL_SEGMENTS).clamp(1 << 10, 1 << 30),
+            max_record_bytes: MAX_RECORD_BYTES_LIMIT,
+            observer: observer.map(|observer| ObserverHandle::new(observer)),
+            ..LogConfig::default()
+        }
+    }
+}
+
+/// Reports the recovery and the syncs of the WAL. Its records are entries, which nobody counts.
+struct WalObserver(ObserverHandle);
+
+impl Observer for WalObserver {
+    fn recovering(&self, progress: &RecoveryProgress) {
+        self.0.recovering(progress);
+    }
+
+    fn opened(&self, recovery: &Recovery, took: Duration) {
+        self.0.opened(recovery, took);
+    }
+
+    fn committed(&self, _: &Commit) {}
+
+    fn synced(&self, took: Duration) {
+        self.0.synced(took);
+    }
+}

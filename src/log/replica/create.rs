@@ -1,0 +1,167 @@
+//! Makes a node of a directory: of an empty one, or in place of a standalone one with all its logs and cursors.
+//!
+//! `raft/id` is written last, so a crash leaves the directory as it was, or a whole node.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::Replica;
+use super::config::ReplicaConfig;
+use crate::log::catalog::{CatalogFile, Checkpoint, Extent, LogsFolder, StoredLog};
+use crate::log::catalog_reader::existing_dir;
+use crate::log::checking::losses;
+use crate::log::log::Log;
+use crate::log::member::{Boundary, Identity, MemberLog};
+use crate::log::raft::RaftDir;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::FileSystem;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{LogConfig, LogError, LogId, Offset};
+use crate::log::writing::writer::{Role, start_segment};
+
+/// The largest frame that nodes can send to each other.
+const MAX_FRAME_BYTES: u64 = 16 << 20;
+
+impl Replica {
+    /// Creates a node whose log begins after `boundary`. The directory must hold no records.
+    ///
+    /// # Errors
+    /// Those of [`MemberLog::create`].
+    pub(crate) fn create(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+        config: ReplicaConfig,
+        ids: (u64, u64),
+        boundary: Boundary,
+    ) -> Result<Replica, LogError> {
+        config.log.validate()?;
+        let root = LogDir::open_or_create(fs, dir)?;
+        let lock = lock_standalone(&root)?;
+        MemberLog::remove_empty_log(&root)?;
+        Replica::establish(&root, lock, config, ids, boundary)
+    }
+
+    /// Makes a standalone directory a node. Its logs and cursors are the state after the entry of `boundary`.
+    ///
+    /// # Errors
+    /// `Damaged`, `Corrupt`, a `CatalogError`, `RecordTooLarge`, `ClusterMember`, `InUse`, or an I/O error.
+    pub(crate) fn adopt(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+        ids: (u64, u64),
+        boundary: Boundary,
+    ) -> Result<Replica, LogError> {
+        let root = LogDir::open_or_create(fs, dir)?;
+        Replica::establish(&root, lock_standalone(&root)?, ReplicaConfig::default(), ids, boundary)
+    }
+
+    fn establish(
+        root: &LogDir,
+        lock: WriterLock,
+        config: ReplicaConfig,
+        (node, cluster): (u64, u64),
+        boundary: Boundary,
+    ) -> Result<Replica, LogError> {
+        let (folder, initial_offset) = (LogsFolder::of(root), boundary.next_offset);
+        let log_config = LogConfig { initial_offset, ..LogConfig::default() };
+        let default = Log::recover(root.clone(), lock, log_config, Role::Standalone)?;
+        let catalog = CatalogFile::new(folder.clone()).load()?;
+        let mut logs = BTreeMap::from([(LogId::default(), close_intact(&default)?)]);
+        for entry in catalog.logs().filter(|entry| !entry.name.is_default()) {
+            let dir = existing_dir(&folder, entry)?;
+            logs.insert(
+                entry.id,
+                close_intact(&Log::open_on(dir.fs, &dir.path, LogConfig::default())?)?,
+            );
+        }
+        let is_known =
+            |id| logs.contains_key(&id) || catalog.deleted().any(|deleted| deleted == id);
+        // A node removes such a directory, which may hold records.
+        if let Some((_, dir)) = folder.list()?.into_iter().find(|(id, _)| !is_known(*id)) {
+            return Err(LogError::HasRecords { dir });
+        }
+        let checkpoint = Checkpoint {
+            n_appended: logs.values().map(|log| log.extent.next.0).fold(0, u64::saturating_add),
+            catalog: Arc::new(catalog.without_marks()),
+            logs,
+            ..Checkpoint::of_boundary(boundary)
+        };
+        let identity = Identity { node, cluster, n_starts: 0 };
+        let wal = create_wal(root, &config, identity, &checkpoint)?;
+        commit(root, identity, &checkpoint)?;
+        drop(default);
+        Replica::start(root, wal, config)
+    }
+}
+
+fn lock_standalone(root: &LogDir) -> Result<WriterLock, LogError> {
+    let lock = WriterLock::take(root)?;
+    RaftDir::reject_member(root)?;
+    losses::check(root)?;
+    Ok(lock)
+}
+
+/// Reads every record, since no other node could supply a damaged one, and closes the log.
+fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
+    log.refusal().map_or(Ok(()), Err)?;
+    let mut scan = log.scan(log.lowest_offset())?;
+    while let Some(record) = scan.next_record() {
+        let bytes = record?.frame_bytes;
+        if bytes > MAX_FRAME_BYTES {
+            return Err(LogError::RecordTooLarge { bytes, max: MAX_FRAME_BYTES });
+        }
+    }
+    log.close()?;
+    // A program that never syncs may have closed it, such as the Go original.
+    log.sync_all_files()?;
+    stored_end(log, log.lowest_offset(), log.next_offset())
+}
+
+/// Where the records before `next` end.
+pub(super) fn stored_end(log: &Log, lowest: Offset, next: Offset) -> Result<StoredLog, LogError> {
+    let (view, segments) = (log.view(), log.view().segments());
+    let last = segments.iter().take_while(|segment| segment.base <= next).last();
+    let last = last.ok_or_else(|| view.out_of_range(next))?;
+    let last_timestamp_us = match next.0.checked_sub(1).map(Offset) {
+        _ if next == log.next_offset() => view.last_timestamp_us(),
+        Some(newest) if newest >= view.lowest() => {
+            view.with_record(newest, |record| record.timestamp_us.unwrap_or(0))?
+        }
+        _ => 0,
+    };
+    let extent = Extent { lowest, next, last_timestamp_us };
+    Ok(StoredLog { extent, segment: last.base, position: last.position_of(next)? })
+}
+
+/// Creates and opens a WAL that begins after the checkpoint, in place of what an earlier attempt has left.
+pub(super) fn create_wal(
+    root: &LogDir,
+    config: &ReplicaConfig,
+    identity: Identity,
+    checkpoint: &Checkpoint,
+) -> Result<MemberLog, LogError> {
+    let (dir, folder) = (root.wal(), LogsFolder::of(root));
+    folder.remove_tree(&dir.path)?;
+    // The old files must not come back in the new folder of the same name.
+    root.sync()?;
+    folder.create(&dir)?;
+    let (last, membership) = (checkpoint.last, checkpoint.membership.clone());
+    let boundary = Boundary { last, membership, ..Boundary::default() };
+    // A node that was started before always has a segment.
+    start_segment(&dir, &config.of_wal(), Offset(0))?;
+    let lock = WriterLock::take(&dir)?;
+    MemberLog::create_in(dir, lock, config.of_wal(), identity, &boundary)
+}
+
+/// Makes the directory that of a node with a WAL.
+pub(super) fn commit(
+    root: &LogDir,
+    identity: Identity,
+    checkpoint: &Checkpoint,
+) -> Result<(), LogError> {
+    let raft = RaftDir::of(root);
+    raft.create()?;
+    checkpoint.save(&raft)?;
+    identity.save_with_wal(&raft)
+}

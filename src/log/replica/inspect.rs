@@ -1,0 +1,162 @@
+//! What is done to the directory of a node that isn't started, with a WAL or without: inspecting it, forcing a new
+//! cluster, and detaching it from one that never began.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::Replica;
+use super::config::ReplicaConfig;
+use super::open::{check, lock_wal};
+use super::round::Command;
+use super::wal_entry::WalEntry;
+use crate::log::catalog::{Checkpoint, LogsFolder};
+use crate::log::checking::losses;
+use crate::log::member::{MemberLog, Seat, Summary};
+use crate::log::raft::RaftDir;
+use crate::log::reading::scan::Scan;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{FileSystem, OsFileSystem};
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{LogError, LogId};
+use crate::log::writing::received::ReceivedBatch;
+
+impl MemberLog {
+    /// The identity and membership of the node in `dir`; `None` if it belongs to no cluster. The node may be running.
+    ///
+    /// # Errors
+    /// `MemberDamaged`; `NodeDamaged`, if a node has lost its folder `raft` or its WAL; or an I/O error.
+    pub fn seat(dir: &Path) -> Result<Option<Seat>, LogError> {
+        let dir = match LogDir::open(Arc::new(OsFileSystem), dir) {
+            Err(LogError::NoSuchLog { .. }) => return Ok(None),
+            dir => dir?,
+        };
+        let raft = RaftDir::of(&dir);
+        if !raft.is_member()? {
+            return losses::check(&dir).map(|()| None);
+        }
+        MemberLog::seat_in(&if raft.has_wal()? { dir.wal() } else { dir }).map(Some)
+    }
+
+    /// What the node in `dir` holds. The offsets are those of its default log. Changes nothing.
+    ///
+    /// # Errors
+    /// `NotAMember`; `InUse`, if the node is running; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or an I/O error.
+    pub fn summary(dir: &Path) -> Result<Summary, LogError> {
+        let (dir, _lock) = lock_node(dir)?;
+        summary(&dir)
+    }
+
+    /// Whether the stopped node in `dir` has lost data that it had acknowledged, or has a damaged Raft file. Takes no
+    /// lock, so the result is meaningless while the node runs.
+    #[cfg(feature = "directory")]
+    pub(crate) fn has_lost_data(dir: &Path) -> Result<bool, LogError> {
+        let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
+        let checked = RaftDir::of(&dir).has_wal().and_then(|has_wal| match has_wal {
+            true => check(&dir).map(drop),
+            false => losses::check(&dir),
+        });
+        match checked {
+            Err(
+                LogError::NodeDamaged { .. }
+                | LogError::MemberDamaged { .. }
+                | LogError::Corrupt(_),
+            ) => Ok(true),
+            checked => checked.map(|()| false),
+        }
+    }
+
+    /// Turns the directory of a node without entries into one that belongs to no cluster. Returns `false`, and changes
+    /// nothing, if there are entries: the cluster has been bootstrapped.
+    ///
+    /// # Errors
+    /// Those of [`MemberLog::summary`], or an I/O error.
+    pub fn forget(dir: &Path) -> Result<bool, LogError> {
+        let (dir, _lock) = lock_node(dir)?;
+        if summary(&dir)?.last.is_some() {
+            return Ok(false);
+        }
+        RaftDir::of(&dir).clear()?;
+        LogsFolder::of(&dir).remove_tree(&dir.wal().path)?;
+        for segment in dir.list()?.segments {
+            dir.remove_segment(segment)?;
+        }
+        Ok(true)
+    }
+}
+
+impl Replica {
+    /// Makes the node in `dir` the only member of a new cluster, as [`MemberLog::start_afresh`] does, and applies all
+    /// of its entries.
+    pub(crate) fn force_new_cluster(
+        fs: &Arc<dyn FileSystem>,
+        dir: &Path,
+        ids: (u64, u64),
+        members: &[u8],
+    ) -> Result<(), LogError> {
+        let config = ReplicaConfig::default();
+        let open = || Replica::open(Arc::clone(fs), dir, config.clone());
+        // Opening migrates the directory, or finishes the installation of a snapshot.
+        let wal =
+            open().and_then(|replica| replica.close().map(|()| replica.wal.path().to_owned()))?;
+        MemberLog::start_afresh_on(Arc::clone(fs), &wal, config.of_wal(), ids, members)?.close()?;
+        open()?.close()
+    }
+}
+
+/// Locks the directory of a node that isn't running.
+fn lock_node(dir: &Path) -> Result<(LogDir, WriterLock), LogError> {
+    let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
+    match RaftDir::of(&dir).has_wal()? {
+        true => lock_wal(&dir).map(|lock| (dir, lock)),
+        false => MemberLog::lock(dir.fs, &dir.path),
+    }
+}
+
+fn summary(dir: &LogDir) -> Result<Summary, LogError> {
+    if !RaftDir::of(dir).has_wal()? {
+        return MemberLog::summary_of(dir);
+    }
+    let (checkpoint, wal) = (check(dir)?.0, MemberLog::summary_of(&dir.wal())?);
+    let extent = checkpoint.logs[&LogId::default()].extent;
+    let summary = Summary { lowest_offset: extent.lowest, next_offset: extent.next, ..wal.clone() };
+    if wal.last.is_none_or(|last| last.index < checkpoint.next_index()) {
+        return Ok(Summary { last: checkpoint.last, ..summary });
+    }
+    after_replay(dir, &checkpoint, &wal, summary)
+}
+
+/// Adds what the entries after the checkpoint do to the default log.
+fn after_replay(
+    dir: &LogDir,
+    checkpoint: &Checkpoint,
+    wal: &Summary,
+    mut summary: Summary,
+) -> Result<Summary, LogError> {
+    let view = Arc::new(losses::view(&dir.wal())?);
+    let after = checkpoint.last.map(|last| last.index);
+    let start = MemberLog::end_of(&view, view.lowest(), after)?;
+    let (mut scan, mut last_round) = (Scan::new(&view, start)?, checkpoint.last_round);
+    while scan.position() < wal.next_offset
+        && let Some(record) = scan.next_record()
+    {
+        let record = record?;
+        let entry = WalEntry::of_record(record.record_type, record.value);
+        let round = entry.and_then(|entry| entry.to_round(last_round).ok());
+        let round = round.ok_or_else(|| LogError::NewerFormat { path: dir.wal().path })?;
+        if round.after != last_round {
+            continue;
+        }
+        last_round = round.id;
+        for command in round.commands.into_iter().filter(|(log, _)| *log == LogId::default()) {
+            match command.1 {
+                Command::Append(frames) => {
+                    let batch = ReceivedBatch::copied(&frames, None)?;
+                    summary.next_offset = batch.first_offset.plus(batch.size.n_records);
+                }
+                Command::Trim(lowest) => summary.lowest_offset = summary.lowest_offset.max(lowest),
+                _ => {}
+            }
+        }
+    }
+    Ok(summary)
+}

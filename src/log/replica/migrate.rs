@@ -1,0 +1,62 @@
+//! Migrates the directory of a node whose default log is its Raft log (format 2) to one with a WAL.
+//!
+//! The committed records stay where they are. Replacing `raft/id` is the commit point: before it the old version still
+//! runs on the directory, and after it that version rejects it.
+
+use super::config::{READ_BYTES, ReplicaConfig};
+use super::create::{commit, create_wal, stored_end};
+use super::wal_entry::{EntryKind, WalEntry};
+use crate::log::catalog::Checkpoint;
+use crate::log::member::{
+    Control, Entry, Identity, MemberLog, Payload, StoredEntry, StoredPayload,
+};
+use crate::log::system::dir::LogDir;
+use crate::log::types::{LogError, LogId};
+
+/// Returns the new WAL, which is open.
+pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog, LogError> {
+    let old = MemberLog::open_on(root.fs.clone(), &root.path, config.log.clone())?.into_intact()?;
+    old.sync()?;
+    // A saved commit index that is too low only leaves more entries to copy.
+    let boundary = old.committed().map_or(Ok(old.boundary()), |last| old.boundary_after(last))?;
+    let (next, identity) = (boundary.next_offset, old.identity());
+    let lowest = boundary.floor.max(old.boundary().next_offset).min(next);
+    let stored = stored_end(old.log(), lowest, next)?;
+    let mut checkpoint = Checkpoint::of_boundary(boundary);
+    checkpoint.logs.insert(LogId::default(), stored);
+    // Opening the WAL counts this start again. Peers would take a higher count for a newer disk.
+    let before_start = Identity { n_starts: identity.n_starts - 1, ..identity };
+    let wal = create_wal(root, config, before_start, &checkpoint)?;
+    if let Some(vote) = old.vote() {
+        wal.save_vote(vote)?;
+    }
+    let mut index = checkpoint.next_index();
+    while let entries @ [.., last] = &old.entries(index..u64::MAX, READ_BYTES)?[..] {
+        entries.iter().try_for_each(|entry| copy(entry, &wal))?;
+        index = last.id.index + 1;
+    }
+    wal.sync()?;
+    old.close()?;
+    commit(root, identity, &checkpoint)?;
+    tracing::info!("the directory has a WAL now, and version 0.1.0 can no longer open it");
+    Ok(wal)
+}
+
+fn copy(entry: &StoredEntry, wal: &MemberLog) -> Result<(), LogError> {
+    let offsets;
+    let (kind, bytes) = match entry.payload {
+        StoredPayload::Frames(ref frames) => (EntryKind::Frames, frames),
+        StoredPayload::Control(Control::Floor(lowest)) => {
+            offsets = WalEntry::encode_offsets(&[lowest]);
+            (EntryKind::LogStart, &offsets)
+        }
+        StoredPayload::Control(Control::Void { expected, next }) => {
+            offsets = WalEntry::encode_offsets(&[expected, next]);
+            (EntryKind::Void, &offsets)
+        }
+        StoredPayload::Control(_) => return wal.append(&[entry.as_received()]).map(drop),
+    };
+    let records = &[WalEntry { kind, bytes }.to_record()];
+    let payload = Payload::Batch { records, expected_offset: None };
+    wal.append(&[Entry { id: entry.id, payload }]).map(drop)
+}

@@ -1,0 +1,229 @@
+//! The start of a node: checks everything, cuts the logs back to the checkpoint, and replays the WAL.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use super::applied_log::AppliedLog;
+use super::config::{READ_BYTES, ReplicaConfig};
+use super::rollback::roll_back;
+use super::wal_entry::WalEntry;
+use super::{Replica, State, migrate};
+use crate::log::catalog::{Checkpoint, LogsFolder};
+use crate::log::checking::{losses, replica as checks};
+use crate::log::format::item::FileKind;
+use crate::log::format::message::DecodeError;
+use crate::log::member::{Boundary, MemberLog, StoredPayload};
+use crate::log::raft::RaftDir;
+use crate::log::reading::view::SegmentInfo;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::FileSystem;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{EntryId, LogError, LogId};
+
+/// Locks a node that has a WAL.
+pub(super) fn lock_wal(root: &LogDir) -> Result<WriterLock, LogError> {
+    WriterLock::take(&root.wal()).map_err(|error| match error {
+        LogError::InUse { .. } => LogError::InUse { dir: root.path.clone() },
+        LogError::NoSuchLog { .. } => LogError::NodeDamaged {
+            dir: root.path.clone(),
+            finding: "its WAL is missing".to_owned(),
+        },
+        error => error,
+    })
+}
+
+/// Checks the WAL and all logs of a stopped node, and returns its checkpoint and the segments of each log.
+pub(super) fn check(
+    root: &LogDir,
+) -> Result<(Checkpoint, BTreeMap<LogId, Vec<SegmentInfo>>), LogError> {
+    let (checkpoint, folder) = (Checkpoint::load(&RaftDir::of(root))?, LogsFolder::of(root));
+    checks::check_wal(root, &checkpoint)?;
+    let segments = checkpoint.catalog.logs().map(|log| {
+        let dir = folder.log_dir(&log.name, log.id);
+        Ok((log.id, checks::check_log(root, &dir, &checkpoint.logs[&log.id])?))
+    });
+    let segments = segments.collect::<Result<_, LogError>>()?;
+    Ok((checkpoint, segments))
+}
+
+/// The WAL, if a Raft node may vote with it.
+pub(super) fn intact(wal: MemberLog, root: &LogDir) -> Result<MemberLog, LogError> {
+    wal.into_intact().map_err(|error| match error {
+        LogError::NodeDamaged { finding, .. } => {
+            LogError::NodeDamaged { dir: root.path.clone(), finding }
+        }
+        error => error,
+    })
+}
+
+impl Replica {
+    /// Opens the directory of a node. One without a WAL is migrated.
+    ///
+    /// # Errors
+    /// Those of [`MemberLog::open`]. After `NodeDamaged`, no log was changed.
+    pub(crate) fn open(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+        config: ReplicaConfig,
+    ) -> Result<Replica, LogError> {
+        config.log.validate()?;
+        let root = LogDir::open(fs, dir)?;
+        let raft = RaftDir::of(&root);
+        if !raft.is_member()? {
+            losses::check(&root)?;
+            return Err(LogError::NotAMember { dir: root.path });
+        }
+        if !raft.has_wal()? {
+            let wal = migrate::migrate(&root, &config)?;
+            return Replica::start(&root, wal, config);
+        }
+        let lock = lock_wal(&root)?;
+        // The last replacement of a file may have failed halfway: the rename is visible, but maybe not durable.
+        raft.sync()?;
+        let checked = check(&root)?;
+        let wal = intact(MemberLog::recover(root.wal(), lock, config.of_wal())?, &root)?;
+        Replica::start_checked(&root, wal, checked, config)
+    }
+
+    /// Starts with a WAL that has just been created.
+    pub(super) fn start(
+        root: &LogDir,
+        wal: MemberLog,
+        config: ReplicaConfig,
+    ) -> Result<Replica, LogError> {
+        Replica::start_checked(root, wal, check(root)?, config)
+    }
+
+    fn start_checked(
+        root: &LogDir,
+        wal: MemberLog,
+        (checkpoint, mut segments): (Checkpoint, BTreeMap<LogId, Vec<SegmentInfo>>),
+        config: ReplicaConfig,
+    ) -> Result<Replica, LogError> {
+        let folder = LogsFolder::of(root);
+        let logs = BTreeMap::from_iter(checkpoint.catalog.logs().map(|log| {
+            let (dir, extent) =
+                (folder.log_dir(&log.name, log.id), checkpoint.logs[&log.id].extent);
+            let segments = segments.remove(&log.id).unwrap_or_default();
+            (log.id, AppliedLog::new((log.name.clone(), log.id), dir, extent, segments))
+        }));
+        let default = Arc::clone(&logs[&LogId::default()]);
+        let (wal, state) = (Arc::new(wal), Mutex::new(State::at(Arc::new(checkpoint), logs)));
+        let (checkpointing, applier, open, n_uses, failure) = Default::default();
+        let replica = Replica {
+            wal,
+            folder,
+            config,
+            default,
+            checkpointing,
+            applier,
+            state,
+            open,
+            n_uses,
+            failure,
+        };
+        replica.join_wal()?;
+        replica.for_each_entry(u64::MAX, |_, _| Ok(()))?;
+        replica.roll_back()?;
+        replica.with_log(&replica.default, |_| Ok(()))?;
+        replica.replay()?;
+        Ok(replica)
+    }
+
+    /// Makes the WAL continue at the checkpoint, which it doesn't yet when a snapshot was installed.
+    pub(super) fn join_wal(&self) -> Result<(), LogError> {
+        let checkpoint = self.durable();
+        let Some(last) = checkpoint.last else { return Ok(()) };
+        if self.wal.id_at(last.index)? == Some(last) {
+            return self.wal.commit(last.index);
+        }
+        if !checkpoint.is_installed {
+            return Err(self.damaged(format!("its WAL lacks entry {last} of raft/checkpoint")));
+        }
+        let (membership, next_offset) =
+            (checkpoint.membership.clone(), self.wal.start_of(u64::MAX)?);
+        self.wal.install(&Boundary {
+            last: Some(last),
+            next_offset,
+            membership,
+            ..Boundary::default()
+        })
+    }
+
+    /// Removes all that the checkpoint doesn't list.
+    fn roll_back(&self) -> Result<(), LogError> {
+        let (checkpoint, raft) = (self.durable(), RaftDir::of(&self.folder.root));
+        for log in checkpoint.catalog.logs() {
+            roll_back(&self.folder.log_dir(&log.name, log.id), &checkpoint.logs[&log.id])?;
+        }
+        let found = self.folder.list()?;
+        let mut unlisted = found.iter().filter(|(id, _)| !checkpoint.logs.contains_key(id));
+        unlisted.try_for_each(|(_, path)| self.folder.remove(path))?;
+        self.discard_copies()?;
+        // What a migration or `cluster init` has left. Until now `committed` hid the uncommitted records.
+        let old = [FileKind::Durable, FileKind::Vote, FileKind::Control, FileKind::Committed];
+        old.into_iter().try_for_each(|kind| raft.remove(kind))?;
+        if self.folder.exists()? {
+            self.folder
+                .dir
+                .remove_if_there(&self.folder.dir.path.join(FileKind::Catalog.name()))?;
+        }
+        Ok(())
+    }
+
+    /// Applies the entries that are known to be committed.
+    fn replay(&self) -> Result<(), LogError> {
+        let end = self.wal.committed().map_or(0, |committed| committed.index + 1);
+        match self.for_each_entry(end, |id, entry| self.apply(id, entry, &mut |_| {}).map(drop)) {
+            // The running node waits for free space.
+            Err(error) if error.is_full_disk() => Ok(()),
+            replayed => replayed,
+        }
+    }
+
+    /// Reads the entries that aren't applied yet, up to `end`.
+    fn for_each_entry(
+        &self,
+        end: u64,
+        mut visit: impl FnMut(EntryId, Option<WalEntry<'_>>) -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
+        let mut next = self.state().next_index();
+        loop {
+            let entries = self.wal.entries(next..end, READ_BYTES).map_err(|error| match error {
+                LogError::Corrupt(_) | LogError::EntryMissing { .. } => {
+                    self.damaged(error.to_string())
+                }
+                error => error,
+            })?;
+            let Some(last) = entries.last() else { return Ok(()) };
+            next = last.id.index + 1;
+            for entry in &entries {
+                let unknown = || self.unreadable(entry.id, DecodeError::Newer);
+                let found = match &entry.payload {
+                    StoredPayload::Frames(frame) => {
+                        Some(WalEntry::of_frame(frame).ok_or_else(unknown)?)
+                    }
+                    StoredPayload::Control(_) => None,
+                };
+                visit(entry.id, found)?;
+            }
+        }
+    }
+}
+
+impl State {
+    pub(super) fn at(durable: Arc<Checkpoint>, logs: BTreeMap<LogId, Arc<AppliedLog>>) -> State {
+        State {
+            applied: durable.last,
+            last_round: durable.last_round,
+            n_appended: durable.n_appended,
+            catalog: Arc::clone(&durable.catalog),
+            logs,
+            deleted: Vec::new(),
+            reshaped_before: 0,
+            history: VecDeque::from([durable.n_appended]),
+            durable,
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Cuts a log back to a checkpoint. What follows is never examined: after a failed sync it may look intact, and yet be
+//! only in the page cache.
+
+use std::path::Path;
+
+use crate::log::catalog::StoredLog;
+use crate::log::segments::index::ENTRY_BYTES;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
+use crate::log::types::LogError;
+
+/// Removes what a log has after its end in the checkpoint, and its trimmed segments.
+pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {
+    let segments = dir.list()?.segments;
+    for later in segments.iter().rev().take_while(|files| files.base > log.segment) {
+        dir.remove_segment(*later)?;
+    }
+    // The index comes first, since an entry must never lead to a missing record.
+    shorten(dir, &dir.index_path(log.segment), log.extent.next.since(log.segment) * ENTRY_BYTES)?;
+    shorten(dir, &dir.store_path(log.segment), log.position)?;
+    let mut trimmed = segments.iter().take_while(|files| log.has_trimmed(files));
+    trimmed.try_for_each(|files| dir.remove_segment(*files))
+}
+
+fn shorten(dir: &LogDir, path: &Path, len: u64) -> Result<(), LogError> {
+    let file = match dir.open_file(path, Access::ReadWrite) {
+        // Opening the log rebuilds a missing index.
+        Err(error) if error.is_not_found() => return Ok(()),
+        opened => opened?,
+    };
+    let cut = || match file.len()? > len {
+        true => file.set_len(len).and_then(|()| file.sync_all()),
+        false => Ok(()),
+    };
+    cut().map_err(|error| LogError::io("truncate", path, error))
+}

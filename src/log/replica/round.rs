@@ -1,0 +1,131 @@
+//! A round: the commands of one Raft entry. The leader has decided them, so they carry results, not requests.
+
+use std::borrow::Cow;
+
+use crate::log::catalog::codec::{self, repeated};
+use crate::log::catalog::{Cursor, Extent, LogSettings};
+use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::producer::ProducerStamp;
+use crate::log::format::record::NewRecord;
+use crate::log::types::{LogId, LogName, Offset};
+
+/// The commands that the leader has decided together.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Round<'a> {
+    pub(crate) id: u64,
+    /// The round that was decided before. This one is executed only right after that one.
+    pub(crate) after: u64,
+    pub(crate) commands: Vec<(LogId, Command<'a>)>,
+}
+
+/// A change of one log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Command<'a> {
+    /// The frames of one or more batches.
+    Append(Cow<'a, [u8]>),
+    /// The new lowest offset.
+    Trim(Offset),
+    Create(LogName, LogSettings),
+    Configure(LogSettings),
+    Delete,
+    SetCursor(Cursor),
+    DeleteCursor(String),
+}
+
+impl<'a> Round<'a> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut message = MessageWriter::default();
+        message.fixed_64(1, self.id);
+        message.fixed_64(2, self.after);
+        for (log, command) in &self.commands {
+            message.message(3, |message| {
+                message.fixed_64(1, log.0);
+                command.write(message);
+            });
+        }
+        message.into_bytes()
+    }
+
+    pub(in crate::log) fn decode(bytes: &'a [u8]) -> Result<Round<'a>, DecodeError> {
+        MessageReader::new(bytes).read_all(|message| {
+            let (id, after) = (message.fixed_64(1)?, message.fixed_64(2)?);
+            let commands = repeated(message, 3, |message| {
+                Ok((LogId(message.fixed_64(1)?), Command::read(message)?))
+            })?;
+            Ok(Round { id, after, commands })
+        })
+    }
+}
+
+impl<'a> Command<'a> {
+    fn write(&self, message: &mut MessageWriter) {
+        match self {
+            Command::Append(frames) => message.bytes(2, frames),
+            Command::Trim(lowest) => message.optional_number(3, Some(lowest.0)),
+            Command::Create(name, settings) => message.message(4, |message| {
+                message.bytes(2, name.as_str().as_bytes());
+                codec::write_settings(message, settings);
+            }),
+            Command::Configure(settings) => {
+                message.message(5, |message| codec::write_settings(message, settings));
+            }
+            Command::Delete => message.message(6, |_| {}),
+            Command::SetCursor(cursor) => {
+                message.message(7, |message| codec::write_cursor(message, cursor));
+            }
+            Command::DeleteCursor(name) => message.bytes(8, name.as_bytes()),
+        }
+    }
+
+    fn read(message: &mut MessageReader<'a>) -> Result<Command<'a>, DecodeError> {
+        let create = |message: &mut MessageReader<'a>| {
+            Ok(Command::Create(codec::read_name(message)?, codec::read_settings(message)?))
+        };
+        let cursor_name = |name: &[u8]| String::from_utf8(name.to_vec()).map_err(|_| MALFORMED);
+        let fields = [
+            message.bytes(2)?.map(|frames| Command::Append(frames.into())),
+            message.optional_number(3)?.map(|lowest| Command::Trim(Offset(lowest))),
+            message.message(4, create)?,
+            message.message(5, codec::read_settings)?.map(Command::Configure),
+            message.message(6, |_| Ok(Command::Delete))?,
+            message.message(7, codec::read_cursor)?.map(Command::SetCursor),
+            message.bytes(8)?.map(cursor_name).transpose()?.map(Command::DeleteCursor),
+        ];
+        let mut commands = fields.into_iter().flatten();
+        match (commands.next(), commands.next()) {
+            (Some(command), None) => Ok(command),
+            (None, _) => Err(DecodeError::Newer),
+            (Some(_), Some(_)) => Err(MALFORMED),
+        }
+    }
+}
+
+impl Extent {
+    /// Adds the frames of a batch to `frames`, with the next offsets of this log.
+    pub(crate) fn append<'a>(
+        &mut self,
+        frames: &mut Vec<u8>,
+        records: impl ExactSizeIterator<Item = NewRecord<'a>>,
+        mut producer: Option<ProducerStamp>,
+        now_us: u64,
+    ) {
+        let end = self.next.plus(records.len() as u64);
+        for record in records {
+            self.last_timestamp_us =
+                record.timestamp_us.unwrap_or(now_us).max(self.last_timestamp_us);
+            let stamp = Stamp {
+                offset: self.next,
+                timestamp_us: Some(self.last_timestamp_us),
+                // If a power cut takes the start of the entry, recovery finds this frame. It must not look like a
+                // later entry which proves that the torn one was durable.
+                unsynced: u32::MAX,
+                batch: BatchFields { has_more: self.next.next() < end, raft_index: 0 },
+                producer: producer.take(),
+                ..Stamp::default()
+            };
+            frame::encode(frames, &record, &stamp);
+            self.next = self.next.next();
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! A node's storage on a simulated disk, where the process ends before each call in turn.
+//!
+//! - `crashes`: the applier, checkpoints and the start
+//! - `snapshots`, `migration`: the other ways to a node's state
+//! - `golden`: the bytes
+//!
+//! Helpers: a seeded `history` with its model, and a `node` that follows it.
+
+mod crashes;
+#[path = "../../../../tests/support/disk_call.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod disk_call;
+mod golden;
+mod history;
+#[path = "../../../../tests/support/memory_disk.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod memory_disk;
+mod migration;
+mod node;
+#[path = "../../../../tests/support/random.rs"]
+mod random;
+mod snapshots;

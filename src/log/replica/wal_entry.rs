@@ -1,0 +1,79 @@
+//! An entry of the WAL: one record, whose type says what its value is.
+//!
+//! The entries of protocol 1 are records, too. As a control entry, a log start offset would trim the WAL itself.
+
+use super::round::{Command, Round};
+use crate::log::format::frame;
+use crate::log::format::message::{DecodeError, MALFORMED};
+use crate::log::format::record::NewRecord;
+use crate::log::types::{LogId, Offset};
+
+/// What the bytes of an entry are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EntryKind {
+    Round = 0,
+    /// Protocol 1: frames for the default log.
+    Frames = 1,
+    /// Protocol 1: its lowest offset, as 8 bytes.
+    LogStart = 2,
+    /// Protocol 1: a rejected batch's expected offset and the next one, as 8 bytes each.
+    Void = 3,
+}
+
+/// An entry that is neither blank nor a membership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct WalEntry<'a> {
+    pub(crate) kind: EntryKind,
+    pub(crate) bytes: &'a [u8],
+}
+
+impl<'a> WalEntry<'a> {
+    /// The entry in a frame that the WAL has checked. `None` if a newer version wrote it.
+    pub(crate) fn of_frame(frame: &'a [u8]) -> Option<WalEntry<'a>> {
+        let record = frame::decode_with(frame, true).ok()?;
+        WalEntry::of_record(record.record_type, record.value)
+    }
+
+    pub(super) fn of_record(record_type: u32, bytes: &'a [u8]) -> Option<WalEntry<'a>> {
+        let kinds = [EntryKind::Round, EntryKind::Frames, EntryKind::LogStart, EntryKind::Void];
+        Some(WalEntry { kind: *kinds.get(record_type as usize)?, bytes })
+    }
+
+    pub(crate) const fn to_record(self) -> NewRecord<'a> {
+        NewRecord { record_type: self.kind as u32, ..NewRecord::new(self.bytes) }
+    }
+
+    /// The bytes of an entry that consists of offsets.
+    pub(crate) fn encode_offsets(offsets: &[Offset]) -> Vec<u8> {
+        offsets.iter().flat_map(|offset| offset.0.to_le_bytes()).collect()
+    }
+
+    /// The offsets that it consists of.
+    pub(crate) fn offsets<const N: usize>(self) -> Option<[Offset; N]> {
+        let (offsets, []) = self.bytes.as_chunks() else { return None };
+        let offsets: [[u8; 8]; N] = offsets.try_into().ok()?;
+        Some(offsets.map(|bytes| Offset(u64::from_le_bytes(bytes))))
+    }
+
+    /// The bytes of all frames in it.
+    pub(crate) fn frame_bytes(self) -> u64 {
+        let commands = self.to_round(0).unwrap_or_default().commands.into_iter();
+        let bytes = |(_, command)| match command {
+            Command::Append(frames) => frames.len() as u64,
+            _ => 0,
+        };
+        commands.map(bytes).sum()
+    }
+
+    /// Its commands. Those of protocol 1 follow whichever round was the last one.
+    pub(super) fn to_round(self, last_round: u64) -> Result<Round<'a>, DecodeError> {
+        let command = match self.kind {
+            EntryKind::Round => return Round::decode(self.bytes),
+            EntryKind::Frames => Some(Command::Append(self.bytes.into())),
+            EntryKind::LogStart => Some(Command::Trim(self.offsets::<1>().ok_or(MALFORMED)?[0])),
+            EntryKind::Void => None,
+        };
+        let commands = Vec::from_iter(command.map(|command| (LogId::default(), command)));
+        Ok(Round { id: last_round, after: last_round, commands })
+    }
+}

@@ -1,0 +1,62 @@
+//! An idempotent append is stored once, whichever node gets it and whoever leads.
+
+use std::process::Stdio;
+
+use rustix::process::Signal;
+use tokio::io::AsyncWriteExt;
+use tokio::process::Command;
+
+use crate::nodes::until;
+use crate::servers::{Servers, program};
+
+async fn append_with_key(servers: &Servers, number: usize) -> (u16, String) {
+    let response = servers.call(number, "POST /v1/records", "Idempotency-Key: order-7\r\n", "paid");
+    response.await.expect("a response")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_leader_knows_the_keys_of_the_old_one() {
+    let mut servers = Servers::start().await;
+    let leader = servers.leader().await;
+    assert_eq!(append_with_key(&servers, leader).await.0, 201);
+    servers.end(leader, Signal::KILL);
+    for number in [(leader + 1) % 3, (leader + 2) % 3] {
+        let retry = async || Some(append_with_key(&servers, number).await).filter(|it| it.0 == 201);
+        let (_, body) = until("a retry succeeds", retry).await;
+        assert!(body.contains(r#""duplicate":true"#), "TWICE: {body}");
+        assert_eq!(servers.values(number).await, [b"paid"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pipe_stores_each_line_once_through_killed_leaders() {
+    let mut servers = Servers::start().await;
+    let mut command = Command::new(program());
+    command.args(["append", "--server", &servers.grpc.join(",")]).kill_on_drop(true);
+    let mut pipe = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("a process");
+    let (mut input, mut lines) = (pipe.stdin.take().expect("its input"), 0..);
+    let (stop, mut stopped) = tokio::sync::oneshot::channel::<()>();
+    let feeding = tokio::spawn(async move {
+        while stopped.try_recv().is_err() {
+            let text = String::from_iter(lines.by_ref().take(5).map(|line| format!("{line}\n")));
+            input.write_all(text.as_bytes()).await.expect("a pipe");
+            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        }
+        lines.start
+    });
+    for _ in 0..3 {
+        let leader = servers.leader().await;
+        let n_records = async || Some(servers.values(leader).await.len());
+        let before = n_records().await;
+        until("progress", async || (n_records().await > before).then_some(())).await;
+        servers.end(leader, Signal::KILL);
+        servers.leader().await;
+        servers.start_one(leader);
+        servers.wait_for_status(leader, "/readyz", 200).await;
+    }
+    stop.send(()).expect("a task");
+    let expected =
+        (0..feeding.await.expect("an end")).map(|line: u64| line.to_string().into_bytes());
+    assert!(pipe.wait().await.expect("an end").success());
+    assert!(servers.values(0).await.into_iter().eq(expected), "lines are lost or stored TWICE");
+}
