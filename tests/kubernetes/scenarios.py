@@ -26,6 +26,7 @@ LONGEST_PAUSE_SECONDS = 15
 UNREADY_SECONDS = 3
 
 UPGRADE = "helm upgrade proglog deploy/helm/proglog -f log.yaml"
+RELEASE = "0d847dc"
 RECOVERY = "Disaster recovery: quorum lost"
 
 
@@ -80,6 +81,20 @@ class Scenarios:
         with self.available_throughout():
             run(blocks("Rolling upgrade")[0])
             self.pods.wait_ready(3, old)
+
+    def from_release(self) -> None:
+        """Installs the chart and the image of version 0.1.0 on new volumes, and upgrades them."""
+        run("".join(blocks("Uninstall")))
+        self.clients = Clients()
+        run(f"mkdir old; git -C {ROOT} archive {RELEASE} deploy/helm | tar -x -C old")
+        run("helm install proglog old/deploy/helm/proglog -f log.yaml --wait")
+        self.pods.wait_ready(3)
+        old = self.pods.uids()
+        with self.available_throughout():
+            run(blocks("Rolling upgrade")[0])
+            self.pods.wait_ready(3, old)
+        assert self.clients.longest_pause < 10
+        run(f"proglog logs create orders --server {self.pods.by_name['proglog-0'].address}:8400")
 
     def lost_volume(self) -> None:
         volume = "kubectl get pvc data-proglog-1 -o jsonpath='{.spec.volumeName}'"
@@ -264,7 +279,7 @@ def abort(failure: threading.ExceptHookArgs) -> None:
 
 def main(directory: str, *names: str) -> None:
     chosen = ALL if names == ("all",) else names or QUICK
-    assert set(chosen) <= set(ALL), f"the scenarios are {', '.join(ALL)}"
+    assert set(chosen) <= {*ALL, "from_release"}, f"the scenarios are {', '.join(ALL)}"
     threading.excepthook = abort
     os.mkdir(directory)
     os.chdir(directory)

@@ -1,0 +1,90 @@
+"""Three nodes as processes on loopback, for scripts that compare or mix versions of the program."""
+
+import contextlib
+import http.client
+import json
+import os
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+NAMES = "abc"
+TIMEOUT_SECONDS = 120
+
+
+def wait_until(what: str, condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not condition():
+        assert time.monotonic() < deadline, f"timed out waiting until {what}"
+        time.sleep(0.01)
+
+
+class Nodes:
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        # An address of this process alone, so that fixed ports are free.
+        self._host = f"127.{99 - (os.getpid() >> 16)}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
+
+    def address(self, name: str, protocol: str) -> str:
+        return f"{self._host}:{20000 + 10 * NAMES.index(name) + ['http', 'grpc', 'peer'].index(protocol)}"
+
+    def all_grpc(self) -> str:
+        return ",".join(self.address(name, "grpc") for name in NAMES)
+
+    def start(self, name: str, binary: str, *flags: str) -> None:
+        initial = ",".join(f"{each}={self.address(each, 'peer')}" for each in NAMES)
+        command = [binary, "-d", self.folder / name, "serve", "--node-name", name, "--initial-nodes", initial, *flags]
+        command += ["--http-addr", self.address(name, "http"), "--grpc-addr", self.address(name, "grpc")]
+        with open(self.folder / f"{name}.log", "ab") as log:
+            self.processes[name] = subprocess.Popen(command, stdout=log, stderr=log)
+
+    def stop(self, name: str, signal: int = 15) -> None:
+        process = self.processes.pop(name)
+        process.send_signal(signal)
+        process.wait()
+
+    def call(self, name: str, method: str, path: str, body: str | None = None) -> tuple[int, bytes]:
+        """The status is 0 if there is no response."""
+        connection = http.client.HTTPConnection(self.address(name, "http"), timeout=TIMEOUT_SECONDS)
+        with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
+            connection.request(method, path, body)
+            response = connection.getresponse()
+            return response.status, response.read()
+        return 0, b""
+
+    def wait_ready(self, names: str = NAMES) -> None:
+        wait_until(f"{names} is ready", lambda: all(self.call(name, "GET", "/readyz")[0] == 200 for name in names))
+
+    def leader(self) -> str:
+        """The node that says of itself that it leads."""
+
+        def leads(name: str) -> bool:
+            status, body = self.call(name, "GET", "/v1/servers")
+            servers = json.loads(body)["servers"] if status == 200 else []
+            return any(server["id"] == name and server["is_leader"] for server in servers)
+
+        found: list[str] = []
+        wait_until("a node leads", lambda: found.extend(filter(leads, self.processes)) or found)
+        return found[0]
+
+
+@contextlib.contextmanager
+def cluster(binary: str, *flags: str) -> Iterator[Nodes]:
+    """Yields three ready nodes. PROGLOG_BENCH_DIR names a directory for them."""
+    with tempfile.TemporaryDirectory(dir=os.environ.get("PROGLOG_BENCH_DIR")) as folder:
+        nodes = Nodes(Path(folder))
+        try:
+            for name in NAMES:
+                nodes.start(name, binary, *flags)
+            nodes.wait_ready()
+            yield nodes
+        except Exception:
+            for name in NAMES:
+                print(f"{name} said:", *(nodes.folder / f"{name}.log").read_text().splitlines()[-15:], sep="\n    ")
+            raise
+        finally:
+            for name in list(nodes.processes):
+                nodes.stop(name, 9)
