@@ -11,6 +11,7 @@ use std::sync::Arc;
 use super::config::NodeLimits;
 use super::outcome::Outcome;
 use super::request::{LogRef, Request};
+use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo};
@@ -21,6 +22,7 @@ use crate::service::{
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {
     pub(super) term: u64,
+    consensus: Consensus,
     replica: Arc<Replica>,
     limits: NodeLimits,
     max_record_bytes: u64,
@@ -41,16 +43,27 @@ struct Tail {
 impl Decider {
     /// Starts at the applied state. Its rounds get the ids from `first_round` on.
     pub(super) fn new(
-        replica: &Arc<Replica>,
+        consensus: &Consensus,
         (term, first_round): (u64, u64),
         limits: NodeLimits,
         max_record_bytes: u64,
     ) -> Decider {
+        let (replica, consensus) = (consensus.replica(), consensus.clone());
         // This is read first: if it is still the last round later, the catalog hasn't changed.
         let round = Round { id: first_round, after: replica.last_round(), commands: Vec::new() };
         let (catalog, replica) = (Catalog::clone(&replica.catalog()), Arc::clone(replica));
         let (tails, appends) = Default::default();
-        Decider { term, replica, limits, max_record_bytes, catalog, tails, round, appends }
+        Decider {
+            term,
+            consensus,
+            replica,
+            limits,
+            max_record_bytes,
+            catalog,
+            tails,
+            round,
+            appends,
+        }
     }
 
     /// The id of the round that is being decided.
@@ -150,10 +163,10 @@ impl Decider {
         let (Some(log), Some(mut tail)) = (self.replica.log(id), self.tails.remove(&id)) else {
             return Err(LogError::NoLeader);
         };
-        let (replica, max_bytes) = (Arc::clone(&self.replica), self.limits.dedup_bytes);
+        let (consensus, max_bytes) = (self.consensus.clone(), self.limits.dedup_bytes);
         let read = spawn_blocking(move || {
-            let read = replica
-                .with_log(&log, |log| rebuild_producers(&mut tail.producers, log, max_bytes));
+            let rebuild = |log: &_| rebuild_producers(&mut tail.producers, log, max_bytes);
+            let read = consensus.watch_for_stall(|| consensus.replica().with_log(&log, rebuild));
             (tail, read)
         });
         // The tail is lost with a panic, and must not be read again while rounds are in flight.

@@ -212,8 +212,7 @@ impl Rounds {
         {
             // The ids that follow never wrap around to 0, which stands for no round.
             let ids = (term, random / 2 + 1);
-            let decider =
-                Decider::new(self.consensus.replica(), ids, self.limits, self.max_record_bytes);
+            let decider = Decider::new(&self.consensus, ids, self.limits, self.max_record_bytes);
             let first_round = decider.round_id();
             self.decider = Some((decider, first_round));
         }

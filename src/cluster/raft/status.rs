@@ -107,6 +107,11 @@ impl Consensus {
         self.log.disk_full.is_awaited() && self.log.read_index_if_alone().is_none()
     }
 
+    /// Runs disk I/O that all appends wait for, so that a stall of it is noticed.
+    pub(crate) fn watch_for_stall<T>(&self, call: impl FnOnce() -> T) -> T {
+        self.log.waits.during(call)
+    }
+
     /// How long the disk has been stalled, if it is.
     fn disk_wait(&self) -> Option<Duration> {
         self.log.waits.longest().filter(|wait| *wait > self.leader_timeout.max(MIN_DISK_STALL))

@@ -9,14 +9,18 @@ use super::cluster::{TIMEOUT, until};
 use super::device::{Device, FullFor};
 use super::history::batch;
 use super::rounds::{Outcome, decide};
+use crate::cluster::NodeLimits;
+use crate::cluster::member::request::Request;
+use crate::cluster::member::sequencer::Sequencer;
 use crate::cluster::peers::channels::Channels;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::{Consensus, Links, ProposeError, Timing};
 use crate::cluster::runtime::thread::TaskThread;
-use crate::log::Offset;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::member::Boundary;
 use crate::log::replica::{Replica, ReplicaConfig};
+use crate::log::{Change, LogId, LogName, Offset, SettingsChange};
+use crate::service::Producer;
 use crate::wire::peers::{EntryId, Incarnation, RaftVote, VoteRequest};
 
 /// Starts a member of a cluster that isn't bootstrapped.
@@ -97,6 +101,34 @@ async fn a_panic_of_openraft_is_a_failure_of_the_member() {
     defect.map(|(): ()| ()).expect_err("it has ended");
     let failure = consensus.status().failure.expect("a failure");
     assert!(failure.contains("defect"), "{failure}");
+}
+
+/// Nothing else touches the disk meanwhile, so the leader would otherwise keep leading and commit nothing.
+#[tokio::test]
+async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
+    let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+    let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
+    until("its term has begun", || consensus.settled_term()).await;
+    let start = || Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
+    let (name, id, first) = (LogName::new("orders").expect("a name"), LogId(1), start());
+    let append = |producer| {
+        Arc::new(Request::Append { log: (name.clone(), id), batch: batch("x", 1, None), producer })
+    };
+    let create =
+        Change::Create { name: name.clone(), id, settings: Default::default(), max_logs: 1 };
+    first.submit(Arc::new(Request::Change(create))).await;
+    first.submit(append(None)).await;
+    // This closes the log.
+    let configure = Change::Configure { name: name.clone(), id, change: SettingsChange::default() };
+    first.submit(Arc::new(Request::Change(configure))).await;
+    device.hang_at_list();
+    let (second, last) = (start(), consensus.wal().last());
+    let appended = second.submit(append(Producer::key("", b"7").ok()));
+    let stall = || consensus.log.waits.longest().filter(|wait| wait.as_millis() > 100);
+    until("the stall is noticed", stall).await;
+    assert_eq!(consensus.wal().last(), last, "it hangs before the round is proposed");
+    device.resume();
+    appended.await;
 }
 
 #[tokio::test]

@@ -29,6 +29,7 @@ struct State {
     /// Whether syncs of stores hang.
     hangs: bool,
     n_hanging: usize,
+    hangs_at_list: bool,
     /// How many changes reached the disk.
     n_changes: u64,
     unsynced: BTreeMap<FileId, Unsynced>,
@@ -99,9 +100,14 @@ impl Device {
         self.state().hangs = true;
     }
 
+    /// Lets listings of directories hang until [`Device::resume`], and so the opening of a log.
+    pub(super) fn hang_at_list(&self) {
+        self.state().hangs_at_list = true;
+    }
+
     pub(super) fn resume(&self) {
         let mut state = self.state();
-        (state.full_for, state.hangs) = (None, false);
+        (state.full_for, state.hangs, state.hangs_at_list) = (None, false, false);
         self.state.1.notify_all();
     }
 
@@ -181,6 +187,7 @@ impl FileSystem for Device {
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
+        drop(self.state.1.wait_timeout_while(self.state(), TIMEOUT, |state| state.hangs_at_list));
         OsFileSystem.list(dir)
     }
 
