@@ -38,7 +38,12 @@ impl BlockingClient {
         let retry = RetryConfig { total: retry_for, ..config.retry.clone() };
         let client = runtime.block_on(async { Client::lazy(address, config) });
         let client = client.map_err(|error| Failure::from(&error))?.log(log);
-        let mut response = runtime.block_on(client.with_retry(retry).info(times));
+        let hasty = client.with_retry(retry);
+        let mut response = runtime.block_on(hasty.info(times));
+        // The node that was reached may have stopped just then, while the others run.
+        if address.contains(',') && matches!(response, Err(ClientError::Unavailable { .. })) {
+            response = runtime.block_on(hasty.info(times));
+        }
         // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
         // retry timeout applies.
         if is_hasty
