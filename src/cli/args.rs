@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{ArgAction, Args, Command as ClapCommand, CommandFactory, Parser, Subcommand};
 
 use super::commands::append::AppendArgs;
+use super::commands::backup::BackupArgs;
 use super::commands::bench::BenchArgs;
 use super::commands::completions::CompletionsArgs;
 use super::commands::cursors::CursorsArgs;
@@ -14,6 +15,7 @@ use super::commands::logs::LogsArgs;
 use super::commands::man::ManArgs;
 use super::commands::read::ReadArgs;
 use super::commands::repair::RepairArgs;
+use super::commands::restore::RestoreArgs;
 use super::commands::truncate::TruncateArgs;
 use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
@@ -96,6 +98,8 @@ pub(crate) enum Command {
     Truncate(TruncateArgs),
     Logs(LogsArgs),
     Cursors(CursorsArgs),
+    Backup(BackupArgs),
+    Restore(RestoreArgs),
     Bench(BenchArgs),
     #[command(flatten)]
     Server(ServerCommand),
@@ -112,6 +116,7 @@ impl Command {
             Command::Append(args) => args.server.server = None,
             Command::Read(args) => args.server.server = None,
             Command::Info(args) => args.server.server = None,
+            Command::Backup(args) => args.server.server = None,
             Command::Logs(args) => args.server_mut().server = None,
             Command::Cursors(args) => args.server_mut().server = None,
             Command::Bench(args) => args.forget_server(),

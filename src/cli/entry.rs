@@ -10,8 +10,8 @@ use clap::{ArgMatches, FromArgMatches};
 
 use super::args::{Cli, Command, command};
 use super::commands::{
-    append, bench, completions, cursors, dump_index, info, logs, man, read, repair, truncate,
-    verify,
+    append, backup, bench, completions, cursors, dump_index, info, logs, man, read, repair,
+    restore, truncate, verify,
 };
 use super::parsing::guesses::Guess;
 use super::parsing::settings::ConfigFile;
@@ -92,6 +92,11 @@ fn complete(
     }
     if let Command::Logs(args) = &mut cli.command {
         args.keep_only_given(matches);
+    }
+    if let Command::Backup(args) = &mut cli.command {
+        // A default for other commands, from the environment or a file, must not leave logs out of a backup.
+        cli.global.log.take_if(|_| matches.value_source("log") != Some(ValueSource::CommandLine));
+        args.only.clone_from(&cli.global.log);
     }
     if let Command::Append(args) = &mut cli.command {
         args.note_environment(matches);
@@ -206,6 +211,8 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Truncate(args) => truncate::run(args, context, &mut out),
         Command::Logs(args) => logs::run(args, context, &mut out),
         Command::Cursors(args) => cursors::run(args, context, &mut out),
+        Command::Backup(args) => backup::run(&args, context, &mut out),
+        Command::Restore(args) => restore::run(&args),
         Command::Bench(args) => bench::run(args, context, &mut out),
         Command::Server(command) => command.run(context, &mut out),
         Command::Completions(args) => completions::run(&args, command(), &mut out.0),

@@ -14,7 +14,7 @@ use super::binding::Binding;
 use super::connection::Connection;
 use super::servers::Servers;
 use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
-use crate::log::LogName;
+use crate::log::{LogId, LogName};
 use crate::service::{Offset, Record};
 use crate::wire::{ALLOW_UNCONFIRMED, v1};
 
@@ -71,6 +71,13 @@ impl Client {
     pub fn log(&self, name: &LogName) -> Client {
         let log = Arc::new(Binding::new(name.clone()));
         Client { shared: Arc::new(Shared { log, ..Shared::clone(&self.shared) }) }
+    }
+
+    /// Like [`Client::log`], for the log with this id.
+    pub(crate) fn log_with_id(&self, name: &LogName, id: LogId) -> Client {
+        let client = self.log(name);
+        client.shared.log.id.get_or_init(|| id);
+        client
     }
 
     /// Returns a client for calls that don't depend on this one's log.

@@ -98,6 +98,15 @@ impl Client {
         }
     }
 
+    /// Describes one log.
+    pub(crate) async fn describe_log(&self, name: &LogName) -> Result<LogSummary, ClientError> {
+        let call = |mut connection: Connection| {
+            let request = v1::ListLogsRequest { only: name.to_string(), ..Default::default() };
+            async move { connection.logs.list_logs(request).await.map_err(Connection::explain) }
+        };
+        self.summary(self.unbound().call_with_retries(call).await?.logs.pop().unwrap_or_default())
+    }
+
     fn summary(&self, log: v1::LogSummary) -> Result<LogSummary, ClientError> {
         log.parse().ok_or_else(|| {
             self.error(AttemptFailure::Protocol("a log has no valid name or id".to_owned()))

@@ -43,6 +43,7 @@ mod connection;
 mod cursors;
 mod dialer;
 mod error;
+mod frames;
 mod logs;
 mod mixed_clusters;
 mod record_fingerprint;

@@ -1,6 +1,7 @@
 //! One replicated log, as a `CommitLog` for the clients of this node.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::frontend::Frontend;
@@ -10,7 +11,7 @@ use super::member::request::Request;
 use super::requests::router::{Reply, Submission};
 use super::requests::{change_router, peer_copy, retention};
 use crate::log::replica::{AppliedLog, Extent};
-use crate::log::{CommittedLog, Durability, LogError, LogId, Offset};
+use crate::log::{CommittedLog, Durability, Frames, LogError, LogId, Offset};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError, read_chunk,
@@ -176,6 +177,11 @@ impl CommitLog for ClusterLog {
         }
         self.meter.scanned(started, &chunk);
         chunk
+    }
+
+    async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
+        self.wait_unless_local(range.start).await?;
+        self.blocking(move |log| log.frames(range)).await
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {

@@ -132,23 +132,36 @@ impl LogSet {
         settings: LogSettings,
         commit: impl FnOnce(Change) -> Result<(), LogError>,
     ) -> Result<LogId, LogError> {
+        let id = LogId::random();
+        self.create_at((name, id), settings, Offset(0), commit).map(|()| id)
+    }
+
+    /// Like [`LogSet::create_by`], with this id and first offset.
+    pub(in crate::log) fn create_at(
+        &self,
+        (name, id): (&LogName, LogId),
+        settings: LogSettings,
+        initial_offset: Offset,
+        commit: impl FnOnce(Change) -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
         let catalog = self.list()?;
         catalog.check_create(name, &settings, self.max_logs)?;
         if catalog.n_named() == 0 {
             // With a catalog from the start, a directory without one means damage.
             self.file().change_all(&[])?;
         }
-        let (folder, id) = (&self.file().folder, LogId::random());
+        let (folder, config) =
+            (&self.file().folder, LogConfig { initial_offset, ..new_log(&self.config) });
         let dir = folder.log_dir(name, id);
         let created = folder.create(&dir).and_then(|()| {
-            Log::open_on(Arc::clone(&dir.fs), &dir.path, new_log(&self.config))?.close()?;
+            Log::open_on(Arc::clone(&dir.fs), &dir.path, config)?.close()?;
             commit(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
         });
         // After an I/O error the catalog may list it all the same.
         if created.is_err() && self.list().is_ok_and(|now| now.find(name, Some(id)).is_err()) {
             let _ = folder.remove(&dir.path);
         }
-        created.map(|()| id)
+        created
     }
 
     /// Replaces the settings of a log. They apply when it is next opened.

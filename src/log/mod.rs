@@ -19,7 +19,8 @@
 //! checking   verify, repair, dump
 //! ```
 //!
-//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `member.rs` and `replica.rs` put them together.
+//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `member.rs` and `replica.rs` put them
+//! together.
 //!
 //! Invariants
 //! - Offsets are dense: a log holds every offset from its lowest up to its next one.
@@ -29,6 +30,8 @@
 //!   [`repair`] with consent, and by nothing else.
 //! - Only `system/fs` calls the file system. Only `system/mmap.rs` and `format/checksum/lanes.rs` hold unsafe code.
 
+#[cfg(feature = "directory")]
+pub(crate) mod backup;
 mod catalog;
 mod catalog_reader;
 mod checking;
@@ -81,6 +84,7 @@ pub use log::{CommittedLog, Log};
 pub use log_set::LogSet;
 pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};
+pub use reading::frames::Frames;
 pub use reading::scan::Scan;
 pub use reading::view::SegmentInfo;
 pub use system::fs;

@@ -126,6 +126,15 @@ impl LogReader {
         Ok(scan)
     }
 
+    /// The first frames of a range.
+    #[cfg(feature = "directory")]
+    pub(crate) fn frames(
+        &self,
+        range: std::ops::Range<Offset>,
+    ) -> Result<crate::log::reading::frames::Frames, LogError> {
+        crate::log::reading::frames::Frames::read(&self.view, range)
+    }
+
     /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {

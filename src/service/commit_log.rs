@@ -1,12 +1,13 @@
 //! What any commit log offers to async callers.
 
 use std::future::Future;
+use std::ops::Range;
 
 use super::{
     Batch, Chunk, ClusterChange, ClusterInfo, LogDetails, LogInfo, PendingAppend, Producer, Record,
     ScanLimits, ServiceError,
 };
-use crate::log::{Appended, LogError, Offset};
+use crate::log::{Appended, Frames, LogError, Offset};
 
 /// A commit log for async callers, wherever its records are stored.
 ///
@@ -73,6 +74,18 @@ pub trait CommitLog: Send + Sync + 'static {
         from: Offset,
         limits: ScanLimits,
     ) -> impl Future<Output = Result<Chunk, ServiceError>> + Send;
+
+    /// Reads the first records of a range as they are stored, for a backup: at least one, unless the range is empty.
+    ///
+    /// # Errors
+    /// [`ServiceError::OutOfRange`], [`ServiceError::Corrupt`] if the first record is damaged, and `upgrade_needed`
+    /// from a log that has no frames.
+    fn frames(
+        &self,
+        _range: Range<Offset>,
+    ) -> impl Future<Output = Result<Frames, ServiceError>> + Send {
+        async { Err(LogError::UpgradeNeeded.into()) }
+    }
 
     /// Waits until the log has a record at `offset`.
     ///

@@ -1,7 +1,7 @@
 //! `LogHandle`: any [`CommitLog`] as one type, so that handlers are compiled once for all logs.
 
 use std::fmt;
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -10,7 +10,7 @@ use super::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Offset,
     PendingAppend, Producer, Record, ScanLimits, ServiceError,
 };
-use crate::log::LogId;
+use crate::log::{Frames, LogId};
 
 /// A log of any kind. Cheap to clone.
 #[derive(Clone)]
@@ -85,6 +85,7 @@ any_log! {
     async fn submit_as(batch: Batch, producer: Producer) -> Result<PendingAppend, ServiceError>;
     async fn read(offset: Offset) -> Result<Record, ServiceError>;
     async fn scan(from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError>;
+    async fn frames(range: Range<Offset>) -> Result<Frames, ServiceError>;
     async fn wait_for(offset: Offset) -> Result<(), ServiceError>;
     async fn offset_at_time(timestamp_us: u64) -> Result<Offset, ServiceError>;
     async fn truncate_before(offset: Offset) -> Result<Offset, ServiceError>;

@@ -16,6 +16,7 @@ pub(super) mod slot;
 pub(super) mod storage;
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use self::disk_monitor::DiskMonitor;
@@ -28,7 +29,7 @@ use super::{
     Batch, Chunk, CommitLog, DiskWatch, LocalLogConfig, LogDetails, LogInfo, PendingAppend,
     Producer, Record, Retention, ScanLimits, ServiceError, chunk,
 };
-use crate::log::{Log, LogError, Offset};
+use crate::log::{Frames, Log, LogError, Offset};
 use crate::telemetry::Metrics;
 
 /// A [`Log`] and its storage thread. Dropping it closes the log, but ignores errors; [`close`](LocalLog::close)
@@ -171,6 +172,10 @@ impl CommitLog for LocalLog {
         let chunk = self.with_log(move |log| chunk::read(log.scan(from)?, &limits)).await;
         self.slot.meter.scanned(started, &chunk);
         chunk
+    }
+
+    async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
+        self.with_log(move |log| log.committed().frames(range)).await
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {

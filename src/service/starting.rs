@@ -1,5 +1,6 @@
 //! A stand-in for a log that is still being opened, so that a server can listen while its log is recovered.
 
+use std::ops::Range;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use tokio::sync::watch;
@@ -8,7 +9,7 @@ use super::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, PendingAppend,
     Producer, Record, ScanLimits, ServiceError,
 };
-use crate::log::{Durability, LogConfig, LogError, Offset, RecoveryProgress};
+use crate::log::{Durability, Frames, LogConfig, LogError, Offset, RecoveryProgress};
 
 /// A log that is still being opened. Calls fail with [`ServiceError::Starting`] until [`open`](StartingLog::open)
 /// installs the log, which gets all calls from then on.
@@ -135,6 +136,10 @@ impl<L: CommitLog> CommitLog for StartingLog<L> {
 
     async fn scan(&self, from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError> {
         self.log()?.scan(from, limits).await
+    }
+
+    async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
+        self.log()?.frames(range).await
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {

@@ -193,6 +193,8 @@ impl MessageLimits for v1::DeleteCursorRequest {}
 impl MessageLimits for v1::DeleteCursorResponse {}
 impl MessageLimits for v1::ListCursorsRequest {}
 impl MessageLimits for v1::ListCursorsResponse {}
+impl MessageLimits for v1::ReadFramesRequest {}
+impl MessageLimits for v1::ReadFramesResponse {}
 
 #[cfg(test)]
 mod tests {

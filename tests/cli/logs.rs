@@ -20,7 +20,7 @@ pub(crate) fn in_both_modes(test: impl Fn(&Place, &str)) {
 }
 
 #[track_caller]
-fn assert_fails(output: RunOutput, exit: i32, words: &str) {
+pub(crate) fn assert_fails(output: RunOutput, exit: i32, words: &str) {
     assert!(
         output.exit == Some(exit) && output.stderr.contains(words),
         "{:?} {}",

@@ -11,6 +11,7 @@
 //! - `messages`: foreign text, typos, and advice
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
+//! - `backup`: copies of a directory and of a server
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
 //! - `token`: tokens, and keys that nobody else may read
@@ -19,6 +20,7 @@
 //!
 //! `support` gives each test a directory, `http` sends requests.
 
+mod backup;
 mod cluster;
 mod cursors;
 mod damage;

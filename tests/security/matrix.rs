@@ -78,7 +78,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 28] = [
+const METHODS: [(&str, Permission); 29] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -95,6 +95,7 @@ const METHODS: [(&str, Permission); 28] = [
     ("/log.v1.Logs/ConsumeBatch", Permission::Consume),
     ("/log.v1.Logs/GetLog", Permission::Consume),
     ("/log.v1.Logs/ListCursors", Permission::Consume),
+    ("/log.v1.Logs/ReadFrames", Permission::Consume),
     ("/log.v1.Logs/DeleteCursor", Permission::Consume),
     ("/log.v1.Logs/CreateLog", Permission::Admin),
     ("/log.v1.Logs/ConfigureLog", Permission::Admin),

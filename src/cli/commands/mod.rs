@@ -1,11 +1,12 @@
 //! The subcommands, one module each, with its `Args` and a `run` that prints to a writer and returns an `Exit`.
 //!
-//! - Data: `append`, `read`, `truncate`, `logs`, `cursors`.
+//! - Data: `append`, `read`, `truncate`, `logs`, `cursors`, `backup`, `restore`.
 //! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
 //! - Servers: `serve`, `cluster`, and for security `token`, `acl`, `certs`.
 //! - Documentation: `completions`, `man`.
 
 pub(super) mod append;
+pub(super) mod backup;
 pub(super) mod bench;
 pub(super) mod completions;
 pub(super) mod cursors;
@@ -15,6 +16,7 @@ pub(super) mod logs;
 pub(super) mod man;
 pub(super) mod read;
 pub(super) mod repair;
+pub(super) mod restore;
 pub(super) mod truncate;
 pub(super) mod verify;
 

@@ -9,8 +9,18 @@ use crate::log::LogName;
 use crate::text::printable::printable;
 
 /// The subcommands that take `--log`.
-pub(crate) const LOG_COMMANDS: [&str; 9] =
-    ["append", "read", "info", "verify", "repair", "truncate", "dump-index", "top", "cursors"];
+pub(crate) const LOG_COMMANDS: [&str; 10] = [
+    "append",
+    "read",
+    "info",
+    "verify",
+    "repair",
+    "truncate",
+    "dump-index",
+    "top",
+    "cursors",
+    "backup",
+];
 
 /// The values of the global flags.
 #[derive(Clone, Debug)]

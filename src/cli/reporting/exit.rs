@@ -60,12 +60,12 @@ impl Exit {
             Exit::InUse => "another writer has the directory",
             Exit::NeedsRecovery => "the data is intact but needs recovery (torn tail, stale index)",
             Exit::HungUp => {
-                "append was stopped by SIGHUP, as when the terminal is closed; the lines that it had \
-                 read are in the log"
+                "append or backup was stopped by SIGHUP, as when the terminal is closed; the lines that \
+                 append had read are in the log"
             }
-            Exit::Interrupted => "append was stopped by SIGINT (Ctrl-C), as by SIGHUP",
-            Exit::Quit => "append was stopped by SIGQUIT, as by SIGHUP",
-            Exit::Terminated => "append was stopped by SIGTERM, as by SIGHUP",
+            Exit::Interrupted => "append or backup was stopped by SIGINT (Ctrl-C), as by SIGHUP",
+            Exit::Quit => "append or backup was stopped by SIGQUIT, as by SIGHUP",
+            Exit::Terminated => "append or backup was stopped by SIGTERM, as by SIGHUP",
         }
     }
 

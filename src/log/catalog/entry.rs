@@ -20,6 +20,19 @@ pub struct LogEntry {
 }
 
 impl LogEntry {
+    /// A log without cursors.
+    #[cfg(feature = "program")]
+    pub(crate) fn new(name: LogName, id: LogId, settings: LogSettings) -> LogEntry {
+        LogEntry { name, id, settings, cursors: BTreeMap::new() }
+    }
+
+    /// The same log with other cursors.
+    #[cfg(feature = "directory")]
+    pub(crate) fn with_cursors(&self, cursors: impl IntoIterator<Item = Cursor>) -> LogEntry {
+        let cursors = cursors.into_iter().map(|cursor| (cursor.name.clone(), cursor)).collect();
+        LogEntry { name: self.name.clone(), cursors, ..*self }
+    }
+
     /// Its cursors, sorted by name.
     pub fn cursors(&self) -> impl Iterator<Item = &Cursor> {
         self.cursors.values()

@@ -93,7 +93,6 @@ impl CatalogFile {
 
     /// Applies independent changes in order, with one write. Creates the file if there is none, even for no change.
     pub(crate) fn change_all(&self, changes: &[Change]) -> Result<Vec<Changed>, LogError> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let apply = |catalog: &mut Catalog| -> Vec<Changed> {
             changes.iter().map(|change| Ok(catalog.apply(change)?)).collect()
         };
@@ -103,24 +102,39 @@ impl CatalogFile {
             if !results.is_empty() && results.iter().all(Result::is_err) {
                 return Ok(results);
             }
+        }
+        self.update(|catalog| {
+            let results = apply(catalog);
+            let has_changed = results.iter().any(Result::is_ok);
+            (results, has_changed)
+        })
+    }
+
+    /// Reads the catalog, and replaces it if there is none, or if `change` returns that it has changed it.
+    pub(in crate::log) fn update<T>(
+        &self,
+        change: impl FnOnce(&mut Catalog) -> (T, bool),
+    ) -> Result<T, LogError> {
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if !self.folder.exists()? {
             self.folder.create(&self.folder.dir)?;
         }
         let _lock = self.lock()?;
         let stored = self.read(&mut last)?;
         let mut catalog = stored.as_deref().cloned().unwrap_or_default();
-        let results = apply(&mut catalog);
+        let (result, has_changed) = change(&mut catalog);
         if stored.is_none() {
             // Whoever created the folder may not have synced its name.
             self.folder.root.sync()?;
         }
-        if stored.is_none() || results.iter().any(Result::is_ok) {
+        if stored.is_none() || has_changed {
             let bytes = codec::encode(&catalog)?;
             self.folder
                 .dir
                 .replace_file(&self.path(), |file| fs::write_full(&**file, &bytes, 0))?;
             *last = (bytes, Arc::new(catalog));
         }
-        Ok(results)
+        Ok(result)
     }
 
     fn lock(&self) -> Result<DirLock, LogError> {

@@ -214,11 +214,18 @@ impl Catalog {
         Catalog { deleted: BTreeSet::new(), ..self.clone() }
     }
 
-    /// Adds a log. Like the next four methods it applies no rule, since a cluster's leader has done that.
+    /// Adds a log. Like the next five methods it applies no rule, since a cluster's leader has done that.
     pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
         let log = LogEntry { name: name.clone(), id, settings, ..LogEntry::default() };
         self.n_bytes += log_bytes(&log);
         self.logs.insert(name, Arc::new(log));
+    }
+
+    #[cfg(feature = "directory")]
+    pub(in crate::log) fn put_entry(&mut self, log: LogEntry) {
+        self.remove_log(&log.name);
+        self.n_bytes += log_bytes(&log);
+        self.logs.insert(log.name.clone(), Arc::new(log));
     }
 
     pub(in crate::log) fn put_settings(&mut self, name: &LogName, settings: LogSettings) {

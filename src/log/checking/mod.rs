@@ -11,6 +11,6 @@ mod quarantine;
 pub(in crate::log) mod repair;
 pub(in crate::log) mod repair_plan;
 pub(in crate::log) mod replica;
-mod rewrite;
+pub(in crate::log) mod rewrite;
 mod segment_check;
 pub(in crate::log) mod verify;

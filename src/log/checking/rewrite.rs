@@ -17,7 +17,7 @@ use crate::log::system::fs::{Access, StorageFile, write_full};
 use crate::log::types::{LogError, Offset, Position};
 
 /// The most lost records that get tombstones, each of which takes about 28 bytes.
-const MAX_TOMBSTONES: u64 = 100_000_000;
+pub(in crate::log) const MAX_TOMBSTONES: u64 = 100_000_000;
 
 const WRITE_BLOCK_BYTES: usize = 1 << 20;
 

@@ -12,3 +12,4 @@ pub(in crate::log) mod message;
 pub(in crate::log) mod producer;
 pub(in crate::log) mod protobuf;
 pub(in crate::log) mod record;
+mod tag;

@@ -24,6 +24,15 @@ pub struct CommittedLog {
 }
 
 impl CommittedLog {
+    /// The first frames of a range.
+    #[cfg(feature = "program")]
+    pub(crate) fn frames(
+        &self,
+        range: std::ops::Range<Offset>,
+    ) -> Result<crate::log::reading::frames::Frames, LogError> {
+        crate::log::reading::frames::Frames::read(&self.view, range)
+    }
+
     pub(super) fn new(view: Arc<View>, tailing_readers: Arc<TailingReaders>) -> CommittedLog {
         CommittedLog { view, tailing_readers }
     }

@@ -4,15 +4,12 @@ use std::mem;
 use std::ops::Range;
 
 use crate::log::log::Log;
-use crate::log::reading::scan::Scan;
+use crate::log::reading::frames::Frames;
 use crate::log::segments::index::Index;
 use crate::log::system::fs::Access;
 use crate::log::types::{EntryId, LogError, Offset};
 use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
-
-/// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
-const READ_BYTES: usize = 2 << 20;
 
 impl Log {
     /// Appends frames that have the next offsets, all or none. They are stamped with `entry`, if there is one. After a
@@ -23,35 +20,27 @@ impl Log {
         entry: Option<EntryId>,
         buffer: &mut WriteBuffer,
     ) -> Result<(), LogError> {
-        let (batch, mut writer) = (ReceivedBatch::copied(frames, entry)?, self.writer());
+        self.append_received(&ReceivedBatch::copied(frames, entry)?, buffer)
+    }
+
+    pub(in crate::log) fn append_received(
+        &self,
+        batch: &ReceivedBatch<'_>,
+        buffer: &mut WriteBuffer,
+    ) -> Result<(), LogError> {
+        let mut writer = self.writer();
         writer.resume()?;
-        writer.check_received(&batch)?;
+        writer.check_received(batch)?;
         writer.roll_if_full(batch.size)?;
         mem::swap(writer.buffer_mut(), buffer);
-        let written = writer.stage_received(&batch).and_then(|_| writer.write_staged());
+        let written = writer.stage_received(batch).and_then(|_| writer.write_staged());
         mem::swap(writer.buffer_mut(), buffer);
         written
     }
 
     /// The first frames of a range, at least one, and the offset after them.
     pub(crate) fn read_frames(&self, range: Range<Offset>) -> Result<(Vec<u8>, Offset), LogError> {
-        let (mut scan, mut frames) = (Scan::with_tombstones(&self.view, range.start)?, Vec::new());
-        let mut next = range.start;
-        while next < range.end {
-            let record = scan.next_record().unwrap_or_else(|| Err(self.view.out_of_range(next)));
-            let (n_bytes, has_more) = match record {
-                Ok(record) => (record.frame_bytes, record.batch().has_more),
-                // The next call reports it.
-                Err(_) if !frames.is_empty() => break,
-                Err(error) => return Err(error),
-            };
-            frames.extend_from_slice(scan.last_frame(n_bytes));
-            next = next.next();
-            if frames.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
-                break;
-            }
-        }
-        Ok((frames, next))
+        Frames::read(&self.view, range).map(|frames| (frames.bytes, frames.next))
     }
 
     /// Makes the records durable together with their index entries, so that no recovery has to read them.

@@ -18,6 +18,8 @@ pub(in crate::log) struct ReceivedBatch<'a> {
     pub(in crate::log) entry: Option<EntryId>,
     /// Whether they become one batch. Otherwise they keep their batches and producers.
     pub(in crate::log) is_one_batch: bool,
+    /// Whether they are for a standalone log, whose frames have no Raft index.
+    pub(in crate::log) is_standalone: bool,
     pub(in crate::log) size: BatchSize,
     pub(in crate::log) first_offset: Offset,
     /// The first timestamp, if a record has one. No later one is lower.
@@ -40,6 +42,12 @@ impl<'a> ReceivedBatch<'a> {
         entry: Option<EntryId>,
     ) -> Result<ReceivedBatch<'a>, LogError> {
         ReceivedBatch::check(frames, entry, false)
+    }
+
+    /// The same frames for a standalone log.
+    #[cfg(feature = "directory")]
+    pub(in crate::log) const fn standalone(self) -> ReceivedBatch<'a> {
+        ReceivedBatch { is_standalone: true, ..self }
     }
 
     fn check(
@@ -94,8 +102,16 @@ impl<'a> ReceivedBatch<'a> {
         if is_cut_short || !rest.is_empty() {
             return Err(rejected("its batch has no end".to_owned()));
         }
-        let first_offset = first.offset;
-        Ok(ReceivedBatch { frames, entry, is_one_batch, size, first_offset, first_timestamp_us })
+        let (first_offset, is_standalone) = (first.offset, false);
+        Ok(ReceivedBatch {
+            frames,
+            entry,
+            is_one_batch,
+            is_standalone,
+            size,
+            first_offset,
+            first_timestamp_us,
+        })
     }
 
     /// The records, in order.

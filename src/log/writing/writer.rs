@@ -249,6 +249,7 @@ impl Writer {
             let own = record.batch();
             let EntryId { index: raft_index, term } =
                 batch.entry.unwrap_or(EntryId { index: own.raft_index, term: record.term });
+            let raft_index = if batch.is_standalone { 0 } else { raft_index };
             let (has_more, producer) = match batch.is_one_batch {
                 true => (n_more > 0, None),
                 false => (own.has_more, record.producer()),

@@ -10,7 +10,7 @@ use crate::security::Refusal;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 28] = [
+pub(super) const METHODS: [(&str, Access); 29] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -27,6 +27,7 @@ pub(super) const METHODS: [(&str, Access); 28] = [
     ("/log.v1.Logs/ConsumeBatch", Access::Needs(Action::Consume)),
     ("/log.v1.Logs/GetLog", Access::Needs(Action::Consume)),
     // These name their logs in their messages, so they check permissions themselves.
+    ("/log.v1.Logs/ReadFrames", Access::PerLog),
     ("/log.v1.Logs/CreateLog", Access::PerLog),
     ("/log.v1.Logs/ConfigureLog", Access::PerLog),
     ("/log.v1.Logs/DeleteLog", Access::PerLog),

@@ -75,7 +75,7 @@ impl LogService {
 }
 
 /// The slot for the reservation of a call's response.
-fn slot_of<T>(request: &Request<T>) -> ReservationSlot {
+pub(super) fn slot_of<T>(request: &Request<T>) -> ReservationSlot {
     request.extensions().get::<ReservationSlot>().cloned().unwrap_or_default()
 }
 

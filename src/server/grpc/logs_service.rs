@@ -3,7 +3,7 @@
 use tonic::{Request, Response, Status, Streaming};
 
 use super::consume::Records;
-use super::log_service::LogService;
+use super::log_service::{LogService, slot_of};
 use super::produce::Acknowledgements;
 use super::status::{invalid, status};
 use super::{access, target};
@@ -87,6 +87,26 @@ impl v1::logs_server::Logs for LogService {
 
     async fn get_log(&self, request: Request<v1::GetLogRequest>) -> Responded<v1::GetLogResponse> {
         Log::get_log(self, request).await
+    }
+
+    async fn read_frames(
+        &self,
+        request: Request<v1::ReadFramesRequest>,
+    ) -> Responded<v1::ReadFramesResponse> {
+        let message = request.get_ref();
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
+        let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
+        let read = || log.frames(Offset(message.offset)..Offset(message.end_offset));
+        let read = self.response_budget.read(read, |frames| frames.bytes.len()).await;
+        respond(read, |(frames, reservation)| {
+            slot_of(&request).put(reservation);
+            v1::ReadFramesResponse {
+                frames: frames.bytes.into(),
+                next_offset: frames.next.0,
+                starts_segment: frames.starts_segment,
+                previous_tag: frames.previous_tag,
+            }
+        })
     }
 
     async fn create_log(

@@ -2,29 +2,15 @@
 
 use std::fmt;
 
-use crc_fast::{CrcAlgorithm, Digest};
-
 use crate::service::{LogHandle, Offset, Record, ServiceError};
 
-/// The CRC-64 of a record's timestamp, key, headers and value. Clients keep tags, so it never changes.
+/// The tag of a record, written as 16 hex digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tag(u64);
 
 impl Tag {
     pub(super) fn of(record: &Record) -> Tag {
-        let mut digest = Digest::new(CrcAlgorithm::Crc64Nvme);
-        digest.update(&record.timestamp_us.unwrap_or(0).to_be_bytes());
-        let mut add = |part: Option<&[u8]>| {
-            digest.update(&part.map_or(u64::MAX, |part| part.len() as u64).to_be_bytes());
-            digest.update(part.unwrap_or_default());
-        };
-        add(record.key.as_deref());
-        for header in &record.headers {
-            add(Some(header.name.as_bytes()));
-            add(Some(&header.value));
-        }
-        add(Some(&record.value));
-        Tag(digest.finalize())
+        Tag(record.borrowed().tag())
     }
 
     pub(super) fn parse(text: &str) -> Result<Tag, String> {

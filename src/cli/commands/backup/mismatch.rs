@@ -1,0 +1,103 @@
+//! Why a backup can't be continued from a source, and what to do about it.
+
+use std::ops::Range;
+use std::path::Path;
+
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::quoted;
+use crate::log::backup::MAX_GAP_RECORDS;
+use crate::log::{LogError, LogName, Offset};
+
+const NEW_BACKUP: &str = "check that this is the right source; if it is, keep this backup and start another in a new directory";
+
+fn describe(offsets: &Range<Offset>) -> String {
+    match offsets.end.since(offsets.start) {
+        0 => "no records".to_owned(),
+        1 => format!("offset {}", offsets.start),
+        _ => format!("offsets {} to {}", offsets.start, offsets.end.0 - 1),
+    }
+}
+
+fn about(failure: Failure, log: &LogName, offsets: &Range<Offset>) -> Failure {
+    let failure = failure.field("log", log.as_str());
+    failure.field("first_offset", offsets.start.0).field("end_offset", offsets.end.0)
+}
+
+fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
+    let message = format!("the backup of {log} is no prefix of the source: {reason}");
+    about(Failure::new(Exit::Precondition, "backup_mismatch", message), log, offsets)
+        .hint(NEW_BACKUP)
+}
+
+/// The source has another record at `offset`. The backup holds `copied`.
+pub(super) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
+    let reason = format!(
+        "it holds {}, and the source has another record at offset {offset}, so it is another log or a restored one",
+        describe(copied)
+    );
+    mismatch(log, copied, &reason)
+}
+
+/// The source ends before these offsets of the backup.
+pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
+    let reason = format!(
+        "the source ends before {}, so it is another log or a restored one",
+        describe(beyond)
+    );
+    mismatch(log, beyond, &reason)
+}
+
+/// The frames from the source can't follow the backup's last record.
+pub(super) fn rejected(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
+    mismatch(log, offsets, &format!("the copy of {} was rejected: {reason}", describe(offsets)))
+}
+
+/// The source's log of this name has another id.
+pub(super) fn recreated(log: &LogName, copied: &Range<Offset>, backup: &Path) -> Failure {
+    let reason = format!(
+        "it holds {} of another log of that name, which the source may have deleted and created again",
+        describe(copied)
+    );
+    let dir = quoted(backup.as_os_str());
+    mismatch(log, copied, &reason).hint(format!(
+        "start another backup in a new directory, or give the old log up with `proglog -d {dir} logs delete {log} --yes`"
+    ))
+}
+
+/// The source has removed these offsets, and the backup doesn't have them.
+pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
+    let message =
+        format!("the source has removed {} of {log}, which the backup lacks", describe(lost));
+    let hint = match lost.end.since(lost.start) <= MAX_GAP_RECORDS {
+        true => {
+            "--accept-loss marks them as lost and continues; or start another backup in a new directory"
+        }
+        false => "these are too many to mark as lost: start another backup in a new directory",
+    };
+    about(Failure::new(Exit::NotInLog, "backup_gap", message), log, lost).hint(hint)
+}
+
+/// Pruning would delete logs for a source that may be another directory, such as a new disk.
+pub(super) fn nothing_in_common(first: &LogName) -> Failure {
+    let message = format!(
+        "--prune would delete {first}, but the source has no log or record in common with the backup"
+    );
+    Failure::new(Exit::Precondition, "backup_mismatch", message)
+        .hint("check that this is the right source; if it is, add --accept-loss")
+}
+
+/// A failure of the backup's own files. The usual hints are about the source.
+pub(super) fn in_backup(error: &LogError, backup: &Path) -> Failure {
+    let (failure, dir) = (Failure::from(error), quoted(backup.as_os_str()));
+    match error {
+        _ if failure.exit == Exit::Damaged => failure.hint(format!(
+            "the backup is damaged: start another in a new directory; `proglog -d {dir} verify --all` lists the damage"
+        )),
+        LogError::InUse { .. } => failure.hint("another backup or a server is writing to it"),
+        LogError::ClusterMember { .. } | LogError::NotADirectory { .. } => {
+            failure.hint("name another directory as DEST")
+        }
+        _ => failure,
+    }
+}

@@ -1,0 +1,105 @@
+//! A backup on a simulated disk, where the process ends or the power fails before one call after the other.
+//! `PROGLOG_SAMPLE=1` leaves none out.
+
+#![allow(clippy::duplicate_mod, reason = "the disk is shared with the tests of a node")]
+
+#[path = "../../../../tests/support/disk_call.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod disk_call;
+#[path = "../../../../tests/support/memory_disk.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod memory_disk;
+#[path = "../../../../tests/support/random.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod random;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use self::memory_disk::{End, MemoryDisk};
+use self::random::Random;
+use super::directory::DirectorySource;
+use super::pass::{Options, Pass};
+use super::stop::Stop;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::log::backup::BackupDir;
+use crate::log::fs::{FileSystem, OsFileSystem};
+use crate::log::{
+    Append, CatalogReader, CursorUpdate, Log, LogConfig, LogEntry, LogName, LogSet, NewRecord,
+    Offset, Record, SyncPolicy,
+};
+
+const BACKUP: &str = "/backup";
+
+/// Appends batches to the default log and to a named one, and moves a cursor of each to its end.
+fn grow(dir: &Path) {
+    let config = LogConfig { segment_bytes: 1024, sync: SyncPolicy::Never, ..LogConfig::default() };
+    let default = Arc::new(Log::open(dir, config).unwrap());
+    let (logs, name) = (LogSet::beside(&default).unwrap(), LogName::new("orders").unwrap());
+    let _ = logs.create(&name, Default::default());
+    for (name, log) in [(LogName::default(), &*default), (name.clone(), &logs.get(&name).unwrap())]
+    {
+        for _ in 0..3 {
+            log.append(&Append::new(&[NewRecord::new(&[7; 150]); 3])).unwrap();
+        }
+        let update = CursorUpdate::new("mailer", log.next_offset());
+        logs.catalog().set_cursor(logs.list().unwrap().get(&name).unwrap(), update).unwrap();
+    }
+}
+
+/// One pass that leaves the backup open, as `--follow` does.
+fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
+    let (root, (log, output)) = (dir.to_owned(), Default::default());
+    let context = &Context { dir: root.clone(), root, log, output, progress: false, quiet: true };
+    let (source, path) = (&DirectorySource::open(context)?, Path::new(BACKUP));
+    let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
+    let backup = backup.map_err(|error| Failure::from(&error))?;
+    let options = &Options { only: None, prunes: false, accepts_loss: false };
+    let outcome = Pass { source, backup: &backup, path, options, context, stop: &Stop::default() }
+        .run(false)?;
+    outcome.damage.map_or(Ok(backup), Err)
+}
+
+fn content(fs: Arc<dyn FileSystem>, dir: &Path) -> Vec<(LogEntry, Vec<Record>)> {
+    let Ok(reader) = CatalogReader::open_on(fs, dir) else { return Vec::new() };
+    let with_records = |entry: &LogEntry| {
+        let log = reader.read(entry).unwrap();
+        assert!(entry.cursors().all(|cursor| cursor.offset <= log.next_offset()), "BEYOND");
+        (entry.clone(), (0..log.next_offset().0).map(|at| log.read(Offset(at)).unwrap()).collect())
+    };
+    reader.load().unwrap().logs().map(with_records).collect()
+}
+
+#[test]
+fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
+    let (older, newer) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    grow(older.path());
+    let copied =
+        std::process::Command::new("cp").arg("-aT").args([older.path(), newer.path()]).status();
+    assert!(copied.unwrap().success());
+    grow(newer.path());
+    let (expected, random) = (content(Arc::new(OsFileSystem), newer.path()), &mut Random::new(1));
+    let of_backup = |disk: &MemoryDisk| content(Arc::new(disk.clone()), Path::new(BACKUP));
+    let step = std::env::var("PROGLOG_SAMPLE").map_or(17, |step| step.parse().unwrap());
+    for n_calls in (0..).step_by(step) {
+        println!("the end comes after {n_calls} calls");
+        let disk = MemoryDisk::new(n_calls % 2 == 0);
+        disk.end_after(n_calls);
+        let result = pass(older.path(), &disk).map(drop).and_then(|()| pass(newer.path(), &disk));
+        assert!(result.is_ok() || disk.has_ended(), "{result:?}");
+        for end in [End::Killed, End::PowerCut] {
+            let disk = disk.after(end, random);
+            let left = of_backup(&disk);
+            assert!(result.is_err() || left == expected, "LOST after {n_calls} calls");
+            let _open = pass(newer.path(), &disk).unwrap();
+            assert!(
+                of_backup(&disk.after(End::PowerCut, random)) == expected,
+                "LOST after {n_calls} calls"
+            );
+        }
+        if !disk.has_ended() {
+            return assert!(n_calls > 50, "the backup does nothing");
+        }
+    }
+}

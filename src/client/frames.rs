@@ -1,0 +1,27 @@
+//! Reads records as they are stored, for backups.
+
+use std::ops::Range;
+
+use super::connection::Connection;
+use super::{Client, ClientError};
+use crate::log::{Frames, Offset};
+use crate::wire::v1;
+
+impl Client {
+    /// The first frames of a range: at least one, unless it is empty.
+    pub(crate) async fn frames(&self, range: Range<Offset>) -> Result<Frames, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let ((log, log_id), offset, end_offset) =
+                (connection.log_and_id(), range.start.0, range.end.0);
+            let request = v1::ReadFramesRequest { log, log_id, offset, end_offset };
+            connection.logs.read_frames(request).await.map_err(Connection::explain)
+        };
+        let response = self.call_with_retries(call).await?;
+        Ok(Frames {
+            bytes: response.frames.into(),
+            next: Offset(response.next_offset),
+            starts_segment: response.starts_segment,
+            previous_tag: response.previous_tag,
+        })
+    }
+}

@@ -1,0 +1,300 @@
+//! Backups of a directory and of a server. Kills under load and clusters are in tests/harness/backup.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use rustix::process::Signal;
+
+use crate::logs::assert_fails;
+use crate::serving::Serving;
+use crate::support::{Place, RunOutput, signal, wait};
+
+/// A directory that is changed while no server runs, and backed up directly or through one.
+struct Source {
+    place: Place,
+    is_served: bool,
+}
+
+fn from_both(test: impl Fn(&Source)) {
+    [false, true].map(|is_served| Source { place: Place::new(), is_served }).iter().for_each(test);
+}
+
+impl Source {
+    fn run(&self, words: &str) -> String {
+        self.place.run(words).success()
+    }
+
+    /// Appends records of 300 bytes, one at a time, to segments of 1 KiB.
+    fn append(&self, log: &str, numbers: std::ops::Range<u32>) {
+        for number in numbers {
+            let words = format!(
+                "--log {log} append --segment-bytes 1KiB --fsync never --key k --header h:v"
+            );
+            self.place.run_with(&words, format!("{number:0300}").as_bytes()).success();
+        }
+    }
+
+    fn serve(&self) -> (Option<Serving>, String) {
+        let server = self.is_served.then(|| self.place.serve());
+        let flag = server.as_ref().map(|server| format!(" --server {}", server.grpc));
+        (server, flag.unwrap_or_default())
+    }
+
+    fn back_up(&self, flags: &str) -> RunOutput {
+        let (server, from) = self.serve();
+        let output = self.place.run(&format!("backup copy{flags}{from}"));
+        server.map(|server| server.stop(Signal::TERM));
+        output
+    }
+
+    fn in_copy(&self, words: &str) -> String {
+        self.place.run_bare(&format!("-d copy {words}")).success()
+    }
+
+    fn copy(&self) -> PathBuf {
+        self.place.log().with_file_name("copy")
+    }
+
+    #[track_caller]
+    fn assert_equal(&self, log: &str) {
+        for words in ["read --format json", "cursors list --output json"] {
+            let words = format!("--log {log} {words}");
+            assert_eq!(self.in_copy(&words), self.run(&words), "DIFFERENT");
+        }
+    }
+
+    #[track_caller]
+    fn assert_rejected(&self, flags: &str, exit: i32, words: &str) {
+        let before = files(&self.copy());
+        assert_fails(self.back_up(flags), exit, words);
+        assert!(files(&self.copy()) == before, "CHANGED");
+    }
+
+    /// Flips a bit in the record with this number.
+    fn damage(&self, number: u32) {
+        let value = format!("{number:0300}").into_bytes();
+        for (path, (mut bytes, _)) in files(&self.place.log()) {
+            if let Some(at) = bytes.windows(value.len()).position(|window| window == value) {
+                bytes[at] ^= 1;
+                return fs::write(path, bytes).expect("written");
+            }
+        }
+        panic!("no such record");
+    }
+}
+
+fn files(dir: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
+    let mut found = BTreeMap::new();
+    for path in dir.read_dir().expect("a directory").map(|entry| entry.expect("a name").path()) {
+        if path.is_dir() {
+            found.extend(files(&path));
+        } else {
+            let modified = path.metadata().and_then(|it| it.modified()).expect("a time");
+            found.insert(path.clone(), (fs::read(path).expect("a file"), modified));
+        }
+    }
+    found
+}
+
+#[test]
+fn a_backup_has_all_logs_and_the_next_one_touches_only_what_is_new() {
+    from_both(|source| {
+        source.run("logs create orders --retain-age 30d --segment-bytes 1KiB");
+        source.append("@default", 0..7);
+        source.append("orders", 7..14);
+        source.run("--log orders truncate --before 3");
+        source.run("--log orders cursors set mailer 5 --hold --note hi");
+        source.run("cursors set gone 1");
+        let said = source.back_up("").success();
+        assert!(
+            said.contains("orders: 4 records copied; lowest offset 3, next offset 7"),
+            "{said}"
+        );
+        let first = files(&source.copy());
+        assert!(first.keys().all(|path| path.metadata().expect("a file").mode() & 0o077 == 0));
+        source.back_up("").success();
+        assert!(files(&source.copy()) == first, "CHANGED");
+
+        source.append("orders", 14..15);
+        source.run("cursors delete gone");
+        source.run("logs set orders --retain-age 60d");
+        let said = source.back_up(" --output json").success();
+        assert!(said.contains(r#""copied":1,"#), "{said}");
+        let changed =
+            files(&source.copy()).into_iter().filter(|(path, file)| first.get(path) != Some(file));
+        let names =
+            Vec::from_iter(changed.map(|(path, _)| path.file_name().expect("a name").to_owned()));
+        assert_eq!(names, ["catalog", "6.index", "6.store"]);
+        source.assert_equal("@default");
+        source.assert_equal("orders");
+        let without_sizes = |list: String| {
+            Vec::from_iter(
+                list.split(',').filter(|field| !field.contains("size")).map(str::to_owned),
+            )
+        };
+        let list = "logs list --output json";
+        assert_eq!(without_sizes(source.in_copy(list)), without_sizes(source.run(list)));
+        source.in_copy("verify --all");
+    });
+}
+
+#[test]
+fn only_the_command_line_limits_a_backup_to_one_log() {
+    from_both(|source| {
+        source.run("logs create a");
+        source.run("logs create b");
+        assert_fails(source.back_up(" --log c"), 5, "no log");
+        assert!(!source.copy().exists());
+        assert!(source.back_up(" --log a").success().starts_with("a: "));
+        assert!(!source.in_copy("logs list").contains("\nb "));
+        source.place.write("config.toml", "log = 'a'", 0o600);
+        assert_eq!(source.back_up(" --config config.toml").success().lines().count(), 3);
+    });
+}
+
+#[test]
+fn damage_fails_the_backup_and_what_was_copied_is_usable() {
+    from_both(|source| {
+        source.run("logs create other");
+        source.append("@default", 0..9);
+        source.append("other", 9..10);
+        source.run("cursors set mailer 8");
+        source.damage(4);
+        assert_fails(source.back_up(""), 3, "offset 4");
+        source.in_copy("verify --all");
+        assert_eq!(source.in_copy("read --format %o"), "0\n1\n2\n3\n");
+        assert!(source.in_copy("cursors list --output json").contains(r#""offset":4"#), "BEYOND");
+        source.assert_equal("other");
+
+        source.run("repair --accept-loss --yes");
+        source.back_up("").success();
+        source.assert_equal("@default");
+        assert!(source.in_copy("verify").contains("1 record discarded by a repair"));
+    });
+}
+
+#[test]
+fn a_repair_of_the_source_does_not_make_it_another_log() {
+    from_both(|source| {
+        source.append("@default", 0..4);
+        source.back_up("").success();
+        source.append("@default", 4..6);
+        source.damage(3);
+        source.run("repair --accept-loss --yes");
+        source.back_up("").success();
+        assert_eq!(source.in_copy("read --format %o"), "0\n1\n2\n3\n4\n5\n");
+    });
+}
+
+#[test]
+fn a_restored_or_recreated_log_is_rejected_and_nothing_changes() {
+    from_both(|source| {
+        source.run("logs create orders");
+        source.append("orders", 0..2);
+        source.run("backup older");
+        source.append("orders", 2..4);
+        source.back_up("").success();
+        fs::remove_dir_all(source.place.log()).expect("removed");
+        source.place.run_bare("-d older backup log").success();
+        source.append("@default", 0..1);
+        source.assert_rejected("", 5, "ends before offsets 2 to 3");
+        source.append("orders", 2..5);
+        source.assert_rejected(" --accept-loss", 5, "another record at offset 3");
+        source.run("logs delete orders --yes");
+        source.run("logs create orders");
+        source.assert_rejected(" --prune", 5, "proglog -d copy logs delete orders --yes");
+        source.in_copy("logs delete orders --yes");
+        source.back_up("").success();
+    });
+}
+
+#[test]
+fn a_gap_is_rejected_unless_its_loss_is_accepted() {
+    from_both(|source| {
+        source.append("@default", 0..1);
+        source.back_up("").success();
+        source.append("@default", 1..7);
+        source.run("truncate --before 3");
+        source.assert_rejected(" --prune", 4, "offsets 1 to 2");
+        assert!(source.back_up(" --accept-loss").success().contains("2 marked as lost"));
+        assert_eq!(source.in_copy("read --format %o"), "0\n3\n4\n5\n6\n");
+        assert!(source.in_copy("verify").contains("2 records discarded"));
+    });
+}
+
+#[test]
+fn what_the_source_has_removed_stays_unless_it_is_pruned() {
+    from_both(|source| {
+        source.run("logs create old");
+        source.append("@default", 0..7);
+        source.back_up("").success();
+        source.run("truncate --before 3");
+        source.run("logs delete old --yes");
+        let before = files(&source.copy());
+        source.back_up("").success();
+        assert!(files(&source.copy()) == before, "CHANGED");
+        let said = source.back_up(" --prune").success();
+        assert!(said.contains("3 pruned") && said.contains("old: deleted"), "{said}");
+        source.assert_equal("@default");
+        assert!(!source.in_copy("logs list").contains("old"));
+    });
+}
+
+#[test]
+fn an_empty_source_does_not_prune_the_backup() {
+    from_both(|source| {
+        source.run("logs create orders");
+        source.append("orders", 0..1);
+        source.back_up("").success();
+        fs::remove_dir_all(source.place.log()).expect("removed");
+        source.run("append");
+        source.assert_rejected(" --prune", 5, "no log or record in common");
+        source.back_up(" --prune --accept-loss").success();
+        assert!(!source.in_copy("logs list").contains("orders"));
+    });
+}
+
+#[test]
+fn a_standby_follows_through_a_restart_and_ends_at_a_signal() {
+    let place = Place::new();
+    let server = place.serve();
+    let to = format!("--server {}", server.grpc);
+    let mut standbys =
+        [place.start("backup a --follow"), place.start(&format!("backup b --follow {to}"))];
+    let mut said =
+        standbys.each_mut().map(|it| BufReader::new(it.stdout.take().expect("a pipe")).lines());
+    let mut expect = |words: &str| {
+        for lines in &mut said {
+            assert!(lines.any(|line| line.expect("text").contains(words)), "no {words}");
+        }
+    };
+    expect("next offset 0");
+    place.run_with(&format!("append {to}"), b"a").success();
+    expect("next offset 1");
+    let address = format!("--grpc-addr {}", server.grpc);
+    server.stop(Signal::KILL);
+    let _server = place.serve_with(&address);
+    place.run(&format!("logs create orders {to}")).success();
+    place.run_with(&format!("--log orders append {to}"), b"b").success();
+    expect("orders: 1 record copied");
+    for (standby, dir) in standbys.iter_mut().zip(["a", "b"]) {
+        signal(standby, Signal::TERM);
+        assert_eq!(wait(standby).code(), Some(0));
+        place.run_bare(&format!("-d {dir} verify --all")).success();
+    }
+}
+
+#[test]
+fn a_backup_needs_a_source_and_a_directory_apart_from_it() {
+    let place = Place::new();
+    assert_fails(place.run("backup copy"), 1, "log");
+    place.run("append").success();
+    assert_fails(place.run("backup log"), 2, "is the source");
+    assert_fails(place.run("backup log/logs/copy"), 2, "lies in it");
+    assert!(!place.log().with_file_name("copy").exists());
+    assert_fails(place.run("restore copy"), 2, "proglog -d copy serve");
+}
