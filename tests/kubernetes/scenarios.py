@@ -240,6 +240,21 @@ class Scenarios:
             self.pods.wait_ready(3, old)
         self.expect_voters(3)
 
+    def backup(self) -> None:
+        """Backs up by the CronJob, loses all volumes, and restores them."""
+        claim, values, first = blocks("Backup and restore")
+        Path("backup.yaml").write_text(claim)
+        self.set_values(values.replace("}", ", tokenSecret: log-test}") if self._credentials else values)
+        assert "records copied" in run(first)
+        old = self.pods.uids()
+        run("".join(blocks("Uninstall")))
+        pod, restore = blocks("Restore a backup")
+        Path("restore.yaml").write_text(pod)
+        run(restore)
+        with self.clients.load():
+            self.pods.wait_ready(3, old)
+        self.expect_voters(3)
+
     def release_names(self) -> None:
         """Names that YAML would take for a number or a boolean."""
         for name in ("123", "true"):
@@ -267,7 +282,7 @@ class Scenarios:
 QUICK = ["rolling_upgrade", "lost_volume"]
 ALL = [
     *QUICK, "tls", "failed_test", "drain", "restart_all", "scale", "rejected_upgrades", "kubectl_scale", "resize",
-    "recovery", "recovery_from_fourth", "release_names", "placement", "migration",
+    "recovery", "backup", "recovery_from_fourth", "release_names", "placement", "migration",
 ]
 
 

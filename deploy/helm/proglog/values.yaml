@@ -99,6 +99,19 @@ disruptionBudget:
   # How many pods may be evicted at a time. The chart rejects a number that would break the quorum.
   maxUnavailable: 1
 
+# A CronJob that runs `proglog backup`: docs/kubernetes.md, "Backup and restore".
+backup:
+  # A PersistentVolumeClaim of your own, so that it outlives the release. Empty: no backups.
+  claimName: ""
+  schedule: "17 * * * *"
+  # Removes the records and logs that the cluster has removed.
+  prune: false
+  # Continues after retention has removed records before they were copied.
+  acceptLoss: false
+  # Credentials with the permission `consume`, as for `test`.
+  tokenSecret: ""
+  certificateSecret: ""
+
 # The credentials of `helm test`.
 test:
   # A secret with `token`.

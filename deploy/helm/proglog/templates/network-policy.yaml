@@ -16,7 +16,7 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}
-        # `helm test`.
+        # `helm test` and backups.
         - podSelector:
             matchLabels: {app.kubernetes.io/instance: {{ quote $.Release.Name }}}
       {{- end }}

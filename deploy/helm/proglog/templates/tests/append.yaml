@@ -1,5 +1,5 @@
 {{- $name := include "proglog.name" . }}
-{{- $tls := include "proglog.tlsSecret" . }}
+{{- $client := dict "root" . "credentials" .Values.test }}
 # `helm test`: appends a record through the service, which takes DNS, credentials, a leader and a quorum.
 apiVersion: v1
 kind: Pod
@@ -35,17 +35,7 @@ spec:
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args: [append, /input/record]
       env:
-        - {name: PROGLOG_SERVER, value: "{{ $name }}:8400"}
-        {{- if $tls }}
-        - {name: PROGLOG_TLS_CA, value: /tls/ca.crt}
-        {{- end }}
-        {{- if .Values.test.certificateSecret }}
-        - {name: PROGLOG_CLIENT_CERT, value: /client/tls.crt}
-        - {name: PROGLOG_CLIENT_KEY, value: /client/tls.key}
-        {{- end }}
-        {{- if .Values.test.tokenSecret }}
-        - {name: PROGLOG_TOKEN_FILE, value: /token/token}
-        {{- end }}
+        {{- include "proglog.clientEnv" $client | nindent 8 }}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
@@ -55,29 +45,10 @@ spec:
         capabilities: {drop: [ALL]}
       volumeMounts:
         - {name: input, mountPath: /input, readOnly: true}
-        {{- if $tls }}
-        - {name: tls, mountPath: /tls, readOnly: true}
-        {{- end }}
-        {{- if .Values.test.certificateSecret }}
-        - {name: client, mountPath: /client, readOnly: true}
-        {{- end }}
-        {{- if .Values.test.tokenSecret }}
-        - {name: token, mountPath: /token, readOnly: true}
-        {{- end }}
+        {{- with include "proglog.clientMounts" $client }}{{ trim . | nindent 8 }}{{ end }}
   # Secrets are optional so that the command names a missing file, instead of the pod waiting for it.
   volumes:
     - name: input
       downwardAPI:
         items: [{path: record, fieldRef: {fieldPath: "metadata.annotations['record']"}}]
-    {{- with $tls }}
-    - name: tls
-      secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true, items: [{key: ca.crt, path: ca.crt}]}
-    {{- end }}
-    {{- with .Values.test.certificateSecret }}
-    - name: client
-      secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}
-    {{- end }}
-    {{- with .Values.test.tokenSecret }}
-    - name: token
-      secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}
-    {{- end }}
+    {{- with include "proglog.clientVolumes" $client }}{{ trim . | nindent 4 }}{{ end }}
