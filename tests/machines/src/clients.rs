@@ -163,7 +163,9 @@ impl Client {
         if output.status.success() {
             let last = String::from_utf8_lossy(&output.stdout).trim().parse::<u64>();
             let span = Span { begun, ended: self.progress.now() };
-            self.history.read(last.map_or(0, |last| last + 1), span, Found::Nothing);
+            // No record means an empty log, which ends where it was truncated.
+            let end = last.map_or_else(|_| self.progress.truncated_before(), |last| last + 1);
+            self.history.read(end, span, Found::Nothing);
         }
         thread::sleep(PAUSE);
     }

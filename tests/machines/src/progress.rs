@@ -21,6 +21,7 @@ struct Acknowledged {
 pub(crate) struct Progress {
     begun: Instant,
     end: AtomicU64,
+    truncated_before: AtomicU64,
     is_over: AtomicBool,
     acknowledged: Mutex<Acknowledged>,
     changed: Condvar,
@@ -33,6 +34,7 @@ impl Progress {
         Progress {
             begun: Instant::now(),
             end: AtomicU64::new(0),
+            truncated_before: AtomicU64::new(0),
             is_over: AtomicBool::new(false),
             acknowledged: Mutex::default(),
             changed: Condvar::new(),
@@ -56,6 +58,15 @@ impl Progress {
 
     pub(crate) fn has_seen_end(&self, end: u64) {
         self.end.fetch_max(end, Ordering::Relaxed);
+    }
+
+    /// The highest offset at which the log may have been emptied.
+    pub(crate) fn truncated_before(&self) -> u64 {
+        self.truncated_before.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn will_truncate(&self, before: u64) {
+        self.truncated_before.fetch_max(before, Ordering::SeqCst);
     }
 
     pub(crate) fn acknowledge(&self, span: Span) {

@@ -90,6 +90,7 @@ impl Rounds {
     fn truncate(&mut self, faulty: usize) {
         let server = (faulty + 1 + self.numbers.below(2) as usize) % NAMES.len();
         let tried = self.archive.read_on(server);
+        self.progress.will_truncate(self.archive.end());
         let tried = tried.and_then(|()| truncate(server, self.archive.end()));
         // A node that is cut off from the leader can't do it.
         self.note(&format!("truncated before {}: {tried:?}", self.archive.end()));
