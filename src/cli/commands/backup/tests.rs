@@ -81,13 +81,13 @@ fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
     grow(newer.path());
     let (expected, random) = (content(Arc::new(OsFileSystem), newer.path()), &mut Random::new(1));
     let of_backup = |disk: &MemoryDisk| content(Arc::new(disk.clone()), Path::new(BACKUP));
-    let step = std::env::var("PROGLOG_SAMPLE").map_or(17, |step| step.parse().unwrap());
+    let step = std::env::var("PROGLOG_SAMPLE").map_or(5, |step| step.parse().unwrap());
     for n_calls in (0..).step_by(step) {
-        println!("the end comes after {n_calls} calls");
         let disk = MemoryDisk::new(n_calls % 2 == 0);
         disk.end_after(n_calls);
         let result = pass(older.path(), &disk).map(drop).and_then(|()| pass(newer.path(), &disk));
-        assert!(result.is_ok() || disk.has_ended(), "{result:?}");
+        let was_interrupted = disk.has_ended();
+        assert!(result.is_ok() || was_interrupted, "{result:?}");
         for end in [End::Killed, End::PowerCut] {
             let disk = disk.after(end, random);
             let left = of_backup(&disk);
@@ -98,7 +98,7 @@ fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
                 "LOST after {n_calls} calls"
             );
         }
-        if !disk.has_ended() {
+        if !was_interrupted {
             return assert!(n_calls > 50, "the backup does nothing");
         }
     }
