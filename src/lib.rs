@@ -85,3 +85,5 @@ mod text;
 #[cfg(feature = "program")]
 #[doc(hidden)]
 pub mod wire;
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+mod zstd;

@@ -9,6 +9,8 @@
 mod directory;
 mod http_body;
 mod json_lines;
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+mod kafka;
 mod offset_expression;
 mod open_dir;
 #[cfg(test)]
@@ -19,6 +21,8 @@ pub use crate::log::fuzzing::frame;
 pub use crate::log::fuzzing_catalog::catalog;
 pub use http_body::http_body;
 pub use json_lines::json_lines;
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+pub use kafka::kafka;
 pub use offset_expression::offset_expression;
 pub use open_dir::{open_dir, repair_dir};
 pub use template::template;

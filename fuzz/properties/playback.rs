@@ -66,3 +66,9 @@ fn templates() {
 fn http_bodies() {
     play_back("http_body", super::http_body);
 }
+
+#[test]
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+fn kafka_requests() {
+    play_back("kafka", super::kafka);
+}

@@ -1,5 +1,7 @@
 //! The named logs and the cursors of a cluster, for the clients of this node.
 
+mod leader;
+
 use std::sync::Arc;
 
 use tokio::sync::oneshot;

@@ -21,6 +21,7 @@ use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
 use crate::log::LogError;
+use crate::service::KafkaAddresses;
 use crate::telemetry::Metrics;
 
 /// How often certificate files are checked for changes.
@@ -96,6 +97,11 @@ impl Node {
         let frontend = Arc::new(Frontend::start(state, member, metrics.as_ref()));
         let log = Arc::new(ClusterLog::new(&frontend, default));
         Ok(Node { log, logs: ClusterLogSet(frontend), _tasks: tasks })
+    }
+
+    /// Tells the other nodes where Kafka's clients reach this one.
+    pub(crate) fn advertise_kafka(&self, addresses: KafkaAddresses) {
+        let _ = self.logs.0.state.kafka.set(addresses);
     }
 
     /// The named logs and the cursors of the cluster.

@@ -60,10 +60,14 @@ pub(crate) mod fuzzing_catalog;
 
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{SettingsChange, held_before};
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+pub(crate) use format::checksum::extend as extend_checksum;
+#[cfg(feature = "text")]
+pub(crate) use format::reserved_headers::Reserved;
 #[cfg(feature = "program")]
 pub(crate) use {
     catalog::{Change, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS},
-    format::{checksum::extend as extend_checksum, producer::ProducerStamp},
+    format::producer::ProducerStamp,
     writing::writer::WriteBuffer,
 };
 

@@ -1,4 +1,4 @@
-//! Authenticates and authorizes requests, for HTTP and gRPC alike.
+//! Authenticates and authorizes requests, for all protocols alike.
 //!
 //! The guard decides by the request's credentials. While records are being streamed, the permission is checked again,
 //! and the stream ends when it is revoked.
@@ -96,15 +96,9 @@ impl Admission {
     ) -> Result<Caller, Denial> {
         let action = if let Access::Needs(action) = access { Some(action) } else { None };
         let mut caller = Caller::default();
-        if let Some(guard) = self.active_guard().filter(|_| access != Access::Open) {
+        if self.is_guarded() && access != Access::Open {
             let certificate = request.extensions().get::<Certificate>();
-            let credentials = Credentials {
-                certificate: certificate.map(|certificate| &*certificate.subject),
-                certificate_expires_at_s: certificate.map(|certificate| certificate.expires_at_s),
-                bearer: bearer(request.headers()),
-            };
-            caller.identity =
-                Some((Arc::clone(guard), guard.require_known_for(&credentials, action)?));
+            caller = self.authenticate(certificate, bearer(request.headers()), action)?;
         }
         if let Some(log) = log {
             caller.log = self.log_name(log).map_err(Denial::BadName)?;
@@ -116,13 +110,32 @@ impl Admission {
         Ok(caller)
     }
 
+    /// Checks credentials. The action is for the log of rejections.
+    pub(super) fn authenticate(
+        &self,
+        certificate: Option<&Certificate>,
+        bearer: Option<&str>,
+        action: Option<Action>,
+    ) -> Result<Caller, Refusal> {
+        let Some(guard) = self.active_guard() else { return Ok(Caller::default()) };
+        let credentials = Credentials {
+            certificate: certificate.map(|certificate| &*certificate.subject),
+            certificate_expires_at_s: certificate.map(|certificate| certificate.expires_at_s),
+            bearer,
+        };
+        let identity = Some((Arc::clone(guard), guard.require_known_for(&credentials, action)?));
+        Ok(Caller { identity, ..Caller::default() })
+    }
+
     /// Checks the name of a log. The ACL couldn't tell a named log from the default one if both had the same name.
     pub(super) fn log_name(&self, name: &str) -> Result<LogName, ServiceError> {
         let checked = match &self.guard {
-            Some(guard) if guard.log_name() == name => Err(CatalogError::bad_log_name(
-                name,
-                "the server's --log-name reserves it for the default log in the ACL",
-            )),
+            Some(guard) if name.split('~').next() == Some(guard.log_name()) => {
+                Err(CatalogError::bad_log_name(
+                    name,
+                    "the server's --log-name reserves it for the default log in the ACL",
+                ))
+            }
             _ => LogName::new(name),
         };
         Ok(checked.map_err(LogError::from)?)
@@ -170,9 +183,9 @@ impl Lease {
     }
 }
 
-/// The name of a log in the ACL.
+/// The name of a log in the ACL. All partitions of a topic share one.
 fn object<'a>(guard: &'a Guard, log: &'a LogName) -> &'a str {
-    if log.is_default() { guard.log_name() } else { log.as_str() }
+    if log.is_default() { guard.log_name() } else { log.topic() }
 }
 
 impl Caller {
@@ -192,11 +205,35 @@ impl Caller {
         guard.require_allowed(subject, object(guard, log), action)
     }
 
+    /// Whether the caller has a permission on a log. A denial is neither counted nor logged.
+    pub(super) fn may(&self, log: &LogName, action: Action) -> bool {
+        let Some((guard, subject)) = &self.identity else { return true };
+        guard.allows(subject, object(guard, log), action)
+    }
+
+    /// Checks the permission to use a consumer group.
+    pub(super) fn require_group(&self, group: &str) -> Result<(), Refusal> {
+        let Some((guard, subject)) = &self.identity else { return Ok(()) };
+        guard.require_allowed(subject, &format!("group:{group}"), Action::Consume)
+    }
+
+    /// Like [`Caller::require_group`], for a list.
+    pub(super) fn may_see_group(&self, group: &str) -> bool {
+        let Some((guard, subject)) = &self.identity else { return true };
+        guard.allows(subject, &format!("group:{group}"), Action::Consume)
+    }
+
+    /// When its credentials expire, in Unix seconds.
+    pub(super) fn expires_at_s(&self) -> Option<u64> {
+        let Some((_, Subject::Named { expires_at_s, .. })) = &self.identity else { return None };
+        *expires_at_s
+    }
+
     /// Whether the caller has any permission on a log, and so may know of it.
     pub(super) fn may_see(&self, log: &LogName) -> bool {
-        let Some((guard, subject)) = &self.identity else { return true };
-        let actions = [Action::Produce, Action::Consume, Action::Admin];
-        actions.into_iter().any(|action| guard.allows(subject, object(guard, log), action))
+        [Action::Produce, Action::Consume, Action::Admin]
+            .into_iter()
+            .any(|action| self.may(log, action))
     }
 
     /// The permission to renew while the caller sends.

@@ -4,10 +4,12 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::net::TcpListener;
 
 use super::addresses::{Addresses, GrpcEndpoint, public_address};
 use super::connection::accept_loop::AcceptLoop;
+use super::kafka::{self, Broker, KafkaConfig};
 use super::limits::warnings::LimitWarnings;
 use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
 use crate::service::{CommitLog, LocalLog, LocalLogSet, LogRegistry};
@@ -68,6 +70,7 @@ struct Service {
     advertised: Addresses,
     /// For external clients: the listener, and its advertised address.
     external_grpc: Option<(TcpListener, String)>,
+    kafka: Option<KafkaConfig>,
 }
 
 impl Server<LocalLog> {
@@ -92,7 +95,7 @@ impl<L: CommitLog> Server<L> {
     pub(crate) fn of_registry(logs: Arc<LogRegistry>, config: ServerConfig) -> Server<L> {
         let (config, (metrics, advertised, external_grpc)) = (Arc::new(config), Default::default());
         Server {
-            service: Service { logs, config, metrics, advertised, external_grpc },
+            service: Service { logs, config, metrics, advertised, external_grpc, kafka: None },
             kind: PhantomData,
         }
     }
@@ -129,6 +132,12 @@ impl<L: CommitLog> Server<L> {
         self
     }
 
+    /// Serves Kafka's protocol as well.
+    pub(crate) fn with_kafka(mut self, kafka: Option<KafkaConfig>) -> Server<L> {
+        self.service.kafka = kafka;
+        self
+    }
+
     /// Serves until a shutdown is requested and all requests have ended or the grace period is over. The log stays
     /// open: the caller closes it afterwards.
     pub async fn run(self, listeners: Listeners, shutdown: Shutdown) {
@@ -147,7 +156,7 @@ impl<L: CommitLog> Server<L> {
 
 impl Service {
     async fn run(self, listeners: Listeners, shutdown: Shutdown) {
-        let Service { logs, config, metrics, advertised, external_grpc } = self;
+        let Service { logs, config, metrics, advertised, external_grpc, kafka } = self;
         let addresses = Addresses {
             http: public_address(advertised.http.as_ref(), listeners.http.as_ref()),
             grpc: public_address(advertised.grpc.as_ref(), listeners.grpc.as_ref()),
@@ -155,7 +164,7 @@ impl Service {
         let accept_loop = |protocol| AcceptLoop {
             protocol,
             config: Arc::clone(&config),
-            metrics: Arc::clone(&metrics),
+            metrics: metrics.requests.connections_of(protocol),
             shutdown: shutdown.clone(),
         };
         let http = async {
@@ -174,7 +183,9 @@ impl Service {
                 let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
                 serve_connection::serve_http(stream, router.clone(), slots, config, shutdown)
             };
-            accept_loop(Protocol::Http).run(listener, LimitWarnings::default(), serve).await;
+            accept_loop(Protocol::Http.as_str())
+                .run(listener, LimitWarnings::default(), serve)
+                .await;
         };
         let grpc = async |endpoint: Option<(TcpListener, GrpcEndpoint)>| {
             let Some((listener, endpoint)) = endpoint else { return };
@@ -186,13 +197,16 @@ impl Service {
                 let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
                 serve_connection::serve_grpc(stream, Arc::clone(&calls), slots, config, shutdown)
             };
-            accept_loop(Protocol::Grpc).run(listener, LimitWarnings::default(), serve).await;
+            accept_loop(Protocol::Grpc.as_str())
+                .run(listener, LimitWarnings::default(), serve)
+                .await;
         };
         let address = addresses.grpc.clone().unwrap_or_default();
         let internal = listeners.grpc.map(|listener| (listener, GrpcEndpoint::Internal(address)));
         let external =
             external_grpc.map(|(listener, address)| (listener, GrpcEndpoint::External(address)));
-        tokio::join!(http, grpc(internal), grpc(external));
+        let kafka = serve_kafka(kafka, &logs, &metrics, accept_loop);
+        tokio::join!(http, grpc(internal), grpc(external), kafka);
     }
 
     async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {
@@ -212,10 +226,10 @@ impl Service {
         };
         let router = http::probe_router(parts);
         let accept_loop = AcceptLoop {
-            protocol: Protocol::Http,
+            protocol: Protocol::Http.as_str(),
             config: Arc::clone(&config),
             // This registry is never scraped.
-            metrics: Arc::default(),
+            metrics: Metrics::default().requests.connections_of(Protocol::Http.as_str()),
             shutdown: end.clone(),
         };
         let serve = move |stream, slots| {
@@ -228,5 +242,35 @@ impl Service {
             )
         };
         accept_loop.run(listener, LimitWarnings::for_probes(), serve).await;
+    }
+}
+
+/// Serves Kafka's protocol on its listeners, if there are any.
+async fn serve_kafka(
+    kafka: Option<KafkaConfig>,
+    logs: &Arc<LogRegistry>,
+    metrics: &Metrics,
+    accept_loop: impl FnOnce(&'static str) -> AcceptLoop,
+) {
+    let Some(KafkaConfig { listeners, topics }) = kafka else { return };
+    let accept_loop = accept_loop(kafka::PROTOCOL);
+    let config = Arc::clone(&accept_loop.config);
+    let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, metrics));
+    let accept_loops = listeners.into_iter().map(|(listener, endpoint)| {
+        let (broker, shutdown) = (Arc::clone(&broker), accept_loop.shutdown.clone());
+        let serve = move |stream, slots| {
+            serve_connection::serve_kafka(
+                stream,
+                Arc::clone(&broker),
+                endpoint.clone(),
+                slots,
+                shutdown.clone(),
+            )
+        };
+        accept_loop.clone().run(listener, LimitWarnings::default(), serve)
+    });
+    tokio::select! {
+        _ = join_all(accept_loops) => {}
+        never = broker.follow_leadership() => match never {},
     }
 }

@@ -1,6 +1,7 @@
-//! Serves a [`CommitLog`](crate::service::CommitLog), or all logs of a directory, over HTTP and gRPC, and limits what clients may cost.
+//! Serves a [`CommitLog`](crate::service::CommitLog), or all logs of a directory, over HTTP, gRPC and Kafka's
+//! protocol, and limits what clients may cost.
 //!
-//! `listen` runs the server, and `serve_connection` passes each connection to `http` or `grpc`. Those two import
+//! `listen` runs the server, and `serve_connection` passes each connection to `http`, `grpc` or `kafka`. Those import
 //! `connection`, which imports `limits`. The other files are shared by the folders, and import none of them.
 //!
 //! Graceful shutdown
@@ -14,7 +15,7 @@
 //! Invariants
 //! - Every phase of a connection has a timeout: the handshake, the wait for a request, its header, its body, and a
 //!   stalled write. The number of connections and the memory that requests and responses hold are limited.
-//! - Each route and each method declares who has access. One guard decides for both interfaces.
+//! - Each route and each method declares who has access. One guard decides for all interfaces.
 //! - A panic ends one request only: its client gets an error, and the server keeps running.
 //! - This layer doesn't know about files.
 
@@ -24,6 +25,7 @@ mod config;
 mod connection;
 mod grpc;
 mod http;
+pub(crate) mod kafka;
 mod limits;
 mod listen;
 mod panics;

@@ -8,8 +8,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::telemetry::Protocol;
-
 /// The rate limit: warnings per code and interval. A flood of one kind hides no other kind.
 const MAX_WARNINGS: u32 = 10;
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -39,7 +37,7 @@ pub(super) struct Rejection {
 /// The warnings of one interface.
 #[derive(Debug)]
 pub(super) struct RejectionLog {
-    protocol: Protocol,
+    protocol: &'static str,
     /// By code. Clients can't make codes up, so there are few.
     windows: Mutex<HashMap<String, Window>>,
 }
@@ -53,7 +51,7 @@ struct Window {
 }
 
 impl RejectionLog {
-    pub(super) fn new(protocol: Protocol) -> RejectionLog {
+    pub(super) fn new(protocol: &'static str) -> RejectionLog {
         RejectionLog { protocol, windows: Mutex::default() }
     }
 
@@ -72,7 +70,7 @@ impl RejectionLog {
         let reason: String = reason.chars().take(MAX_REASON_CHARS).collect();
         // Fields that are strings are printed with their control characters escaped.
         tracing::warn!(
-            protocol = %self.protocol.as_str(),
+            protocol = %self.protocol,
             client = client.map(|client| tracing::field::display(client.0)),
             subject,
             %code,
@@ -81,6 +79,21 @@ impl RejectionLog {
             suppressed = (n_suppressed > 0).then_some(n_suppressed),
             "an append is rejected"
         );
+    }
+
+    /// Warns of a connection that is closed because its client has broken a rule.
+    pub(super) fn warn_of_connection(&self, client: SocketAddr, client_id: &str, reason: &str) {
+        let Some(n_suppressed) = self.admit("connection") else { return };
+        let (protocol, suppressed) = (self.protocol, (n_suppressed > 0).then_some(n_suppressed));
+        let client_id: String = client_id.chars().take(MAX_REASON_CHARS).collect();
+        tracing::warn!(%protocol, %client, client_id, reason, suppressed, "a connection is closed");
+    }
+
+    /// Warns of a topic that can't be created on demand. Its client is told no reason.
+    pub(super) fn warn_of_topic(&self, client: SocketAddr, topic: &str, reason: &str) {
+        let Some(n_suppressed) = self.admit("topic") else { return };
+        let suppressed = (n_suppressed > 0).then_some(n_suppressed);
+        tracing::warn!(%client, topic, reason, suppressed, "a topic isn't created");
     }
 
     /// If a warning may be written, returns how many were suppressed since the last one.
@@ -107,7 +120,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn each_code_has_its_own_limit_and_what_is_suppressed_is_counted() {
-        let log = RejectionLog::new(Protocol::Http);
+        let log = RejectionLog::new("http");
         let admitted = (0..MAX_WARNINGS + 3).filter_map(|_| log.admit("busy"));
         assert_eq!(admitted.collect::<Vec<_>>(), [0; MAX_WARNINGS as usize]);
         assert_eq!(log.admit("malformed_body"), Some(0));

@@ -1,4 +1,4 @@
-//! Serves one connection: HTTP/1.1 for the HTTP interface, HTTP/2 for gRPC.
+//! Serves one connection: HTTP/1.1 for the HTTP interface, HTTP/2 for gRPC, or Kafka's protocol.
 //!
 //! hyper drives the connections directly, because the servers of axum and tonic set no timeouts. The HTTP interface
 //! doesn't offer HTTP/2: without TLS, its clients never ask for it.
@@ -32,6 +32,7 @@ use super::connection::peer::{Peer, PeerStream};
 use super::connection::send_queue::TcpTransport;
 use super::connection::slot_holder::SlotHolder;
 use super::grpc::{Calls, LongCalls, N_SHORT_CALLS};
+use super::kafka::{self, Broker, Endpoint};
 use super::rejection_log::ClientAddress;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn};
@@ -240,6 +241,27 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         open_calls.idle_for(config.idle_timeout.saturating_add(config.keep_alive_timeout)).await;
     };
     serve(connection, idle, unresponsive, shutdown).await;
+}
+
+/// Serves Kafka's protocol until the client closes the connection, a timeout expires, or the server stops.
+pub(super) async fn serve_kafka(
+    stream: TcpStream,
+    broker: Arc<Broker>,
+    endpoint: Endpoint,
+    slots: Arc<SlotHolder>,
+    shutdown: Shutdown,
+) {
+    let (config, Ok(address)) = (&broker.config, stream.peer_addr()) else { return };
+    let mut client = kafka::Client { address, endpoint, certificate: None };
+    if config.protection.tls.is_none() {
+        let stream = with_write_timeout(stream, config.write_stall_timeout);
+        return kafka::serve(stream, &broker, &client, &slots, shutdown).await;
+    }
+    // Kafka's clients offer no application protocol, so any will do.
+    let Some((stream, certificate)) = handshake(stream, Alpn::Http1, config).await else { return };
+    client.certificate = certificate;
+    let stream = with_write_timeout(stream, config.write_stall_timeout);
+    kafka::serve(stream, &broker, &client, &slots, shutdown).await;
 }
 
 /// Drives a connection until it ends. When `idle` completes or the server stops, asks the client to close it; when

@@ -5,6 +5,7 @@
 
 mod config;
 mod directory;
+mod leader;
 mod slots;
 mod upkeep;
 

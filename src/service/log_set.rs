@@ -3,7 +3,8 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use super::{LogHandle, ServiceError};
+use super::LogHandle;
+use super::leader::{Leadership, SetReply};
 use crate::log::{
     Catalog, CatalogError, ConfigError, CursorStatus, CursorUpdate, Expected, LogConfig, LogEntry,
     LogError, LogId, LogName, LogSettings, LogSummary, Offset, SegmentInfo, SettingsChange,
@@ -14,10 +15,8 @@ use crate::telemetry::{CursorStats, LogFigures, LogMetrics, LogSetStats, NamedLo
 /// The most logs, and the most cursors, that get series of their own.
 const MAX_LABELLED: usize = 1000;
 
-pub(crate) type SetReply<'a, T> = futures_util::future::BoxFuture<'a, Result<T, ServiceError>>;
-
 /// Named logs and cursors as a trait object. `LocalLogSet` documents the methods.
-pub(crate) trait AnyLogSet: Send + Sync {
+pub(crate) trait AnyLogSet: Leadership {
     fn handle<'a>(&'a self, name: &'a LogName, id: Option<LogId>) -> SetReply<'a, LogHandle>;
     fn describe<'a>(&'a self, name: &'a LogName, id: Option<LogId>) -> SetReply<'a, LogSummary>;
     fn list(

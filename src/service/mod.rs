@@ -22,6 +22,7 @@ mod disk;
 mod error;
 mod handle;
 mod info;
+mod leader;
 mod local;
 mod local_set;
 mod log_set;
@@ -50,10 +51,11 @@ pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
 pub(crate) use handle::LogHandle;
 pub use info::{LogDetails, LogInfo};
+pub(crate) use leader::{BrokerInfo, KafkaAddresses, Leadership, SetReply};
 pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
 pub(crate) use log_set::{
-    AnyLogSet, IsVisible, SetReply, any_log_set, check_record_limit, kept_for_hold, log_set_stats,
+    AnyLogSet, IsVisible, any_log_set, check_record_limit, kept_for_hold, log_set_stats,
 };
 pub use meter::observer;
 pub(crate) use meter::{AppendStats, Meter, figures};

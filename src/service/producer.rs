@@ -7,7 +7,7 @@ pub(super) mod table;
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-use crate::log::{Offset, ProducerError, ProducerStamp, extend_checksum};
+use crate::log::{Offset, ProducerError, ProducerStamp, Reserved, extend_checksum};
 
 /// Sequences count records, modulo this number, as in Kafka.
 pub(crate) const SEQUENCE_MODULUS: u64 = 1 << 31;
@@ -110,7 +110,7 @@ impl Content {
         if record_type != 0 {
             self.add_part(2, &record_type.to_le_bytes());
         }
-        for (name, value) in headers {
+        for (name, value) in headers.filter(|(name, _)| !Reserved::may_be_dropped(name)) {
             self.add_part(3, name.as_bytes());
             self.add_part(3, value);
         }

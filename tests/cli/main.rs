@@ -12,6 +12,7 @@
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `backup`: copies of a directory and of a server
+//! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
 //! - `token`: tokens, and keys that nobody else may read
@@ -28,6 +29,7 @@ mod deploy;
 mod directories;
 mod exposure;
 mod http;
+mod kafka;
 mod logs;
 mod messages;
 mod nonblocking_streams;

@@ -3,17 +3,18 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings.
-const LAYERS: [(&str, &[&str]); 12] = [
+const LAYERS: [(&str, &[&str]); 13] = [
     ("log", &[]),
     ("encoding", &[]),
     ("net", &[]),
+    ("zstd", &[]),
     ("text", &["log"]),
     ("wire", &["text", "log"]),
     ("security", &["encoding", "net"]),
     ("telemetry", &[]),
     ("service", &["log", "text", "wire", "security", "telemetry"]),
     ("cluster", &["service", "log", "wire", "security", "telemetry", "net"]),
-    ("server", &["service", "log", "text", "wire", "security", "telemetry"]),
+    ("server", &["service", "log", "text", "wire", "security", "telemetry", "zstd"]),
     ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding", "net"]),
     (
         "cli",

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 NAMES = "abc"
+PROTOCOLS = ["http", "grpc", "peer", "kafka", "external-kafka"]
 TIMEOUT_SECONDS = 120
 
 
@@ -29,12 +30,17 @@ class Nodes:
         self._host = f"127.{99 - (os.getpid() >> 16)}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
 
     def address(self, name: str, protocol: str) -> str:
-        return f"{self._host}:{20000 + 10 * NAMES.index(name) + ['http', 'grpc', 'peer'].index(protocol)}"
+        return f"{self._host}:{20000 + 10 * NAMES.index(name) + PROTOCOLS.index(protocol)}"
+
+    def all(self, protocol: str) -> str:
+        return ",".join(self.address(name, protocol) for name in NAMES)
 
     def all_grpc(self) -> str:
-        return ",".join(self.address(name, "grpc") for name in NAMES)
+        return self.all("grpc")
 
     def start(self, name: str, binary: str, *flags: str) -> None:
+        """A flag may name an address of the node, as in `--kafka-addr={kafka}`."""
+        flags = [flag.format_map({each: self.address(name, each) for each in PROTOCOLS}) for flag in flags]
         initial = ",".join(f"{each}={self.address(each, 'peer')}" for each in NAMES)
         command = [binary, "-d", self.folder / name, "serve", "--node-name", name, "--initial-nodes", initial, *flags]
         command += ["--http-addr", self.address(name, "http"), "--grpc-addr", self.address(name, "grpc")]

@@ -1,12 +1,14 @@
 //! `proglog serve`: serves the log of a directory over HTTP and gRPC, until a signal asks it to stop.
 
 mod address;
+mod advertised_address;
 mod bound_addresses;
 mod check_config;
 mod cluster_args;
 mod disk_args;
 mod http_origin;
 mod interface;
+mod kafka_args;
 mod known_node;
 mod limit_args;
 mod listen_args;
@@ -31,6 +33,7 @@ use self::bound_addresses::BoundAddresses;
 use self::cluster_args::{ClusterArgs, ClusterNode};
 use self::disk_args::DiskArgs;
 use self::interface::{Exposure, Interface};
+use self::kafka_args::KafkaArgs;
 use self::limit_args::LimitArgs;
 use self::listen_args::{ListenArgs, Ports};
 use self::log_opener::{ClusterOpener, LocalOpener, LogOpener, Opened};
@@ -46,7 +49,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::file_limit;
 use crate::cluster::{NodeConfig, NodeLimits};
-use crate::log::{LogConfig, SyncPolicy};
+use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig, Shutdown};
 use crate::service::{self, DiskWatch, LocalLog, LogRegistry, ProgressNote, ServiceError};
@@ -64,6 +67,7 @@ Examples:
   proglog serve --retain-age 30d --retain-bytes 100GiB
   proglog --config proglog.toml serve --check-config
   proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS or authentication
+  proglog serve --kafka-addr 127.0.0.1:9092       also for Kafka's clients
   proglog serve --advertise-grpc log.example:8400 the address that clients are told to use
   proglog serve --node-name a --initial-nodes a=log-a:8401,b=log-b:8401,c=log-c:8401
                                                   one node of a three-node Raft cluster
@@ -77,7 +81,7 @@ while; /startupz shows the progress. SIGTERM or SIGINT stops it: requests in fli
 --grace, and the log is synced and closed. A second signal ends it at once; what was acknowledged is safe
 in any case.";
 
-/// Serve the logs over HTTP and gRPC, until a signal asks to stop
+/// Serve the logs over HTTP, gRPC and Kafka's protocol, until a signal asks to stop
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct ServeArgs {
@@ -123,6 +127,9 @@ pub(crate) struct ServeArgs {
     limits: LimitArgs,
 
     #[command(flatten)]
+    kafka: KafkaArgs,
+
+    #[command(flatten)]
     cluster: ClusterArgs,
 }
 
@@ -137,9 +144,10 @@ pub(crate) fn run(
         (false, true) => Exposure::Insecure,
         (false, false) => Exposure::Private,
     };
-    let interfaces = args.listen.look_up(exposure)?;
-    let mut config =
-        args.limits.to_config(args.log.max_record_bytes, interfaces.n_for_clients())?;
+    let (interfaces, kafka) = (args.listen.look_up(exposure)?, args.kafka.look_up(exposure)?);
+    let mut config = args
+        .limits
+        .to_config(args.log.max_record_bytes, interfaces.n_for_clients() + kafka.count())?;
     (config.grace, config.protection) = (args.grace, args.security.load()?);
     config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
     config.http_host = args.listen.http_host();
@@ -161,6 +169,7 @@ pub(crate) fn run(
     let served = runtime.block_on(async {
         // Listen first, so that the log isn't touched if a port is taken.
         let mut ports = interfaces.bind()?;
+        ports.kafka = kafka.bind()?;
         ports.peers = peers.as_ref().map(Interface::bind).transpose()?;
         let disk = DiskWatch::of_dir(context.dir.clone(), watermarks);
         serve(Startup { ports, config, disk, node }, &args, context, &notifier, out).await
@@ -189,8 +198,7 @@ async fn serve(
 ) -> anyhow::Result<Exit> {
     let (trigger, mut shutdown) = server::shutdown();
     server::trigger_on_signals(trigger.clone())
-        .map_err(|error| failed("watch for signals", &error))?;
-    reload::start(config.protection.clone(), notifier.clone())
+        .and_then(|()| reload::start(config.protection.clone(), notifier.clone()))
         .map_err(|error| failed("watch for signals", &error))?;
     let metrics = Arc::new(Metrics::new());
     watch(&metrics, &config.protection);
@@ -216,7 +224,9 @@ async fn serve(
             }
             let (limits, metrics) =
                 (NodeLimits::of(&limits, args.logs.wal_bytes), Arc::clone(&metrics));
-            let opener = ClusterOpener { listener, config, limits, metrics, disk, retention };
+            let kafka = kafka_args::addresses(&ports.kafka);
+            let opener =
+                ClusterOpener { listener, config, limits, metrics, disk, retention, kafka };
             LogOpener::Cluster(Box::new(opener))
         }
         None => {
@@ -228,7 +238,8 @@ async fn serve(
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
     });
-    let server = args.listen.advertise(server(config), ports.external_grpc);
+    let kafka = args.kafka.to_config(ports.kafka, default_settings(args));
+    let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);
     let serving = tokio::spawn(server.run(ports.clients, shutdown.clone()));
     tokio::spawn(notifier.clone().watchdog());
     tracing::info!("listening, {addresses}; opening the log");
@@ -256,6 +267,17 @@ async fn serve(
     started?;
     served?;
     Ok(Exit::Done)
+}
+
+/// The settings of a log that has none of its own.
+fn default_settings(args: &ServeArgs) -> LogSettings {
+    let (retention, log) = (args.retention.to_retention(), args.log.to_config());
+    LogSettings {
+        retain_age: retention.max_age,
+        retain_bytes: retention.max_bytes,
+        segment_bytes: Some(log.segment_bytes),
+        max_record_bytes: Some(log.max_record_bytes),
+    }
 }
 
 /// Closes the log, if it was opened.

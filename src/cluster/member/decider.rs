@@ -89,7 +89,11 @@ impl Decider {
     pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
         let decided = match request {
             Request::Append { log, batch, producer } => self.append(log, batch, *producer).await,
-            Request::Change(change) => self.change(change).map(Outcome::Changed),
+            Request::Change(change) => {
+                self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
+            }
+            Request::AsLeader { term, .. } if *term != self.term => Ok(Outcome::NotLeader),
+            Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
             Request::Trim { log, before, segments } => self.trim(log, *before, segments),
         };
         decided.unwrap_or_else(|rejection| Outcome::Rejected(rejection.into()))
@@ -177,15 +181,8 @@ impl Decider {
 
     fn change(&mut self, change: &Change) -> Result<Vec<CursorStatus>, LogError> {
         let mut change = change.clone();
-        match &mut change {
-            Change::Create { max_logs, .. } => *max_logs = self.limits.max_logs,
-            Change::SetCursors(updates) => {
-                for (name, id, update) in updates {
-                    self.catalog.find(name, Some(*id))?;
-                    self.check_range(*id, update.offset)?;
-                }
-            }
-            _ => {}
+        if let Change::Create { max_logs, .. } = &mut change {
+            *max_logs = self.limits.max_logs;
         }
         let cursors = self.catalog.apply(&change)?;
         let command = match change {
@@ -199,6 +196,7 @@ impl Decider {
                 (id, Command::Delete)
             }
             Change::DeleteCursor { id, cursor, .. } => (id, Command::DeleteCursor(cursor)),
+            Change::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
             Change::SetCursors(updates) => {
                 let set = updates.into_iter().zip(cursors).map(|((_, id, _), cursor)| {
                     self.round.commands.push((id, Command::SetCursor(cursor.clone())));
@@ -209,6 +207,16 @@ impl Decider {
         };
         self.round.commands.push(command);
         Ok(Vec::new())
+    }
+
+    /// Rejects cursors beyond the end of their logs.
+    fn check_cursors(&mut self, change: &Change) -> Result<(), LogError> {
+        let Change::SetCursors(updates) = change else { return Ok(()) };
+        for (name, id, update) in updates {
+            self.catalog.find(name, Some(*id))?;
+            self.check_range(*id, update.offset)?;
+        }
+        Ok(())
     }
 
     fn check_range(&mut self, id: LogId, offset: Offset) -> Result<(), LogError> {

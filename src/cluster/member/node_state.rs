@@ -24,7 +24,7 @@ use crate::cluster::runtime::thread::TaskThread;
 use crate::log::LogError;
 use crate::log::member::Boundary;
 use crate::log::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
-use crate::service::{DiskUse, ServiceError};
+use crate::service::{DiskUse, KafkaAddresses, ServiceError};
 use crate::wire::peers::{self, NodeInfo};
 
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
@@ -45,6 +45,8 @@ pub(crate) struct NodeState {
     removed: AtomicBool,
     /// The retention that this node applies as the leader, once known.
     pub(crate) retention: OnceLock<peers::Retention>,
+    /// Where Kafka's clients reach this node, once known.
+    pub(crate) kafka: OnceLock<KafkaAddresses>,
     /// When this node last knew a leader, or was started.
     pub(crate) led_at: std::sync::Mutex<Instant>,
 }
@@ -66,6 +68,7 @@ impl NodeState {
             deciding,
             removed,
             retention,
+            kafka: OnceLock::new(),
             led_at,
         }
     }
@@ -165,8 +168,10 @@ impl NodeState {
 
     /// What this node gossips about itself.
     pub(crate) fn describe(&self) -> NodeInfo {
-        let config = &self.config;
+        let (config, kafka) = (&self.config, self.kafka.get().cloned().unwrap_or_default());
         let info = NodeInfo {
+            kafka_address: kafka.internal.unwrap_or_default(),
+            external_kafka_address: kafka.external.unwrap_or_default(),
             name: config.name.clone(),
             peer_address: config.peer_address.clone(),
             http_address: config.http_address.clone().unwrap_or_default(),

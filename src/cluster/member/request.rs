@@ -20,6 +20,11 @@ pub(crate) enum Request {
         producer: Option<Producer>,
     },
     Change(Change),
+    /// A change by a Kafka coordinator, which counts only in its term. It is never forwarded.
+    AsLeader {
+        term: u64,
+        change: Change,
+    },
     /// Removes those of the leader's `segments` that lie wholly below an offset. It is never forwarded.
     Trim {
         log: LogRef,
@@ -58,7 +63,7 @@ impl Request {
             Request::Change(change) => {
                 peers::Proposal { change: from_change(change), ..peers::Proposal::default() }
             }
-            Request::Trim { .. } => peers::Proposal::default(),
+            Request::AsLeader { .. } | Request::Trim { .. } => peers::Proposal::default(),
         }
     }
 
@@ -121,7 +126,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
             let update = CursorUpdate::new(cursor, Offset(0)).expecting(*expected);
             of_cursors(Kind::DeleteCursor, vec![from_update(name, *id, &update)])
         }
-        Change::Forget(_) => return None,
+        Change::Forget(_) | Change::SetGroup(..) => return None,
     })
 }
 

@@ -43,6 +43,9 @@ const MAX_REQUEST_BYTES: u64 = 16 << 20;
 const FRAME_BYTES: u64 = 64;
 const CURSOR_BYTES: u64 = 4500;
 
+/// The most that a cursor adds apart from its note.
+const BARE_CURSOR_BYTES: u64 = 320;
+
 /// The longest record that nodes of every version accept.
 pub(crate) const MAX_RECORD_BYTES: u64 = 8 << 20;
 
@@ -123,7 +126,16 @@ impl Sequencer {
             Request::Change(Change::SetCursors(updates)) => {
                 (0, CURSOR_BYTES * updates.len() as u64)
             }
-            Request::Change(_) | Request::Trim { .. } => (0, CURSOR_BYTES),
+            Request::AsLeader { change: Change::SetGroup(_, Some(state)), .. } => {
+                (0, state.len() as u64)
+            }
+            Request::AsLeader { change: Change::SetCursors(updates), .. } => {
+                let notes = updates.iter().flat_map(|(.., update)| &update.note);
+                (0, notes.map(|note| note.len() as u64 + BARE_CURSOR_BYTES).sum())
+            }
+            Request::Change(_) | Request::AsLeader { .. } | Request::Trim { .. } => {
+                (0, CURSOR_BYTES)
+            }
         };
         // The other requests may be what frees space.
         let needs_space =

@@ -101,6 +101,7 @@ impl Checkpoint {
             message.fixed_64(7, self.last_round);
             message.number(8, self.n_appended);
             message.number(9, self.is_installed.into());
+            codec::write_groups(message, 10, &self.catalog);
         })
     }
 
@@ -147,7 +148,6 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
         return Err(MALFORMED);
     }
     Ok(Checkpoint {
-        catalog: Arc::new(catalog),
         logs: logs.into_iter().collect(),
         last: message.message(5, read_id)?,
         membership: message.message(6, |message| {
@@ -156,5 +156,6 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
         last_round: message.fixed_64(7)?,
         n_appended: message.number(8)?,
         is_installed: message.flag(9)?,
+        catalog: Arc::new(codec::read_groups(message, 10, catalog)?),
     })
 }

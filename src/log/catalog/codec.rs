@@ -1,6 +1,7 @@
 //! The bytes of the catalog: one item, as `docs/format.md` specifies it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::cursor::Cursor;
 use super::entry::LogEntry;
@@ -16,7 +17,44 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         for id in &catalog.deleted {
             message.message(4, |message| message.fixed_64(1, id.0));
         }
+        write_groups(message, 5, catalog);
     })
+}
+
+pub(super) fn write_groups(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+    for (name, state) in catalog.groups() {
+        message.message(field, |message| write_group(message, name, Some(state)));
+    }
+}
+
+pub(in crate::log) fn write_group(message: &mut MessageWriter, name: &str, state: Option<&[u8]>) {
+    message.bytes(1, name.as_bytes());
+    state.inspect(|state| message.bytes(2, state));
+}
+
+/// A group's name, and its state unless it is removed.
+type Group = (String, Option<Arc<[u8]>>);
+
+pub(in crate::log) fn read_group(message: &mut MessageReader<'_>) -> Result<Group, DecodeError> {
+    let name = text(message, 1)?;
+    Cursor::check_name(name).map_err(|_| MALFORMED)?;
+    Ok((name.to_owned(), message.bytes(2)?.map(Arc::from)))
+}
+
+/// Adds the groups in a field to the catalog.
+pub(super) fn read_groups(
+    message: &mut MessageReader<'_>,
+    field: u8,
+    mut catalog: Catalog,
+) -> Result<Catalog, DecodeError> {
+    let groups = repeated(message, field, read_group)?;
+    if !groups.is_sorted_by(|one, next| one.0 < next.0) {
+        return Err(MALFORMED);
+    }
+    for (name, state) in groups {
+        catalog.put_group(&name, Some(state.ok_or(MALFORMED)?));
+    }
+    Ok(catalog)
 }
 
 pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
@@ -51,10 +89,11 @@ pub(in crate::log) fn decode(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     let Some((message, [])) = item::split(bytes) else {
         return Err(DecodeError::Damage("its checksum is wrong"));
     };
-    let (logs, deleted) = item::decode(FileKind::Catalog, message, |message| {
-        Ok((read_logs(message)?, repeated(message, 4, |message| message.fixed_64(1).map(LogId))?))
-    })?;
-    catalog_of(logs, deleted)
+    item::decode(FileKind::Catalog, message, |message| {
+        let logs = read_logs(message)?;
+        let deleted = repeated(message, 4, |message| message.fixed_64(1).map(LogId))?;
+        read_groups(message, 5, catalog_of(logs, deleted)?)
+    })
 }
 
 pub(super) fn catalog_of(logs: Vec<LogEntry>, deleted: Vec<LogId>) -> Result<Catalog, DecodeError> {

@@ -105,7 +105,7 @@ impl CursorUpdate {
         CursorUpdate { expected, ..self }
     }
 
-    pub(super) fn validate(&self) -> Result<(), CatalogError> {
+    pub(crate) fn validate(&self) -> Result<(), CatalogError> {
         Cursor::check_name(&self.name)?;
         if self.note.as_ref().is_some_and(|note| note.len() > MAX_NOTE_BYTES) {
             return Err(CatalogError::bad_cursor(&self.name, "its note is longer than 4096 bytes"));

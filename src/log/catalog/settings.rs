@@ -72,7 +72,7 @@ impl LogSettings {
         LogSettings::from_numbers(std::array::from_fn(|n| change.0[n].unwrap_or(own[n])))
     }
 
-    pub(super) fn validate(&self) -> Result<(), CatalogError> {
+    pub(crate) fn validate(&self) -> Result<(), CatalogError> {
         let keeps_nothing = self.retain_age == Some(Duration::ZERO) || self.retain_bytes == Some(0);
         if keeps_nothing {
             return Err(CatalogError::BadLogSettings(ConfigError::ZeroRetention));

@@ -26,7 +26,9 @@ pub struct Catalog {
     logs: BTreeMap<LogName, Arc<LogEntry>>,
     /// Deleted logs whose directories may still exist.
     pub(super) deleted: BTreeSet<LogId>,
-    /// An upper bound on the size of the encoded logs.
+    /// The members of Kafka's consumer groups, as the server has encoded them.
+    groups: BTreeMap<String, Arc<[u8]>>,
+    /// An upper bound on the size of the encoded logs and groups.
     n_bytes: u64,
 }
 
@@ -58,6 +60,9 @@ pub(crate) enum Change {
         cursor: String,
         expected: Expected,
     },
+    /// Stores the state of a consumer group, or removes it.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has groups"))]
+    SetGroup(String, Option<Arc<[u8]>>),
 }
 
 impl Change {
@@ -84,7 +89,9 @@ impl Change {
                     }
                 })
             }
-            Change::DeleteCursor { cursor, .. } => Cursor::check_name(cursor),
+            Change::DeleteCursor { cursor: name, .. } | Change::SetGroup(name, _) => {
+                Cursor::check_name(name)
+            }
         }
     }
 }
@@ -102,7 +109,8 @@ impl Catalog {
     ) -> Catalog {
         let logs = [LogEntry::default()].into_iter().chain(logs);
         let logs: BTreeMap<_, _> = logs.map(|log| (log.name.clone(), Arc::new(log))).collect();
-        Catalog { n_bytes: logs.values().map(|log| log_bytes(log)).sum(), logs, deleted }
+        let n_bytes = logs.values().map(|log| log_bytes(log)).sum();
+        Catalog { logs, deleted, groups: BTreeMap::new(), n_bytes }
     }
 
     /// All logs, the default one too, sorted by name.
@@ -142,6 +150,11 @@ impl Catalog {
         }
     }
 
+    /// The stored consumer groups, sorted by name.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        self.groups.iter().map(|(name, state)| (&**name, &**state))
+    }
+
     pub(in crate::log) fn deleted(&self) -> impl Iterator<Item = LogId> {
         self.deleted.iter().copied()
     }
@@ -170,6 +183,11 @@ impl Catalog {
                 let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
                 expected.check(cursor, Some(found))?;
                 self.remove_cursor(name, cursor);
+            }
+            Change::SetGroup(name, state) => {
+                let old_bytes = group_bytes(name, self.groups.get(name));
+                self.check_size(group_bytes(name, state.as_ref()), old_bytes)?;
+                self.put_group(name, state.clone());
             }
         }
         Ok(Vec::new())
@@ -214,7 +232,7 @@ impl Catalog {
         Catalog { deleted: BTreeSet::new(), ..self.clone() }
     }
 
-    /// Adds a log. Like the next five methods it applies no rule, since a cluster's leader has done that.
+    /// Adds a log. Like the next six methods it applies no rule, since a cluster's leader has done that.
     pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
         let log = LogEntry { name: name.clone(), id, settings, ..LogEntry::default() };
         self.n_bytes += log_bytes(&log);
@@ -248,6 +266,12 @@ impl Catalog {
         self.n_bytes -= removed.as_ref().map_or(0, cursor_bytes);
     }
 
+    pub(in crate::log) fn put_group(&mut self, name: &str, state: Option<Arc<[u8]>>) {
+        self.n_bytes += group_bytes(name, state.as_ref());
+        self.n_bytes -= group_bytes(name, self.groups.remove(name).as_ref());
+        self.groups.extend(state.map(|state| (name.to_owned(), state)));
+    }
+
     fn update(&mut self, name: &LogName, change: impl FnOnce(&mut LogEntry)) {
         if let Some(log) = self.logs.get_mut(name) {
             change(Arc::make_mut(log));
@@ -270,6 +294,10 @@ fn reject_default(name: &LogName, reason: &'static str) -> Result<(), CatalogErr
 
 fn log_bytes(log: &LogEntry) -> u64 {
     BYTES_PER_LOG + log.name.as_str().len() as u64 + log.cursors().map(cursor_bytes).sum::<u64>()
+}
+
+fn group_bytes(name: &str, state: Option<&Arc<[u8]>>) -> u64 {
+    state.map_or(0, |state| BYTES_PER_CURSOR + (name.len() + state.len()) as u64)
 }
 
 fn cursor_bytes(cursor: &Cursor) -> u64 {

@@ -12,4 +12,9 @@ pub(in crate::log) mod message;
 pub(in crate::log) mod producer;
 pub(in crate::log) mod protobuf;
 pub(in crate::log) mod record;
+#[cfg_attr(
+    not(feature = "program"),
+    allow(dead_code, reason = "only Kafka's records need all of it")
+)]
+pub(in crate::log) mod reserved_headers;
 mod tag;

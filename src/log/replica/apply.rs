@@ -107,6 +107,9 @@ impl Replica {
             Command::DeleteCursor(cursor) => {
                 self.state().change(|catalog| catalog.remove_cursor(name, cursor));
             }
+            Command::SetGroup(group, state) => {
+                self.state().change(|catalog| catalog.put_group(group, state.clone()));
+            }
             Command::Create(..) => {}
         }
         Ok(())

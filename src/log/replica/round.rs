@@ -1,6 +1,7 @@
 //! A round: the commands of one Raft entry. The leader has decided them, so they carry results, not requests.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use crate::log::catalog::codec::{self, repeated};
 use crate::log::catalog::{Cursor, Extent, LogSettings};
@@ -31,6 +32,8 @@ pub(crate) enum Command<'a> {
     Delete,
     SetCursor(Cursor),
     DeleteCursor(String),
+    /// The state of a consumer group, or its removal. The command is the default log's.
+    SetGroup(String, Option<Arc<[u8]>>),
 }
 
 impl<'a> Round<'a> {
@@ -75,6 +78,9 @@ impl<'a> Command<'a> {
                 message.message(7, |message| codec::write_cursor(message, cursor));
             }
             Command::DeleteCursor(name) => message.bytes(8, name.as_bytes()),
+            Command::SetGroup(name, state) => {
+                message.message(9, |message| codec::write_group(message, name, state.as_deref()));
+            }
         }
     }
 
@@ -91,6 +97,9 @@ impl<'a> Command<'a> {
             message.message(6, |_| Ok(Command::Delete))?,
             message.message(7, codec::read_cursor)?.map(Command::SetCursor),
             message.bytes(8)?.map(cursor_name).transpose()?.map(Command::DeleteCursor),
+            message
+                .message(9, codec::read_group)?
+                .map(|(name, state)| Command::SetGroup(name, state)),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {
@@ -124,7 +133,7 @@ impl Extent {
                 producer: producer.take(),
                 ..Stamp::default()
             };
-            frame::encode(frames, &record, &stamp);
+            frame::encode(frames, &record.stored_at(self.last_timestamp_us), &stamp);
             self.next = self.next.next();
         }
     }

@@ -13,7 +13,8 @@ const DEFAULT: &str = "@default";
 /// The longest name, as for Kafka's topics.
 const MAX_NAME_BYTES: usize = 249;
 
-/// The name of a log: 1 to 249 of `A-Z a-z 0-9 . _ -`, or `@default`, which is the default value.
+/// The name of a log: 1 to 249 of `A-Z a-z 0-9 . _ -`, or `@default`, which is the default value. `NAME~N` is partition
+/// N of the Kafka topic `NAME`, from 1 on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogName(Arc<str>);
 
@@ -24,12 +25,17 @@ impl LogName {
     /// `BadLogName`.
     pub fn new(name: &str) -> Result<LogName, CatalogError> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-        let reason = match name {
-            DEFAULT => return Ok(LogName::default()),
+        let is_partition = |number: &str| {
+            number.parse::<i32>().is_ok() && number.starts_with(|digit| matches!(digit, '1'..='9'))
+        };
+        let split = name.split_once('~').filter(|(_, partition)| is_partition(partition));
+        let topic = split.map_or(name, |(topic, _)| topic);
+        let reason = match topic {
+            _ if name == DEFAULT => return Ok(LogName::default()),
             "" => "it is empty",
             "." | ".." => "it stands for a directory",
-            _ if !name.bytes().all(is_allowed) => "only A-Z a-z 0-9 . _ - are allowed",
-            _ if name.len() > MAX_NAME_BYTES => "it is longer than 249 characters",
+            _ if !topic.bytes().all(is_allowed) => "only A-Z a-z 0-9 . _ - are allowed",
+            _ if topic.len() > MAX_NAME_BYTES => "it is longer than 249 characters",
             _ => return Ok(LogName(name.into())),
         };
         Err(CatalogError::bad_log_name(name, reason))
@@ -39,6 +45,22 @@ impl LogName {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// The name without the number of a partition.
+    #[cfg(feature = "program")]
+    pub(crate) fn topic(&self) -> &str {
+        self.0.split_once('~').map_or(&self.0, |(topic, _)| topic)
+    }
+
+    /// A partition of the topic of this name. The default log has only the first.
+    #[cfg(feature = "program")]
+    pub(crate) fn partition(&self, number: i32) -> Option<LogName> {
+        match number {
+            0 => Some(self.clone()),
+            1.. if !self.is_default() => Some(LogName(format!("{}~{number}", self.0).into())),
+            _ => None,
+        }
     }
 
     /// Whether this names the default log, whose segments lie in the directory itself.
@@ -106,6 +128,12 @@ mod tests {
         for name in
             ["", ".", "..", "a/b", "../a", "a\\b", "a b", "a\0", "ä", "a@1", "*", "@Default"]
         {
+            assert_eq!(LogName::new(name).expect_err(name).code(), "bad_log_name");
+        }
+        for name in ["a~1", "a~2147483647"] {
+            assert_eq!(LogName::new(name).expect(name).as_str(), name);
+        }
+        for name in ["a~", "a~0", "a~01", "a~+1", "a~1~1", "~1", "..~1", "@default~1"] {
             assert_eq!(LogName::new(name).expect_err(name).code(), "bad_log_name");
         }
         let long = LogName::new(&"x".repeat(1 << 20)).expect_err("too long");

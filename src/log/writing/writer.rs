@@ -226,7 +226,7 @@ impl Writer {
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;
             self.buffer.reserve(size.max_frame_bytes());
             self.buffer.add(self.active.base, self.position, stamp.offset, |out| {
-                frame::encode_into(out, record, &stamp)
+                frame::encode_into(out, &record.stored_at(timestamp_us), &stamp)
             });
             (stamp.offset, stamp.producer) = (stamp.offset.next(), None);
             stamp.unsynced = stamp.unsynced.saturating_add(1);

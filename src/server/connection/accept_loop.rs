@@ -21,7 +21,7 @@ use super::peer::has_hung_up;
 use super::slot_holder::SlotHolder;
 use crate::server::limits::warnings::LimitWarnings;
 use crate::server::{ServerConfig, Shutdown};
-use crate::telemetry::{Metrics, Protocol};
+use crate::telemetry::ConnectionMetrics;
 
 /// How often the server checks whether the client of a waiting connection is still there.
 const HANG_UP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -32,9 +32,9 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(500);
 /// Accepts the connections of one interface.
 #[derive(Clone, Debug)]
 pub(crate) struct AcceptLoop {
-    pub(crate) protocol: Protocol,
+    pub(crate) protocol: &'static str,
     pub(crate) config: Arc<ServerConfig>,
-    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) metrics: ConnectionMetrics,
     pub(crate) shutdown: Shutdown,
 }
 
@@ -61,7 +61,7 @@ impl AcceptLoop {
         {
             let claim = all_slots.claim();
             if !matches!(claim, SlotClaim::Slot(_)) {
-                self.metrics.requests.connection_delayed(self.protocol);
+                self.metrics.delayed.inc();
                 warnings.all_wait(self.protocol, &self.config);
                 arrivals.may_have_waited = true;
             }
@@ -77,7 +77,7 @@ impl AcceptLoop {
             }
             let (accept_loop, serve) = (self.clone(), serve.clone());
             connections.spawn(async move {
-                let open = accept_loop.metrics.requests.connected(accept_loop.protocol);
+                let open = accept_loop.metrics.connected();
                 if let Some(address_slot) = accept_loop.slot_of_address(claim, &stream).await {
                     serve(stream, SlotHolder::new(address_slot, all_slot)).await;
                 }
@@ -110,11 +110,11 @@ impl AcceptLoop {
         match claim {
             SlotClaim::Slot(_) => {}
             SlotClaim::Queued(_) => {
-                self.metrics.requests.connection_delayed(self.protocol);
+                self.metrics.delayed.inc();
                 warnings.address_waits(self.protocol, address, &self.config);
             }
             SlotClaim::Rejected => {
-                self.metrics.requests.connection_refused(self.protocol);
+                self.metrics.rejected.inc();
                 warnings.address_closed(self.protocol, address, &self.config);
             }
         }

@@ -70,7 +70,7 @@ pub(in crate::server) fn calls(
         admission,
         limits,
         metrics: CallMetrics::by(metrics),
-        rejections: Arc::new(RejectionLog::new(Protocol::Grpc)),
+        rejections: Arc::new(RejectionLog::new(Protocol::Grpc.as_str())),
     }
 }
 

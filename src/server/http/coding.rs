@@ -13,7 +13,7 @@ use tokio::task::spawn_blocking;
 use super::body::{BodyLimits, RequestBody};
 use super::inflate::Inflate;
 use super::request_error::RequestError;
-use super::zstd::Zstd;
+use crate::zstd::Zstd;
 
 /// Reads a request's whole body, decompressed if its `Content-Encoding` names a compression.
 pub(super) async fn read_body(

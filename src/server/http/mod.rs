@@ -32,6 +32,5 @@ mod routes;
 mod schemas;
 mod v1;
 mod welcome;
-mod zstd;
 
 pub(super) use self::routes::{Parts, probe_router, router};

@@ -84,7 +84,7 @@ fn app(parts: Parts<'_>) -> App {
         has_brief_health: admission.is_guarded(),
         admission,
         origins: Origins::new(config, address),
-        rejections: RejectionLog::new(Protocol::Http),
+        rejections: RejectionLog::new(Protocol::Http.as_str()),
         timestamps: TimestampLimit::new(config),
         response_budget: Arc::new(ResponseBudget::new(
             config.max_record_bytes,

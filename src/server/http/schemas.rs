@@ -11,6 +11,8 @@ pub(super) struct JsonRecord {
     offset: Option<u64>,
     /// The time of the record, in RFC 3339. An append may also have a Unix time, as a number.
     timestamp: Option<String>,
+    /// A Kafka producer's own time in Unix milliseconds, or -1 for none. Left out if `timestamp` says the same.
+    created_ms: Option<i64>,
     /// The term in a replicated log. Left out if it is 0, ignored in an append.
     term: Option<u64>,
     /// The type of the record. Left out if it is 0.
@@ -20,7 +22,7 @@ pub(super) struct JsonRecord {
     headers: Option<Vec<JsonHeader>>,
     /// The value, if it is UTF-8.
     text: Option<String>,
-    /// The value in base64, if it isn't UTF-8.
+    /// The value in base64, if it isn't UTF-8; `null` for a null value of Kafka.
     value: Option<String>,
     /// With `tags=true`: a hash of the record, for the parameter `previous`. Ignored in an append.
     tag: Option<String>,
@@ -54,7 +56,7 @@ pub(super) struct JsonHeader {
     name: String,
     /// Its bytes, if they are UTF-8.
     text: Option<String>,
-    /// Its bytes in base64, if they aren't UTF-8.
+    /// Its bytes in base64, if they aren't UTF-8; `null` for a null value of Kafka.
     value: Option<String>,
 }
 

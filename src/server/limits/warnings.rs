@@ -6,7 +6,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::server::ServerConfig;
-use crate::telemetry::Protocol;
 
 /// The minimum time between two equal warnings, so that many clients don't flood the log.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -43,12 +42,12 @@ impl LimitWarnings {
     }
 
     /// Warns that a connection waits until any other one ends.
-    pub(crate) fn all_wait(&mut self, protocol: Protocol, config: &ServerConfig) {
+    pub(crate) fn all_wait(&mut self, protocol: &str, config: &ServerConfig) {
         if self.is_for_probes {
             return self.probes_wait();
         }
         if self.all_wait.is_due() {
-            let (max, protocol) = (config.max_connections, protocol.as_str());
+            let max = config.max_connections;
             tracing::warn!(
                 "{protocol} connections wait for others to end: {max} are open, the limit of --max-connections"
             );
@@ -56,17 +55,12 @@ impl LimitWarnings {
     }
 
     /// Warns that a connection waits until another one from its address ends.
-    pub(crate) fn address_waits(
-        &mut self,
-        protocol: Protocol,
-        address: IpAddr,
-        config: &ServerConfig,
-    ) {
+    pub(crate) fn address_waits(&mut self, protocol: &str, address: IpAddr, config: &ServerConfig) {
         if self.is_for_probes {
             return self.probes_wait();
         }
         if self.address_waits.is_due() {
-            let (max, protocol) = (config.max_connections_per_address, protocol.as_str());
+            let max = config.max_connections_per_address;
             tracing::warn!(
                 "{protocol} connections from {address} wait for others from there to end: {max} are open, the limit of \
                  --max-connections-per-address"
@@ -77,7 +71,7 @@ impl LimitWarnings {
     /// Warns that a connection is closed, because too many from its address wait already.
     pub(crate) fn address_closed(
         &mut self,
-        protocol: Protocol,
+        protocol: &str,
         address: IpAddr,
         config: &ServerConfig,
     ) {
@@ -86,7 +80,6 @@ impl LimitWarnings {
         }
         if self.address_closed.is_due() {
             let (max, max_waiting) = (config.max_connections_per_address, config.max_waiting());
-            let protocol = protocol.as_str();
             tracing::warn!(
                 "{protocol} connections from {address} are rejected: {max} are open and {max_waiting} wait; if the \
                  client needs that many, raise --max-connections and --max-connections-per-address"

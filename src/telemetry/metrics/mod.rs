@@ -18,4 +18,5 @@ pub use log::{Appends, LogMetrics};
 pub(crate) use log_set::{CursorStats, LogSetStats, NamedLogStats};
 pub use raft::{LagFigures, PeerFigures, RaftFigures};
 pub use registry::Metrics;
+pub(crate) use requests::ConnectionMetrics;
 pub use requests::{Connection, MethodMetrics, Protocol, RequestMetrics};

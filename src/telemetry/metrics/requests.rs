@@ -42,18 +42,18 @@ impl EncodeLabelValue for Protocol {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ProtocolLabels {
-    protocol: Protocol,
+    protocol: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct MethodLabels {
-    protocol: Protocol,
+    protocol: &'static str,
     method: Cow<'static, str>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct RequestLabels {
-    protocol: Protocol,
+    protocol: &'static str,
     method: Cow<'static, str>,
     code: Cow<'static, str>,
 }
@@ -72,6 +72,21 @@ pub struct RequestMetrics {
 #[derive(Debug)]
 pub struct Connection(Gauge);
 
+/// The metrics of one protocol's connections.
+#[derive(Clone, Debug)]
+pub(crate) struct ConnectionMetrics {
+    open: Gauge,
+    pub(crate) delayed: Counter,
+    pub(crate) rejected: Counter,
+}
+
+impl ConnectionMetrics {
+    pub(crate) fn connected(&self) -> Connection {
+        self.open.inc();
+        Connection(self.open.clone())
+    }
+}
+
 impl Drop for Connection {
     fn drop(&mut self) {
         self.0.dec();
@@ -87,7 +102,7 @@ impl RequestMetrics {
             requests: Family::default(),
             durations: Family::new_with_constructor(durations::histogram),
         };
-        for protocol in [Protocol::Http, Protocol::Grpc] {
+        for protocol in [Protocol::Http, Protocol::Grpc].map(Protocol::as_str) {
             // These series are shown from the start, with the value 0.
             drop(metrics.connections.get_or_create_owned(&ProtocolLabels { protocol }));
             drop(metrics.connections_delayed.get_or_create_owned(&ProtocolLabels { protocol }));
@@ -117,22 +132,30 @@ impl RequestMetrics {
         metrics
     }
 
+    /// The metrics of connections, by the name of their protocol: [`Protocol`] was released without Kafka's.
+    pub(crate) fn connections_of(&self, protocol: &'static str) -> ConnectionMetrics {
+        let labels = ProtocolLabels { protocol };
+        ConnectionMetrics {
+            open: self.connections.get_or_create_owned(&labels),
+            delayed: self.connections_delayed.get_or_create_owned(&labels),
+            rejected: self.connections_rejected.get_or_create_owned(&labels),
+        }
+    }
+
     /// Counts a connection as open until the result is dropped.
     #[must_use]
     pub fn connected(&self, protocol: Protocol) -> Connection {
-        let gauge = self.connections.get_or_create_owned(&ProtocolLabels { protocol });
-        gauge.inc();
-        Connection(gauge)
+        self.connections_of(protocol.as_str()).connected()
     }
 
     /// Counts a connection that has to wait until others end.
     pub fn connection_delayed(&self, protocol: Protocol) {
-        self.connections_delayed.get_or_create_owned(&ProtocolLabels { protocol }).inc();
+        self.connections_of(protocol.as_str()).delayed.inc();
     }
 
     /// Counts a connection that is closed without being served.
     pub fn connection_refused(&self, protocol: Protocol) {
-        self.connections_rejected.get_or_create_owned(&ProtocolLabels { protocol }).inc();
+        self.connections_of(protocol.as_str()).rejected.inc();
     }
 
     /// Counts a request and its outcome. The number of different values for `method` has to be bounded.
@@ -142,7 +165,8 @@ impl RequestMetrics {
         method: impl Into<Cow<'static, str>>,
         code: impl Into<Cow<'static, str>>,
     ) {
-        let labels = RequestLabels { protocol, method: method.into(), code: code.into() };
+        let labels =
+            RequestLabels { protocol: protocol.as_str(), method: method.into(), code: code.into() };
         self.requests.get_or_create_owned(&labels).inc();
     }
 
@@ -152,6 +176,16 @@ impl RequestMetrics {
     pub fn of(
         &self,
         protocol: Protocol,
+        method: &'static str,
+        usual: &'static str,
+    ) -> MethodMetrics {
+        self.of_named(protocol.as_str(), method, usual)
+    }
+
+    /// Like [`RequestMetrics::of`], by the name of the protocol.
+    pub(crate) fn of_named(
+        &self,
+        protocol: &'static str,
         method: &'static str,
         usual: &'static str,
     ) -> MethodMetrics {
@@ -175,7 +209,7 @@ impl RequestMetrics {
         method: impl Into<Cow<'static, str>>,
         duration: Duration,
     ) {
-        let labels = MethodLabels { protocol, method: method.into() };
+        let labels = MethodLabels { protocol: protocol.as_str(), method: method.into() };
         self.durations.get_or_create_owned(&labels).observe(duration.as_secs_f64());
     }
 }
@@ -183,7 +217,7 @@ impl RequestMetrics {
 /// Counts the requests of one method without looking up its labels at each of them.
 #[derive(Debug)]
 pub struct MethodMetrics {
-    protocol: Protocol,
+    protocol: &'static str,
     method: &'static str,
     usual: &'static str,
     requests: Family<RequestLabels, Counter>,

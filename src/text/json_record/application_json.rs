@@ -7,8 +7,18 @@ use serde::de::IgnoredAny;
 use crate::text::byte_order_mark::without_mark;
 
 /// The fields of records, and `missing`, which stands for records that a server couldn't read.
-const RECORD_FIELDS: [&str; 9] =
-    ["text", "value", "key", "headers", "timestamp", "type", "offset", "term", "missing"];
+const RECORD_FIELDS: [&str; 10] = [
+    "text",
+    "value",
+    "key",
+    "headers",
+    "timestamp",
+    "created_ms",
+    "type",
+    "offset",
+    "term",
+    "missing",
+];
 
 /// Whether a line that isn't a record is valid JSON of an application. The error can then say how to append it as it
 /// is.

@@ -11,7 +11,7 @@ use serde::de::{Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::error::Category;
 
 use super::timestamp::Timestamp;
-use crate::log::{Header, TYPE_DATA, TYPE_LOST};
+use crate::log::{Header, Reserved, TYPE_DATA, TYPE_LOST};
 use crate::text::NewRecord;
 use crate::text::byte_order_mark::without_mark;
 use crate::text::object::{from_object, parse_object_str};
@@ -49,7 +49,9 @@ fn without_line_number(error: &serde_json::Error) -> String {
 #[serde(deny_unknown_fields)]
 pub(super) struct RecordLine {
     text: Option<String>,
-    value: Option<String>,
+    #[serde(default, deserialize_with = "given")]
+    value: Option<Option<String>>,
+    created_ms: Option<i64>,
     key: Option<Key>,
     headers: Option<HeaderList>,
     timestamp: Option<Timestamp>,
@@ -64,17 +66,20 @@ pub(super) struct RecordLine {
 
 impl RecordLine {
     pub(super) fn into_record(self, defaults: &NewRecord) -> Result<NewRecord, String> {
-        let value = bytes_of(self.text, self.value)?;
+        let value = nullable_bytes_of(self.text, self.value)?;
         if self.record_type == TYPE_LOST {
             return Err(format!("type {TYPE_LOST} is reserved for records lost to damage"));
         }
         let is_printed = self.offset.is_some();
         let timestamp_us = self.timestamp.map(|time| time.to_micros(is_printed)).transpose()?;
-        let headers = self.headers.map(|headers| headers.0);
+        let HeaderList(mut headers, null_headers) =
+            self.headers.unwrap_or_else(|| HeaderList(defaults.headers.clone(), Vec::new()));
+        let (is_value_null, created_ms) = (value.is_none(), self.created_ms);
+        Reserved { null_headers, is_value_null, created_ms }.append_to(&mut headers);
         Ok(NewRecord {
-            value: value.into(),
+            value: value.unwrap_or_default().into(),
             key: self.key.map(|key| key.0.into()).or_else(|| defaults.key.clone()),
-            headers: headers.unwrap_or_else(|| defaults.headers.clone()),
+            headers,
             timestamp_us,
             record_type: self.record_type,
         })
@@ -83,6 +88,22 @@ impl RecordLine {
 
 const fn data() -> u32 {
     TYPE_DATA
+}
+
+/// Tells a field that is `null` from one that is left out.
+fn given<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Option<String>>, D::Error> {
+    Option::deserialize(field).map(Some)
+}
+
+/// Like [`bytes_of`], but `"value": null` without a text is Kafka's null.
+fn nullable_bytes_of(
+    text: Option<String>,
+    value: Option<Option<String>>,
+) -> Result<Option<Vec<u8>>, String> {
+    match (text, value) {
+        (None, Some(None)) => Ok(None),
+        (text, value) => bytes_of(text, value.flatten()).map(Some),
+    }
 }
 
 /// Returns the bytes of `text` or `value`. Exactly one of them has to be there, so that a typo doesn't make an empty
@@ -134,15 +155,16 @@ impl<'de> Deserialize<'de> for Key {
     }
 }
 
-/// Headers: a list of `{"name", "text" | "value"}`, or an object of strings.
-struct HeaderList(Vec<Header>);
+/// Headers: a list of `{"name", "text" | "value"}`, or an object of strings. With the positions of null values.
+struct HeaderList(Vec<Header>, Vec<usize>);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct HeaderObject {
     name: String,
     text: Option<String>,
-    value: Option<String>,
+    #[serde(default, deserialize_with = "given")]
+    value: Option<Option<String>>,
 }
 
 impl<'de> Deserialize<'de> for HeaderList {
@@ -156,15 +178,16 @@ impl<'de> Deserialize<'de> for HeaderList {
             }
 
             fn visit_seq<S: SeqAccess<'de>>(self, mut list: S) -> Result<HeaderList, S::Error> {
-                let mut headers = Vec::new();
+                let (mut headers, mut null_headers) = (Vec::new(), Vec::new());
                 while let Some(header) = list.next_element_seed(from_object(HEADER))? {
                     let HeaderObject { name, text, value } = header;
-                    let value = bytes_of(text, value).map_err(|message| {
+                    let value = nullable_bytes_of(text, value).map_err(|message| {
                         S::Error::custom(format_args!("header `{name}`: {message}"))
                     })?;
-                    headers.push(Header { name, value });
+                    null_headers.extend(value.is_none().then_some(headers.len()));
+                    headers.push(Header { name, value: value.unwrap_or_default() });
                 }
-                Ok(HeaderList(headers))
+                Ok(HeaderList(headers, null_headers))
             }
 
             fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<HeaderList, M::Error> {
@@ -176,7 +199,7 @@ impl<'de> Deserialize<'de> for HeaderList {
                     }
                     headers.push(Header { name, value: text.into_bytes() });
                 }
-                Ok(HeaderList(headers))
+                Ok(HeaderList(headers, Vec::new()))
             }
         }
         deserializer.deserialize_any(HeaderListVisitor)

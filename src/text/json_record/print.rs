@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, Serializer};
 
-use crate::log::{Headers, RecordRef, TYPE_DATA};
+use crate::log::{RecordRef, Reserved, TYPE_DATA};
 use crate::text::time::format_rfc3339;
 
 /// Writes a record as a line.
@@ -33,6 +33,11 @@ impl Serialize for RecordObject<'_> {
                 None => map.serialize_entry("timestamp", &micros)?,
             }
         }
+        let mut headers = Vec::from_iter(record.headers.iter());
+        let reserved = Reserved::take(record.value, &mut headers);
+        if let Some(created_ms) = reserved.created_ms {
+            map.serialize_entry("created_ms", &created_ms)?;
+        }
         if record.term != 0 {
             map.serialize_entry("term", &record.term)?;
         }
@@ -42,23 +47,26 @@ impl Serialize for RecordObject<'_> {
         if let Some(key) = record.key {
             match std::str::from_utf8(key) {
                 Ok(text) => map.serialize_entry("key", text)?,
-                Err(_) => map.serialize_entry("key", &BytesObject { name: None, bytes: key })?,
+                Err(_) => {
+                    map.serialize_entry("key", &BytesObject { name: None, bytes: Some(key) })?
+                }
             }
         }
-        if !record.headers.is_empty() {
-            map.serialize_entry("headers", &HeaderArray(record.headers))?;
+        if !headers.is_empty() {
+            map.serialize_entry("headers", &HeaderArray(&headers, &reserved))?;
         }
-        entry_of_bytes(&mut map, record.value)?;
+        entry_of_bytes(&mut map, (!reserved.is_value_null).then_some(record.value))?;
         map.end()
     }
 }
 
-struct HeaderArray<'a>(Headers<'a>);
+struct HeaderArray<'a>(&'a [(&'a str, &'a [u8])], &'a Reserved);
 
 impl Serialize for HeaderArray<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut list = serializer.serialize_seq(None)?;
-        for (name, bytes) in self.0.iter() {
+        for (position, (name, bytes)) in self.0.iter().enumerate() {
+            let bytes = (!self.1.is_header_null(position)).then_some(*bytes);
             list.serialize_element(&BytesObject { name: Some(name), bytes })?;
         }
         list.end()
@@ -68,7 +76,7 @@ impl Serialize for HeaderArray<'_> {
 /// Bytes as an object: `{"name":…,"text":…}`, or with `value` and base64. Keys have no name.
 struct BytesObject<'a> {
     name: Option<&'a str>,
-    bytes: &'a [u8],
+    bytes: Option<&'a [u8]>,
 }
 
 impl Serialize for BytesObject<'_> {
@@ -82,7 +90,8 @@ impl Serialize for BytesObject<'_> {
     }
 }
 
-fn entry_of_bytes<M: SerializeMap>(map: &mut M, bytes: &[u8]) -> Result<(), M::Error> {
+fn entry_of_bytes<M: SerializeMap>(map: &mut M, bytes: Option<&[u8]>) -> Result<(), M::Error> {
+    let Some(bytes) = bytes else { return map.serialize_entry("value", &()) };
     match std::str::from_utf8(bytes) {
         Ok(text) => map.serialize_entry("text", text),
         Err(_) => map.serialize_entry("value", &STANDARD.encode(bytes)),

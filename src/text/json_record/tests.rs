@@ -29,6 +29,16 @@ fn rejected(line: &str) -> String {
 }
 
 #[test]
+fn nulls_and_the_time_of_a_producer_come_through() {
+    let fields = r#""created_ms":7,"headers":[{"name":"a","value":null}],"value":null}"#;
+    let new = parsed(&format!("{{{fields}"));
+    assert_eq!(new.headers.len(), 4);
+    let headers = crate::log::Headers::listed(&new.headers);
+    let line = print(&RecordRef { headers, ..record(&new.value, None) });
+    assert!(line.trim_end().ends_with(fields), "{line}");
+}
+
+#[test]
 fn text_is_readable_and_bytes_are_base64() {
     let time = "2026-11-24T01:42:59.123456Z";
     assert_eq!(
@@ -107,7 +117,7 @@ fn bad_lines_are_refused_with_a_reason() {
         ("{} x", "neither"),
         (r#"["a",null,"k",null,null,0,5,1]"#, "found a list, expected a record"),
         ("{}", "neither"),
-        (r#"{"value":null}"#, "neither"),
+        (r#"{"text":null}"#, "neither"),
         (r#"{"text":"a","value":"YQ=="}"#, "both"),
         (r#"{"text":"a","text":"b"}"#, "duplicate field `text`"),
         (r#"{"txt":"a"}"#, "unknown field `txt`"),

@@ -16,6 +16,8 @@ pub(crate) struct Serving {
     pub(crate) health: Option<SocketAddr>,
     /// The port for other servers, if it belongs to a cluster.
     pub(crate) peers: Option<SocketAddr>,
+    /// The port of `--kafka-addr`, if that was given.
+    pub(crate) kafka: Option<SocketAddr>,
     child: Child,
     _stdout: BufReader<ChildStdout>,
 }
@@ -43,7 +45,7 @@ impl Serving {
             panic!("not ready: {line:?}, {child:?}")
         };
         let (health, peers) = (address("health"), address("peers"));
-        Serving { http, grpc, health, peers, child, _stdout: stdout }
+        Serving { http, grpc, health, peers, kafka: address("kafka"), child, _stdout: stdout }
     }
 
     pub(crate) fn pid(&self) -> Pid {

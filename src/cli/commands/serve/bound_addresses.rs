@@ -17,24 +17,28 @@ pub(super) struct BoundAddresses {
     http: String,
     grpc: String,
     external_grpc: Option<String>,
+    kafka: Option<String>,
+    external_kafka: Option<String>,
     probes: Option<String>,
     peers: Option<String>,
 }
 
 impl BoundAddresses {
     pub(super) fn of(ports: &Ports) -> Result<BoundAddresses, Failure> {
-        let address = |listener: &Option<TcpListener>| {
-            let address = listener.as_ref().map(TcpListener::local_addr).transpose();
+        let address = |listener: Option<&TcpListener>| {
+            let address = listener.map(TcpListener::local_addr).transpose();
             address.map(|address| address.map(|address| address.to_string())).map_err(|error| {
                 Failure::new(Exit::Failed, "io", format!("can't find out the port: {error}"))
             })
         };
         Ok(BoundAddresses {
-            http: address(&ports.clients.http)?.unwrap_or_default(),
-            grpc: address(&ports.clients.grpc)?.unwrap_or_default(),
-            external_grpc: address(&ports.external_grpc)?,
-            probes: address(&ports.probes)?,
-            peers: address(&ports.peers)?,
+            http: address(ports.clients.http.as_ref())?.unwrap_or_default(),
+            grpc: address(ports.clients.grpc.as_ref())?.unwrap_or_default(),
+            external_grpc: address(ports.external_grpc.as_ref())?,
+            kafka: address(ports.kafka.first().map(|(listener, _)| listener))?,
+            external_kafka: address(ports.kafka.get(1).map(|(listener, _)| listener))?,
+            probes: address(ports.probes.as_ref())?,
+            peers: address(ports.peers.as_ref())?,
         })
     }
 
@@ -42,10 +46,16 @@ impl BoundAddresses {
     pub(super) fn announce(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
         let dir = context.dir.display();
         let printed = if context.is_json() {
-            let BoundAddresses { http, grpc, external_grpc, probes, peers } = self;
+            let BoundAddresses { http, grpc, external_grpc, kafka, external_kafka, probes, peers } =
+                self;
             let dir = dir.to_string();
             let mut ready = json!({"dir": dir, "http": http, "grpc": grpc, "health": probes});
-            for (key, address) in [("external_grpc", external_grpc), ("peers", peers)] {
+            for (key, address) in [
+                ("external_grpc", external_grpc),
+                ("kafka", kafka),
+                ("external_kafka", external_kafka),
+                ("peers", peers),
+            ] {
                 if let Some(address) = address {
                     ready[key] = json!(address);
                 }
@@ -64,15 +74,16 @@ impl BoundAddresses {
 impl fmt::Display for BoundAddresses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "http on {}, grpc on {}", self.http, self.grpc)?;
-        if let Some(external) = &self.external_grpc {
-            write!(f, ", external grpc on {external}")?;
+        let others = [
+            ("external grpc", &self.external_grpc),
+            ("kafka", &self.kafka),
+            ("external kafka", &self.external_kafka),
+            ("health", &self.probes),
+            ("peers", &self.peers),
+        ];
+        for (name, address) in others {
+            address.iter().try_for_each(|address| write!(f, ", {name} on {address}"))?;
         }
-        if let Some(probes) = &self.probes {
-            write!(f, ", health on {probes}")?;
-        }
-        match &self.peers {
-            Some(peers) => write!(f, ", peers on {peers}"),
-            None => Ok(()),
-        }
+        Ok(())
     }
 }

@@ -51,6 +51,11 @@ impl<'a> Interface<'a> {
         Ok(Interface { flag, name, addresses })
     }
 
+    /// Whether it listens on all addresses of the machine.
+    pub(super) fn is_wildcard(&self) -> bool {
+        self.addresses.iter().any(|address| address.ip().to_canonical().is_unspecified())
+    }
+
     pub(super) fn bind(&self) -> Result<TcpListener, Failure> {
         let Interface { flag, name, addresses } = self;
         listen(addresses).map_err(|error| {

@@ -1,14 +1,13 @@
 //! Flags for the addresses of a server: where it listens, and where clients are told to reach it.
 
-use std::net::IpAddr;
-
 use clap::Args;
 use tokio::net::TcpListener;
 
 use super::address::ListenAddress;
-use super::http_origin::is_host_and_port;
+use super::advertised_address::parse_advertised;
 use super::interface::{Exposure, Interface};
 use crate::cli::reporting::failure::Failure;
+use crate::server::kafka::Endpoint;
 use crate::server::{Listeners, Server, reachable};
 use crate::service::CommitLog;
 
@@ -83,6 +82,8 @@ pub(super) struct Ports {
     pub(super) clients: Listeners,
     /// The listener of `--external-grpc-addr`.
     pub(super) external_grpc: Option<TcpListener>,
+    /// The listeners of `--kafka-addr` and `--external-kafka-addr`.
+    pub(super) kafka: Vec<(TcpListener, Endpoint)>,
     /// The listener of `--health-addr`.
     pub(super) probes: Option<TcpListener>,
     /// The listener of `--peer-addr`.
@@ -152,58 +153,6 @@ impl Interfaces<'_> {
         let clients = Listeners { http: Some(self.http.bind()?), grpc: Some(self.grpc.bind()?) };
         let external_grpc = self.external_grpc.as_ref().map(Interface::bind).transpose()?;
         let probes = self.health.as_ref().map(Interface::bind).transpose()?;
-        Ok(Ports { clients, external_grpc, probes, peers: None })
-    }
-}
-
-/// Parses `HOST:PORT`, and rejects what no client can connect to.
-fn parse_advertised(text: &str) -> Result<String, String> {
-    if let Some((_, address)) = text.split_once("://") {
-        return Err(format!("`{text}` has a scheme: use {}", address.trim_end_matches('/')));
-    }
-    let parts = text.rsplit_once(':').filter(|_| is_host_and_port(text));
-    let Some((host, port)) = parts.filter(|(_, port)| !port.ends_with(']')) else {
-        return Err(format!(
-            "`{text}` is not an address: use HOST:PORT such as log.example.com:8400"
-        ));
-    };
-    if port.parse() == Ok(0_u16) {
-        return Err(format!("`{text}` has no port that clients can connect to"));
-    }
-    let address: Option<IpAddr> = host.trim_matches(['[', ']']).parse().ok();
-    if address.is_some_and(|address| address.to_canonical().is_unspecified()) {
-        return Err(format!(
-            "`{host}` leads each client to its own machine: use a name or address of this one"
-        ));
-    }
-    Ok(text.to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_advertised_address_is_one_that_clients_can_connect_to() {
-        for text in ["log.example.com:8400", "log-0.log:80", "10.0.0.7:8400", "[2001:db8::1]:8400"]
-        {
-            assert_eq!(parse_advertised(text).as_deref(), Ok(text));
-        }
-        for (text, said) in [
-            ("0.0.0.0:8400", "its own machine"),
-            ("[::]:8400", "its own machine"),
-            ("log:0", "no port"),
-            ("https://log.example.com:8400/", "use log.example.com:8400"),
-            ("log.example.com", "HOST:PORT"),
-            ("[::1]", "HOST:PORT"),
-            ("::1:8400", "HOST:PORT"),
-            (":8400", "HOST:PORT"),
-            ("a b:1", "HOST:PORT"),
-            ("log:70000", "HOST:PORT"),
-            ("", "HOST:PORT"),
-        ] {
-            let error = parse_advertised(text).expect_err(text);
-            assert!(error.contains(said), "{text}: {error}");
-        }
+        Ok(Ports { clients, external_grpc, kafka: Vec::new(), probes, peers: None })
     }
 }

@@ -12,7 +12,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cluster::{Node, NodeConfig, NodeLimits};
 use crate::log::{Log, LogConfig};
 use crate::service::{
-    DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, LogRegistry, Retention, ServiceError,
+    DiskUse, DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Retention,
+    ServiceError,
 };
 use crate::telemetry::Metrics;
 
@@ -62,6 +63,7 @@ pub(super) struct ClusterOpener {
     pub(super) metrics: Arc<Metrics>,
     pub(super) disk: DiskWatch,
     pub(super) retention: Retention,
+    pub(super) kafka: KafkaAddresses,
 }
 
 impl ClusterOpener {
@@ -72,6 +74,7 @@ impl ClusterOpener {
         let metrics = Some(Arc::clone(&self.metrics));
         let node =
             Node::start_with_limits(self.listener, self.config, self.limits, metrics).await?;
+        node.advertise_kafka(self.kafka);
         let watched = node.log().watch_disk(self.disk);
         watched.map_err(|error| failed("start the thread for the disk", &error))?;
         let retained = node.log().retain(self.retention);

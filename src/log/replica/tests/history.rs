@@ -14,6 +14,8 @@ pub(super) struct Seen {
     pub(super) values: Vec<String>,
     pub(super) cursor: Option<u64>,
     pub(super) settings: LogSettings,
+    /// The state of a consumer group; only in the default log.
+    pub(super) group: Option<Vec<u8>>,
 }
 
 pub(super) type Model = BTreeMap<LogId, Seen>;
@@ -31,7 +33,9 @@ pub(super) fn seen_in(replica: &Replica) -> Model {
         );
         let cursor = entry.cursor("c").map(|cursor| cursor.offset.0);
         let (name, settings) = (entry.name.to_string(), entry.settings);
-        (entry.id, Seen { name, lowest: lowest.0, values, cursor, settings })
+        let group = catalog.groups().next().filter(|_| entry.name.is_default());
+        let group = group.map(|(_, state)| state.to_vec());
+        (entry.id, Seen { name, lowest: lowest.0, values, cursor, settings, group })
     });
     logs.collect()
 }
@@ -123,6 +127,10 @@ fn random_command(model: &Model, random: &mut Random) -> (LogId, Command<'static
             let segment_bytes = Some(random.within(1024..=2048));
             (id, Command::Configure(LogSettings { segment_bytes, ..LogSettings::default() }))
         }
+        0..=2 => {
+            let state = random.happens(70).then(|| next.to_be_bytes().into());
+            (id, Command::SetGroup("g".to_owned(), state))
+        }
         3..=5 => (id, Command::Trim(Offset(random.within(log.lowest..=next)))),
         6 | 7 => set_cursor(id, random.within(0..=next)),
         8 if log.cursor.is_some() => (id, Command::DeleteCursor("c".to_owned())),
@@ -147,5 +155,6 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
         Command::Delete => drop(model.remove(&id)),
         Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),
         Command::DeleteCursor(_) => log.cursor = None,
+        Command::SetGroup(_, state) => log.group = state.as_deref().map(Vec::from),
     }
 }

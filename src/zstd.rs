@@ -1,5 +1,4 @@
-//! Decodes `Content-Encoding: zstd`: one frame after the other, with their checksums verified and their windows
-//! limited.
+//! Decodes zstd, for HTTP and Kafka: one frame after the other, with their checksums verified and their windows limited.
 
 use std::io::{self, Read};
 
@@ -11,14 +10,14 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
 
 /// Decodes `rest`.
-pub(super) struct Zstd<'a> {
+pub(crate) struct Zstd<'a> {
     rest: &'a [u8],
     decoder: FrameDecoder,
     is_in_frame: bool,
 }
 
 impl<'a> Zstd<'a> {
-    pub(super) fn new(compressed: &'a [u8], max_bytes: u64) -> Zstd<'a> {
+    pub(crate) fn new(compressed: &'a [u8], max_bytes: u64) -> Zstd<'a> {
         let mut decoder = FrameDecoder::new();
         decoder.set_max_window_size(MAX_WINDOW_BYTES.max(max_bytes));
         Zstd { rest: compressed, decoder, is_in_frame: false }

@@ -1,0 +1,110 @@
+//! Flags for Kafka's protocol, which is off by default.
+
+use clap::{Args, value_parser};
+use tokio::net::TcpListener;
+
+use super::address::ListenAddress;
+use super::advertised_address::parse_advertised;
+use super::interface::{Exposure, Interface};
+use crate::cli::reporting::failure::Failure;
+use crate::log::LogSettings;
+use crate::server::kafka::{Endpoint, KafkaConfig, MAX_PARTITIONS, TopicDefaults};
+use crate::service::KafkaAddresses;
+
+/// The listeners for Kafka's clients, and their topics.
+#[derive(Args, Clone, Debug)]
+#[command(next_help_heading = "Kafka")]
+pub(super) struct KafkaArgs {
+    /// Where Kafka's clients connect, such as 127.0.0.1:9092; off by default
+    #[arg(long, env = "PROGLOG_KAFKA_ADDR", value_name = "HOST:PORT")]
+    #[arg(value_parser = ListenAddress::parse)]
+    kafka_addr: Option<ListenAddress>,
+
+    /// Where clients reach --kafka-addr, such as log.example.com:9092; required with 0.0.0.0 or [::]
+    ///
+    /// A client uses the address that it was given only to ask for this one.
+    #[arg(long, env = "PROGLOG_ADVERTISE_KAFKA", value_name = "HOST:PORT")]
+    #[arg(value_parser = parse_advertised, requires = "kafka_addr")]
+    advertise_kafka: Option<String>,
+
+    /// Where Kafka's clients outside of the servers' network connect, who are told other addresses
+    #[arg(long, env = "PROGLOG_EXTERNAL_KAFKA_ADDR", value_name = "HOST:PORT")]
+    #[arg(value_parser = ListenAddress::parse, requires_all = ["kafka_addr", "advertise_external_kafka"])]
+    external_kafka_addr: Option<ListenAddress>,
+
+    /// Where those clients reach --external-kafka-addr, such as log-0.example.com:9092
+    #[arg(long, env = "PROGLOG_ADVERTISE_EXTERNAL_KAFKA", value_name = "HOST:PORT")]
+    #[arg(value_parser = parse_advertised, requires = "external_kafka_addr")]
+    advertise_external_kafka: Option<String>,
+
+    /// The partitions of a new topic, unless its creator names a number
+    #[arg(long, env = "PROGLOG_KAFKA_PARTITIONS", value_name = "N", default_value = "1")]
+    #[arg(value_parser = value_parser!(i32).range(1..=i64::from(MAX_PARTITIONS)))]
+    kafka_partitions: i32,
+
+    /// Don't create a topic when a client that may produce asks for it
+    #[arg(long)]
+    no_kafka_auto_create: bool,
+}
+
+/// The addresses that were looked up and may be listened on, with those to advertise.
+pub(super) struct KafkaInterfaces<'a>(Vec<(Interface<'a>, Option<&'a String>)>);
+
+impl KafkaArgs {
+    pub(super) fn look_up(&self, exposure: Exposure) -> Result<KafkaInterfaces<'_>, Failure> {
+        let mut interfaces = Vec::new();
+        for (flag, address, advertised) in [
+            ("--kafka-addr", &self.kafka_addr, &self.advertise_kafka),
+            ("--external-kafka-addr", &self.external_kafka_addr, &self.advertise_external_kafka),
+        ] {
+            let Some(address) = address else { continue };
+            let interface = Interface::new(flag, address, exposure)?;
+            if interface.is_wildcard() && advertised.is_none() {
+                let message = format!(
+                    "Kafka's clients would be told to connect to {address}, which is their own machine"
+                );
+                return Err(Failure::usage(message).hint(
+                    "add --advertise-kafka HOST:PORT, with the name at which they reach this one",
+                ));
+            }
+            interfaces.push((interface, advertised.as_ref()));
+        }
+        Ok(KafkaInterfaces(interfaces))
+    }
+
+    /// `None` without a listener. `settings` are those of the server's flags.
+    pub(super) fn to_config(
+        &self,
+        listeners: Vec<(TcpListener, Endpoint)>,
+        settings: LogSettings,
+    ) -> Option<KafkaConfig> {
+        let (n_partitions, creates_on_demand) = (self.kafka_partitions, !self.no_kafka_auto_create);
+        let topics = TopicDefaults { n_partitions, creates_on_demand, settings };
+        (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics })
+    }
+}
+
+impl KafkaInterfaces<'_> {
+    pub(super) const fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// The internal listener comes first.
+    pub(super) fn bind(&self) -> Result<Vec<(TcpListener, Endpoint)>, Failure> {
+        let bind =
+            |(number, (interface, advertised)): (usize, &(Interface<'_>, Option<&String>))| {
+                let listener = interface.bind()?;
+                let bound =
+                    || listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
+                let address = advertised.cloned().unwrap_or_else(bound).into();
+                Ok((listener, Endpoint { address, is_external: number > 0 }))
+            };
+        self.0.iter().enumerate().map(bind).collect()
+    }
+}
+
+/// What a node tells its peers about these listeners.
+pub(super) fn addresses(listeners: &[(TcpListener, Endpoint)]) -> KafkaAddresses {
+    let address = |number: usize| Some(listeners.get(number)?.1.address.to_string());
+    KafkaAddresses { internal: address(0), external: address(1) }
+}

@@ -1,0 +1,146 @@
+//! Reserved headers: what a record of Kafka has beyond the fields of a frame. `docs/format.md` specifies them.
+//!
+//! They are ordinary headers at the end of a record, so every version and every interface keeps them.
+//!
+//! Invariant: only the exact bytes that [`Reserved::append_to`] writes have a meaning. Any others stay plain headers.
+
+use super::headers::Header;
+use super::record::NewRecord;
+
+const NULL_HEADERS: &str = "proglog-null-headers";
+const NULL_VALUE: &str = "proglog-null-value";
+const CREATED_MS: &str = "proglog-created-ms";
+
+/// What the reserved headers of a record say.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reserved {
+    /// The positions of the headers whose value is null, ascending from 0.
+    pub(crate) null_headers: Vec<usize>,
+    pub(crate) is_value_null: bool,
+    /// The producer's own timestamp in Unix milliseconds, or -1 for none.
+    pub(crate) created_ms: Option<i64>,
+}
+
+impl Reserved {
+    pub(crate) fn is_reserved(name: &str) -> bool {
+        [NULL_HEADERS, NULL_VALUE, CREATED_MS].contains(&name)
+    }
+
+    /// Whether the log may leave a header out, so that it doesn't tell one batch from another.
+    pub(crate) fn may_be_dropped(name: &str) -> bool {
+        name == CREATED_MS
+    }
+
+    /// Removes the reserved headers from those of a record with this value.
+    pub(crate) fn take(value: &[u8], headers: &mut Vec<(&str, &[u8])>) -> Reserved {
+        let created_ms = take_last(headers, CREATED_MS, |text, _| number(text));
+        let is_null = |text: &str| (text.is_empty() && value.is_empty()).then_some(());
+        let is_value_null = take_last(headers, NULL_VALUE, |text, _| is_null(text)).is_some();
+        let null_headers = take_last(headers, NULL_HEADERS, |text, plain| {
+            let positions: Vec<usize> = text.split(',').map(number).collect::<Option<_>>()?;
+            let is_empty = |at: &usize| plain.get(*at).is_some_and(|(_, value)| value.is_empty());
+            let is_valid = positions.is_sorted_by(|a, b| a < b) && positions.iter().all(is_empty);
+            is_valid.then_some(positions)
+        });
+        Reserved { null_headers: null_headers.unwrap_or_default(), is_value_null, created_ms }
+    }
+
+    pub(crate) fn is_header_null(&self, position: usize) -> bool {
+        self.null_headers.binary_search(&position).is_ok()
+    }
+
+    /// Adds the reserved headers after the plain ones.
+    pub(crate) fn append_to(&self, headers: &mut Vec<Header>) {
+        let mut add = |name: &str, text: String| {
+            headers.reserve_exact(1);
+            headers.push(Header { name: name.to_owned(), value: text.into_bytes() });
+        };
+        if !self.null_headers.is_empty() {
+            add(
+                NULL_HEADERS,
+                Vec::from_iter(self.null_headers.iter().map(usize::to_string)).join(","),
+            );
+        }
+        if self.is_value_null {
+            add(NULL_VALUE, String::new());
+        }
+        if let Some(created_ms) = self.created_ms {
+            add(CREATED_MS, created_ms.to_string());
+        }
+    }
+}
+
+/// Removes the last header if it has this name, and `parse` accepts its text after the other headers.
+fn take_last<T>(
+    headers: &mut Vec<(&str, &[u8])>,
+    name: &str,
+    parse: impl FnOnce(&str, &[(&str, &[u8])]) -> Option<T>,
+) -> Option<T> {
+    let ((_, value), others) = headers.split_last().filter(|(last, _)| last.0 == name)?;
+    let parsed = parse(str::from_utf8(value).ok()?, others)?;
+    headers.pop();
+    Some(parsed)
+}
+
+/// Parses a number in its shortest spelling.
+fn number<T: std::str::FromStr>(text: &str) -> Option<T> {
+    let is_shortest = text == "0" || !(text.starts_with(['0', '+']) || text.starts_with("-0"));
+    text.parse().ok().filter(|_| is_shortest)
+}
+
+impl<'a> NewRecord<'a> {
+    /// The record as it is stored with this timestamp: without a creation time that says the same.
+    #[inline(always)]
+    pub(in crate::log) fn stored_at(&self, timestamp_us: u64) -> NewRecord<'a> {
+        match self.headers.split_last() {
+            Some((last, headers)) if is_created_at(last, timestamp_us) => {
+                NewRecord { headers, ..*self }
+            }
+            _ => *self,
+        }
+    }
+}
+
+fn is_created_at(header: &Header, timestamp_us: u64) -> bool {
+    let created_us = || number::<u64>(str::from_utf8(&header.value).ok()?)?.checked_mul(1000);
+    header.name == CREATED_MS && created_us() == Some(timestamp_us)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reserved_headers_have_these_bytes() {
+        let reserved =
+            Reserved { null_headers: vec![0, 1], is_value_null: true, created_ms: Some(-1) };
+        let mut headers = vec![Header::default(); 2];
+        reserved.append_to(&mut headers);
+        let mut pairs =
+            Vec::from_iter(headers.iter().map(|header| (&*header.name, &*header.value)));
+        let expected: [(&str, &[u8]); 3] = [
+            ("proglog-null-headers", b"0,1"),
+            ("proglog-null-value", b""),
+            ("proglog-created-ms", b"-1"),
+        ];
+        assert_eq!(pairs[2..], expected);
+        assert_eq!((Reserved::take(b"", &mut pairs), pairs.len()), (reserved, 2));
+    }
+
+    #[test]
+    fn a_header_that_would_hide_bytes_stays_plain() {
+        for (name, text) in [
+            (NULL_VALUE, ""),
+            (NULL_HEADERS, "0"),
+            (NULL_HEADERS, "1"),
+            (CREATED_MS, "07"),
+            (CREATED_MS, "x"),
+        ] {
+            let mut headers = vec![("a", &b"1"[..]), (name, text.as_bytes())];
+            assert_eq!(
+                (Reserved::take(b"value", &mut headers), headers.len()),
+                (Reserved::default(), 2)
+            );
+        }
+    }
+}

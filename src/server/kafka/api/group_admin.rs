@@ -1,0 +1,111 @@
+//! DescribeGroups, ListGroups and DeleteGroups. A group exists while it has members or cursors.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join_all;
+
+use super::metadata::NO_OPERATIONS;
+use super::offsets::catalog_for;
+use crate::log::{Catalog, Expected, LogEntry};
+use crate::server::admission::Action;
+use crate::server::kafka::call::Call;
+use crate::server::kafka::failure::of_coordinator;
+use crate::server::kafka::groups::state::{Group, Phase};
+use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
+use crate::server::kafka::protocol::writer::Writer;
+
+/// The protocol type of a group without members.
+const CONSUMER: &str = "consumer";
+
+fn logs_with_cursor<'a>(
+    catalog: &'a Catalog,
+    group: &'a str,
+) -> impl Iterator<Item = &'a LogEntry> {
+    catalog.logs().filter(move |log| log.cursor(group).is_some())
+}
+
+pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
+    out.throttle(1).count(groups.len());
+    for name in groups {
+        let described = async {
+            let has_cursors =
+                logs_with_cursor(&*catalog_for(call, &name).await?, &name).next().is_some();
+            call.broker
+                .groups
+                .with(&name, |group| write_group(out, &name, group, has_cursors))
+                .await
+        };
+        if let Err(error) = described.await {
+            out.error(error).string(&name).string("").string("").string("").count(0);
+        }
+        out.since(3, |out| out.i32(NO_OPERATIONS));
+    }
+}
+
+fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, has_cursors: bool) {
+    let (state, protocol_type, protocol) = match group.phase {
+        _ if group.members.is_empty() && has_cursors => ("Empty", CONSUMER, None),
+        _ if group.members.is_empty() => ("Dead", "", None),
+        Phase::Joining(_) => ("PreparingRebalance", &*group.protocol_type, None),
+        Phase::Syncing(_) => ("CompletingRebalance", &*group.protocol_type, None),
+        Phase::Stable => ("Stable", &*group.protocol_type, Some(&*group.protocol)),
+    };
+    out.error(code::NONE)
+        .string(name)
+        .string(state)
+        .string(protocol_type)
+        .string(protocol.unwrap_or_default());
+    out.array(&group.members, |out, (id, member)| {
+        let profile = &member.profile;
+        out.string(id).since(4, |out| out.nullable_string(profile.instance.as_deref()));
+        out.string(&profile.client_id).string(&profile.host);
+        out.bytes(protocol.and_then(|protocol| profile.subscription(protocol)).unwrap_or_default());
+        out.bytes(protocol.map_or(&[], |_| &member.assignment))
+    });
+}
+
+pub(super) async fn list(call: &Call<'_>, out: &mut Writer) {
+    let listed = async {
+        let mut groups = match call.broker.groups.list().await {
+            // Clients ask every node, and join the lists.
+            Err(code::NOT_COORDINATOR) => return Ok(BTreeMap::new()),
+            groups => groups?,
+        };
+        let catalog = call.set.latest_catalog().await.map_err(of_coordinator)?;
+        for cursor in catalog.logs().flat_map(LogEntry::cursors) {
+            groups.entry(cursor.name.clone()).or_insert_with(|| CONSUMER.to_owned());
+        }
+        groups.retain(|name, _| call.caller.may_see_group(name));
+        Ok::<_, ErrorCode>(groups)
+    };
+    let listed = listed.await;
+    out.throttle(1).outcome(&listed);
+    out.array(listed.unwrap_or_default(), |out, (name, protocol_type)| {
+        out.string(&name).string(&protocol_type)
+    });
+}
+
+pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
+    out.throttle(0).count(groups.len());
+    for name in groups {
+        let deleted = delete_cursors(call, &name).await;
+        out.string(&name).outcome(&deleted);
+    }
+}
+
+async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), ErrorCode> {
+    let catalog = catalog_for(call, group).await?;
+    if !call.broker.groups.with(group, |group| group.members.is_empty()).await? {
+        return Err(code::NON_EMPTY_GROUP);
+    }
+    let logs = Vec::from_iter(logs_with_cursor(&catalog, group));
+    if logs.is_empty() {
+        return Err(code::GROUP_ID_NOT_FOUND);
+    }
+    let is_allowed = logs.iter().all(|log| call.caller.require(&log.name, Action::Consume).is_ok());
+    is_allowed.then_some(()).ok_or(code::GROUP_AUTHORIZATION_FAILED)?;
+    let deletions = logs.iter().map(|log| {
+        call.set.delete_cursor(&log.name, Some(log.id), group.to_owned(), Expected::Any)
+    });
+    join_all(deletions).await.into_iter().try_for_each(|deleted| deleted.map_err(of_coordinator))
+}

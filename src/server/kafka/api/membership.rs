@@ -1,0 +1,163 @@
+//! JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
+
+use std::hash::{BuildHasher, RandomState};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::server::kafka::call::Call;
+use crate::server::kafka::groups::coordinator::Waiter;
+use crate::server::kafka::groups::member::Profile;
+use crate::server::kafka::groups::state::{Group, Joined, Joiner, Reply};
+use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
+use crate::server::kafka::protocol::request::{Join, MemberId, Membership};
+use crate::server::kafka::protocol::writer::Writer;
+
+/// From a second to half an hour.
+const SESSION_TIMEOUTS_MS: RangeInclusive<i32> = 1000..=1_800_000;
+
+/// The most assignors of a member, and the most bytes of its client's id in its own.
+const MAX_PROTOCOLS: usize = 32;
+const MAX_PREFIX_BYTES: usize = 128;
+
+/// Passes a request to its group, and waits for the reply.
+async fn ask(
+    call: &Call<'_>,
+    group: &str,
+    n_bytes: usize,
+    send: impl FnOnce(&mut Group<Waiter>, Waiter),
+) -> Reply {
+    let (waiter, reply) = oneshot::channel();
+    let sent = async {
+        call.check_group(group)?;
+        call.broker.groups.change(group, n_bytes, |group| send(group, waiter)).await?;
+        // The groups are dropped when this node ceases to lead.
+        reply.await.map_err(|_| code::NOT_COORDINATOR)
+    };
+    sent.await.unwrap_or_else(Reply::Rejected)
+}
+
+pub(super) async fn join(call: &Call<'_>, group: &str, request: Join, out: &mut Writer) {
+    let is_new = request.member.id.is_empty();
+    let id = if is_new { new_member_id(call.client_id) } else { request.member.id.clone() };
+    let reply = match profile(call, &request) {
+        Ok(profile) => {
+            let (n_bytes, protocol_type) = (profile.memory_bytes(), request.protocol_type);
+            let joiner = Joiner {
+                id: id.clone(),
+                is_new,
+                confirms_id: out.version >= 4,
+                protocol_type,
+                profile,
+            };
+            ask(call, group, n_bytes, |group, waiter| group.join(joiner, waiter, Instant::now()))
+                .await
+        }
+        Err(error) => Reply::Rejected(error),
+    };
+    let (error, joined) = match reply {
+        Reply::Joined(joined) => (code::NONE, joined),
+        other => (rejection(&other), Joined { generation: -1, ..Joined::default() }),
+    };
+    let id = if [code::NONE, code::MEMBER_ID_REQUIRED].contains(&error) {
+        &id
+    } else {
+        &request.member.id
+    };
+    out.throttle(2)
+        .error(error)
+        .i32(joined.generation)
+        .string(&joined.protocol)
+        .string(&joined.leader)
+        .string(id);
+    out.array(&joined.members, |out, (member, subscription)| {
+        out.string(&member.id)
+            .since(5, |out| out.nullable_string(member.instance.as_deref()))
+            .bytes(subscription)
+    });
+}
+
+fn rejection(reply: &Reply) -> ErrorCode {
+    if let Reply::Rejected(error) = reply { *error } else { code::REBALANCE_IN_PROGRESS }
+}
+
+fn new_member_id(client_id: &str) -> String {
+    // The operating system seeds the hashers.
+    let [high, low] = [0, 1].map(|half| RandomState::new().hash_one(half));
+    format!(
+        "{}-{high:016x}{low:016x}",
+        &client_id[..client_id.floor_char_boundary(MAX_PREFIX_BYTES)]
+    )
+}
+
+fn profile(call: &Call<'_>, request: &Join) -> Result<Profile, ErrorCode> {
+    if !SESSION_TIMEOUTS_MS.contains(&request.session_timeout_ms) {
+        return Err(code::INVALID_SESSION_TIMEOUT);
+    }
+    if request.protocols.len() > MAX_PROTOCOLS {
+        return Err(code::INCONSISTENT_GROUP_PROTOCOL);
+    }
+    let duration = |ms: i32| Duration::from_millis(ms.max(*SESSION_TIMEOUTS_MS.start()) as u64);
+    Ok(Profile {
+        instance: request.member.instance.clone(),
+        client_id: call.client_id.to_owned(),
+        host: format!("/{}", call.client.address.ip().to_canonical()),
+        session_timeout: duration(request.session_timeout_ms),
+        rebalance_timeout: duration(request.rebalance_timeout_ms),
+        protocols: request.protocols.clone(),
+    })
+}
+
+pub(super) async fn sync(
+    call: &Call<'_>,
+    claim: &Membership,
+    assignments: Vec<(String, Vec<u8>)>,
+    out: &mut Writer,
+) {
+    let (n_bytes, member) =
+        (assignments.iter().map(|(_, bytes)| bytes.len()).sum(), (&claim.member, claim.generation));
+    let send =
+        |group: &mut Group<_>, waiter| group.sync(member, assignments, waiter, Instant::now());
+    match ask(call, &claim.group, n_bytes, send).await {
+        Reply::Assigned(assignment) => out.throttle(1).error(code::NONE).bytes(&assignment),
+        other => out.throttle(1).error(rejection(&other)).bytes(&[]),
+    };
+}
+
+pub(super) async fn heartbeat(
+    call: &Call<'_>,
+    Membership { group, generation, member }: &Membership,
+    out: &mut Writer,
+) {
+    let renewed = async {
+        call.check_group(group)?;
+        call.broker
+            .groups
+            .with(group, |group| group.heartbeat(member, *generation, Instant::now()))
+            .await?
+    };
+    out.throttle(1).outcome(&renewed.await);
+}
+
+pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], out: &mut Writer) {
+    let leave_all = |group: &mut Group<_>| {
+        Vec::from_iter(members.iter().map(|it| group.leave(it, Instant::now())))
+    };
+    let left = async {
+        call.check_group(group)?;
+        call.broker.groups.change(group, 0, leave_all).await
+    };
+    let left = left.await;
+    if out.throttle(1).version < 3 {
+        out.outcome(&left.and_then(|each| each.into_iter().collect::<Result<(), _>>()));
+        return;
+    }
+    out.outcome(&left).array(
+        members.iter().zip(left.unwrap_or_default()),
+        |out, (member, result)| {
+            out.string(&member.id).nullable_string(member.instance.as_deref()).outcome(&result)
+        },
+    );
+}

@@ -1,0 +1,15 @@
+//! The handlers. Each writes its response field by field, in the order of Kafka's specification.
+
+mod configs;
+mod dispatch;
+mod fetch;
+mod group_admin;
+mod list_offsets;
+mod membership;
+mod metadata;
+mod nodes;
+mod offsets;
+pub(super) mod produce;
+mod topics;
+
+pub(super) use dispatch::{respond, versions};

@@ -1,0 +1,62 @@
+//! The servers as Kafka's clients see them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::log::extend_checksum;
+use crate::server::kafka::call::Call;
+use crate::server::kafka::protocol::writer::Writer;
+
+/// The id of a standalone server.
+const STANDALONE_ID: i32 = 1;
+
+#[derive(Default)]
+pub(super) struct Nodes {
+    pub(super) cluster_id: String,
+    /// The available ones that this client can reach, as `HOST:PORT`.
+    pub(super) addresses: BTreeMap<i32, String>,
+    /// `None` unless the client can reach it.
+    pub(super) leader: Option<i32>,
+    pub(super) voters: BTreeSet<i32>,
+    pub(super) available_voters: BTreeSet<i32>,
+}
+
+impl Nodes {
+    pub(super) fn of(call: &Call<'_>) -> Nodes {
+        let endpoint = &call.client.endpoint;
+        let Some((cluster_id, brokers)) = call.set.brokers() else {
+            return Nodes {
+                cluster_id: "proglog".to_owned(),
+                addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
+                leader: Some(STANDALONE_ID),
+                voters: [STANDALONE_ID].into(),
+                available_voters: [STANDALONE_ID].into(),
+            };
+        };
+        let mut nodes = Nodes { cluster_id: format!("{cluster_id:016x}"), ..Nodes::default() };
+        for broker in brokers {
+            // The name stays the same when a node is restarted, moved or replaced.
+            let id = (extend_checksum(0, broker.name.as_bytes()) >> 1).cast_signed();
+            let address = if endpoint.is_external {
+                broker.addresses.external
+            } else {
+                broker.addresses.internal
+            };
+            if let Some(address) = address.filter(|_| broker.is_available) {
+                nodes.addresses.insert(id, address);
+                nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
+            }
+            nodes.voters.extend(broker.is_voter.then_some(id));
+            nodes.available_voters.extend((broker.is_voter && broker.is_available).then_some(id));
+        }
+        nodes
+    }
+
+    /// Writes the id, the host and the port of a node, or of none.
+    pub(super) fn write<'a>(&self, out: &'a mut Writer, id: Option<i32>) -> &'a mut Writer {
+        let address = id.and_then(|id| self.addresses.get(&id)?.rsplit_once(':'));
+        let (host, port) = address.unwrap_or_default();
+        out.i32(id.unwrap_or(-1))
+            .string(host.trim_matches(['[', ']']))
+            .i32(port.parse().unwrap_or(-1))
+    }
+}

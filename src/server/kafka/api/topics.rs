@@ -1,0 +1,190 @@
+//! CreateTopics, CreatePartitions, DeleteTopics and DeleteRecords.
+//!
+//! A topic has the partitions up to the first one whose log is missing. So new partitions appear at once, because the
+//! first of them is created last. A deletion begins with the last partition, so one that is interrupted can be repeated.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::configs::to_settings;
+use super::nodes::Nodes;
+use crate::log::{Catalog, LogEntry, LogName, LogSettings, Offset};
+use crate::server::admission::Action;
+use crate::server::kafka::broker::MAX_PARTITIONS;
+use crate::server::kafka::call::{Call, partition_entry, partitions};
+use crate::server::kafka::failure::of_controller;
+use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
+use crate::server::kafka::protocol::reader::Topics;
+use crate::server::kafka::protocol::request::NewTopic;
+use crate::server::kafka::protocol::writer::Writer;
+
+/// How many logs are created at a time. They share writes of the catalog.
+const CONCURRENT_CREATES: usize = 32;
+
+pub(super) async fn create(
+    call: &Call<'_>,
+    topics: Vec<NewTopic>,
+    only_validates: bool,
+    out: &mut Writer,
+) {
+    out.throttle(0).count(topics.len());
+    for topic in topics {
+        let created = create_one(call, &topic, only_validates).await;
+        out.string(&topic.name).outcome(&created).message(&created);
+    }
+}
+
+async fn create_one(call: &Call<'_>, new: &NewTopic, only_validates: bool) -> Result<(), Failure> {
+    let (topic, nodes) = (call.topic(&new.name, Action::Admin)?, Nodes::of(call));
+    let n_partitions =
+        if new.n_partitions == -1 { call.broker.topics.n_partitions } else { new.n_partitions };
+    check_partitions(new, n_partitions, 0)?;
+    if new.n_replicas != -1 && !(1..=nodes.voters.len()).contains(&(new.n_replicas as usize)) {
+        let message =
+            format!("every partition is on all voters, of which there are {}", nodes.voters.len());
+        return Err(code::INVALID_REPLICATION_FACTOR.because(message));
+    }
+    let (settings, catalog) = (
+        to_settings(&new.configs, &nodes)?,
+        call.set.latest_catalog().await.map_err(of_controller)?,
+    );
+    if catalog.get(&topic).is_ok() {
+        return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
+    }
+    if only_validates {
+        Ok(())
+    } else {
+        add_partitions(call, &catalog, &topic, 0..n_partitions, settings).await
+    }
+}
+
+fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: i32) -> Result<(), Failure> {
+    if new.has_assignments {
+        return Err(code::INVALID_REPLICA_ASSIGNMENT
+            .because("every partition is on all nodes: leave out the assignment"));
+    }
+    if n_partitions <= n_existing || n_partitions > MAX_PARTITIONS {
+        let message =
+            format!("the topic has {n_existing} partitions: ask for more, up to {MAX_PARTITIONS}");
+        return Err(code::INVALID_PARTITIONS.because(message));
+    }
+    Ok(())
+}
+
+pub(super) async fn grow(
+    call: &Call<'_>,
+    topics: Vec<NewTopic>,
+    only_validates: bool,
+    out: &mut Writer,
+) {
+    out.throttle(0).count(topics.len());
+    for new in topics {
+        let grown = async {
+            let topic = call.topic(&new.name, Action::Admin)?;
+            let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
+            let logs = partitions(&catalog, &topic);
+            let settings = logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?.settings;
+            check_partitions(&new, new.n_partitions, logs.len() as i32)?;
+            let indexes = logs.len() as i32..new.n_partitions;
+            if only_validates {
+                Ok(())
+            } else {
+                add_partitions(call, &catalog, &topic, indexes, settings).await
+            }
+        };
+        let grown = grown.await;
+        out.string(&new.name).outcome(&grown).message(&grown);
+    }
+}
+
+/// Creates the logs with these indexes, of which the first doesn't exist.
+pub(super) async fn add_partitions(
+    call: &Call<'_>,
+    catalog: &Catalog,
+    topic: &LogName,
+    indexes: Range<i32>,
+    settings: LogSettings,
+) -> Result<(), Failure> {
+    let create = async |index| {
+        let name = topic
+            .partition(index)
+            .ok_or(code::INVALID_PARTITIONS.because("the default log has one partition"))?;
+        call.set.create(&name, settings).await.map(drop).map_err(of_controller)
+    };
+    // An interrupted or concurrent request may have created some. A log with records is never taken for such a one.
+    let beyond = (indexes.end..).map_while(|index| partition_entry(catalog, topic, index));
+    let (within, beyond) = (
+        indexes.clone().filter_map(|index| partition_entry(catalog, topic, index)),
+        Vec::from_iter(beyond),
+    );
+    for log in Vec::from_iter(within).into_iter().chain(beyond.iter().copied()) {
+        check_unused(call, log).await?;
+    }
+    delete_logs(call, beyond).await?;
+    let others = stream::iter(indexes.start + 1..indexes.end).map(|index| {
+        let created = create(index);
+        async move {
+            created
+                .await
+                .or_else(|it| if it.code == code::TOPIC_ALREADY_EXISTS { Ok(()) } else { Err(it) })
+        }
+    });
+    others.buffer_unordered(CONCURRENT_CREATES).try_collect::<()>().await?;
+    create(indexes.start).await
+}
+
+async fn check_unused(call: &Call<'_>, log: &LogEntry) -> Result<(), Failure> {
+    let name = &log.name;
+    match call.set.handle(name, Some(log.id)).await.map_err(of_controller)?.info().next {
+        Offset(0) => Ok(()),
+        _ => Err(code::POLICY_VIOLATION.because(format!(
+            "log {name} has records, though a partition before it is missing: run `proglog logs create` for that one, or \
+             `proglog logs delete {name} --yes`"
+        ))),
+    }
+}
+
+async fn delete_logs(call: &Call<'_>, logs: Vec<&LogEntry>) -> Result<(), Failure> {
+    for log in logs.into_iter().rev() {
+        call.set.delete(&log.name, Some(log.id)).await.map_err(of_controller)?;
+    }
+    Ok(())
+}
+
+/// The cursors of a log go with it, so a topic that is created again has no offsets.
+pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut Writer) {
+    out.throttle(0).count(names.len());
+    for name in names {
+        let deleted = async {
+            let topic = call.topic(&name, Action::Admin)?;
+            let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
+            catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
+            delete_logs(call, partitions(&catalog, &topic)).await
+        };
+        let deleted = deleted.await;
+        out.string(&name).outcome(&deleted);
+    }
+}
+
+/// Only whole segments are removed, so the response has the lowest offset that is really kept.
+pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
+    out.throttle(0).count(topics.len());
+    for (name, partitions) in topics {
+        let topic = call.led_topic(&name, Action::Admin);
+        out.string(&name).count(partitions.len());
+        for (index, offset) in partitions {
+            let lowest = async {
+                let log = call.partition(&topic, index).await?;
+                let before = match offset {
+                    -1 => log.latest_info().await?.next,
+                    _ => Offset(u64::try_from(offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?),
+                };
+                Ok::<_, ErrorCode>(log.truncate_before(before).await?.0.cast_signed())
+            };
+            let lowest = lowest.await;
+            out.i32(index).i64(lowest.unwrap_or(-1)).outcome(&lowest);
+        }
+    }
+}

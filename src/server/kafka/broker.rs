@@ -1,0 +1,101 @@
+//! What all connections of Kafka's clients share.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use tokio::net::TcpListener;
+
+use super::groups::coordinator::Coordinator;
+use super::protocol::api_key::ApiKey;
+use super::protocol::error_code::NONE;
+use crate::log::LogSettings;
+use crate::server::ServerConfig;
+use crate::server::admission::Admission;
+use crate::server::limits::byte_budget::ByteBudget;
+use crate::server::limits::response_budget::ResponseBudget;
+use crate::server::rejection_log::RejectionLog;
+use crate::service::LogRegistry;
+use crate::telemetry::{MethodMetrics, Metrics};
+
+/// The protocol's name in metrics and messages.
+pub(in crate::server) const PROTOCOL: &str = "kafka";
+
+/// The most partitions of a topic.
+pub(crate) const MAX_PARTITIONS: i32 = 10_000;
+
+/// The listeners for Kafka's clients, and their topics.
+#[derive(Debug)]
+pub(crate) struct KafkaConfig {
+    pub(crate) listeners: Vec<(TcpListener, Endpoint)>,
+    pub(crate) topics: TopicDefaults,
+}
+
+/// How clients reach a listener.
+#[derive(Clone, Debug)]
+pub(crate) struct Endpoint {
+    /// `HOST:PORT`.
+    pub(crate) address: Arc<str>,
+    /// Whether its clients are told the external addresses of the other nodes.
+    pub(crate) is_external: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TopicDefaults {
+    pub(crate) n_partitions: i32,
+    /// Whether a topic is created when a client that may produce asks for it.
+    pub(crate) creates_on_demand: bool,
+    /// Those of the server's flags.
+    pub(crate) settings: LogSettings,
+}
+
+#[derive(Debug)]
+pub(in crate::server) struct Broker {
+    pub(in crate::server) config: Arc<ServerConfig>,
+    pub(super) logs: Arc<LogRegistry>,
+    pub(super) admission: Admission,
+    pub(super) topics: TopicDefaults,
+    pub(super) groups: Arc<Coordinator>,
+    /// The memory for requests, and for decoding their batches. A request holds its share of the first while it waits
+    /// for the second, so one budget for both could deadlock.
+    pub(super) request_budget: ByteBudget,
+    pub(super) decoding_budget: ByteBudget,
+    pub(super) response_budget: ResponseBudget,
+    pub(super) rejections: RejectionLog,
+    /// In the order of [`ApiKey::ALL`].
+    metrics: Vec<MethodMetrics>,
+}
+
+impl Broker {
+    pub(in crate::server) fn new(
+        logs: Arc<LogRegistry>,
+        config: Arc<ServerConfig>,
+        topics: TopicDefaults,
+        metrics: &Metrics,
+    ) -> Broker {
+        let of_api = |api: &ApiKey| metrics.requests.of_named(PROTOCOL, api.name(), NONE.name);
+        Broker {
+            groups: Coordinator::new(Arc::clone(&logs)),
+            admission: Admission::by(config.protection.guard.clone()),
+            request_budget: ByteBudget::new(config.max_bodies_bytes),
+            decoding_budget: ByteBudget::new(config.max_bodies_bytes),
+            response_budget: ResponseBudget::new(
+                config.max_record_bytes,
+                config.write_stall_timeout,
+            ),
+            rejections: RejectionLog::new(PROTOCOL),
+            metrics: ApiKey::ALL.iter().map(of_api).collect(),
+            config,
+            logs,
+            topics,
+        }
+    }
+
+    pub(super) fn metrics(&self, api: ApiKey) -> &MethodMetrics {
+        &self.metrics[api as usize]
+    }
+
+    /// Has to run as long as the server does.
+    pub(in crate::server) async fn follow_leadership(&self) -> Infallible {
+        self.groups.follow_leadership().await
+    }
+}

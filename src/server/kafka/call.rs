@@ -1,0 +1,94 @@
+//! One request: who sends it, and which logs its topics and partitions are.
+
+use std::net::SocketAddr;
+
+use super::broker::{Broker, Endpoint};
+use super::protocol::error_code::{self as code, ErrorCode, Failure};
+use crate::log::{Catalog, Cursor, LogEntry, LogName};
+use crate::server::admission::{Action, Caller, Certificate};
+use crate::service::{AnyLogSet, LogHandle};
+
+/// What a connection tells about its client.
+#[derive(Debug)]
+pub(in crate::server) struct Client {
+    pub(in crate::server) address: SocketAddr,
+    pub(in crate::server) endpoint: Endpoint,
+    pub(in crate::server) certificate: Option<Certificate>,
+}
+
+/// What a handler works with.
+pub(super) struct Call<'a> {
+    pub(super) broker: &'a Broker,
+    pub(super) set: &'a dyn AnyLogSet,
+    pub(super) client: &'a Client,
+    pub(super) caller: &'a Caller,
+    pub(super) client_id: &'a str,
+}
+
+impl Call<'_> {
+    /// The name of a topic, which is that of its first partition's log.
+    pub(super) fn topic_name(&self, topic: &str) -> Result<LogName, Failure> {
+        match self.broker.admission.log_name(topic) {
+            Ok(name) if name.topic() == topic => Ok(name),
+            Ok(_) => {
+                Err(code::INVALID_TOPIC_EXCEPTION.because("only A-Z a-z 0-9 . _ - are allowed"))
+            }
+            Err(error) => Err(code::INVALID_TOPIC_EXCEPTION.because(error.to_string())),
+        }
+    }
+
+    /// Like [`Call::topic_name`], if the caller may do this with the topic.
+    pub(super) fn topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
+        let name = self.topic_name(topic)?;
+        match self.caller.require(&name, action) {
+            Ok(()) => Ok(name),
+            Err(_) => Err(code::TOPIC_AUTHORIZATION_FAILED
+                .because(format!("this needs the permission `{action}`"))),
+        }
+    }
+
+    /// Like [`Call::topic`], if this server leads the partitions.
+    pub(super) fn led_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
+        let name = self.topic(topic, action)?;
+        self.set.leading_term().map(|_| name).ok_or_else(|| code::NOT_LEADER_OR_FOLLOWER.into())
+    }
+
+    /// The log of a partition. One that this server knows needs no quorum.
+    pub(super) async fn partition(
+        &self,
+        topic: &Result<LogName, Failure>,
+        index: i32,
+    ) -> Result<LogHandle, Failure> {
+        let name = topic.as_ref().map_err(Failure::clone)?.partition(index);
+        let name = name.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
+        let id = self.set.cached_catalog().and_then(|catalog| Some(catalog.get(&name).ok()?.id));
+        Ok(self.set.handle(&name, id).await?)
+    }
+
+    /// Checks the name of a group, which its cursors have, and the permission to use it.
+    pub(super) fn check_group(&self, group: &str) -> Result<(), ErrorCode> {
+        Cursor::check_name(group).map_err(|_| code::INVALID_GROUP_ID)?;
+        self.caller.require_group(group).map_err(|_| code::GROUP_AUTHORIZATION_FAILED)
+    }
+}
+
+pub(super) fn partition_entry<'a>(
+    catalog: &'a Catalog,
+    topic: &LogName,
+    index: i32,
+) -> Option<&'a LogEntry> {
+    catalog.get(&topic.partition(index)?).ok()
+}
+
+/// The logs of a topic, up to the first one that is missing.
+pub(super) fn partitions<'a>(catalog: &'a Catalog, topic: &LogName) -> Vec<&'a LogEntry> {
+    (0..).map_while(|index| partition_entry(catalog, topic, index)).collect()
+}
+
+/// The names of all topics. The default log isn't listed, since its name is none that Kafka allows.
+pub(super) fn topics(catalog: &Catalog) -> impl Iterator<Item = &LogName> {
+    catalog
+        .logs()
+        .map(|log| &log.name)
+        .filter(|name| !name.is_default() && name.topic() == name.as_str())
+}

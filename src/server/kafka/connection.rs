@@ -1,0 +1,305 @@
+//! Serves one connection. Responses come in the order of the requests.
+//!
+//! Produce requests are read ahead, so that their batches share a sync. Any other request waits for those before it.
+
+use std::collections::VecDeque;
+use std::future::pending;
+use std::io;
+use std::pin::pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufWriter};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::api::{self, produce};
+use super::broker::Broker;
+use super::call::{Call, Client};
+use super::frames::{BUFFER_BYTES, Frame, FrameReader};
+use super::login::Login;
+use super::protocol::api_key::ApiKey;
+use super::protocol::error_code::NONE;
+use super::protocol::reader::{Malformed, Reader};
+use super::protocol::request::{Header, Other, Request};
+use super::protocol::writer::Writer;
+use crate::server::Shutdown;
+use crate::server::connection::open_calls::OpenCall;
+use crate::server::connection::slot_holder::SlotHolder;
+use crate::server::limits::byte_budget::Reservation;
+
+/// The most produce requests of a connection that wait for their sync.
+const MAX_IN_FLIGHT: usize = 256;
+
+/// Kafka's clients keep idle connections for up to nine minutes, which is nine times the default of `--idle-timeout`.
+const IDLE_FACTOR: u32 = 10;
+
+/// The delay before a login is rejected. Clients retry at once.
+const REJECTION_DELAY: Duration = Duration::from_secs(1);
+
+/// How long a client may take to close its end. Closing with unread requests would discard the last responses.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// Why a connection ends.
+enum End {
+    /// Nothing worth a warning: the client has gone, or will connect again.
+    Quiet,
+    /// The client has broken a rule.
+    Violation(String),
+}
+
+impl From<io::Error> for End {
+    fn from(error: io::Error) -> End {
+        match error.kind() {
+            io::ErrorKind::InvalidData => End::Violation(error.to_string()),
+            _ => End::Quiet,
+        }
+    }
+}
+
+/// A request until its response is sent.
+struct Open {
+    api: ApiKey,
+    started: Instant,
+    _held: (OpenCall, Reservation),
+}
+
+struct InFlight<'a> {
+    open: Open,
+    response: BoxFuture<'a, Writer>,
+    /// `acks=0` has none. Closing the connection is the only way to report an error then.
+    wants_response: bool,
+}
+
+struct Connection<'a, S> {
+    stream: BufWriter<S>,
+    frames: FrameReader<'a>,
+    in_flight: VecDeque<InFlight<'a>>,
+    login: Login<'a>,
+    broker: &'a Broker,
+    client: &'a Client,
+    slots: &'a SlotHolder,
+    shutdown: Shutdown,
+    /// That of the last request.
+    header: Header,
+}
+
+/// Serves until the client closes the connection, a timeout expires, or the server stops. Appends in flight are
+/// acknowledged first.
+pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: S,
+    broker: &Broker,
+    client: &Client,
+    slots: &SlotHolder,
+    shutdown: Shutdown,
+) {
+    let mut connection = Connection {
+        stream: BufWriter::new(stream),
+        frames: FrameReader::new(&broker.request_budget, broker.config.body_read_timeout),
+        in_flight: VecDeque::new(),
+        login: Login::new(
+            &broker.admission,
+            client.certificate.as_ref(),
+            broker.config.header_read_timeout,
+        ),
+        header: Header::default(),
+        broker,
+        client,
+        slots,
+        shutdown,
+    };
+    if let End::Violation(reason) = connection.run().await {
+        broker.rejections.warn_of_connection(client.address, &connection.header.client_id, &reason);
+    }
+    if connection.drain().await.is_ok() && connection.stream.shutdown().await.is_ok() {
+        let _ =
+            timeout(LINGER, tokio::io::copy(&mut connection.stream, &mut tokio::io::sink())).await;
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
+    async fn run(&mut self) -> End {
+        let (slots, mut shutdown) = (self.slots, self.shutdown.clone());
+        let idle_timeout = self.broker.config.idle_timeout.saturating_mul(IDLE_FACTOR);
+        let mut expired = pin!(sleep_until(self.login.deadline));
+        let mut ending = pin!(async {
+            tokio::select! {
+                () = shutdown.requested() => {}
+                () = slots.requests.idle_for(idle_timeout) => {}
+                () = slots.http_end() => {}
+            }
+        });
+        loop {
+            let max_bytes = match self.login.caller {
+                Some(_) => self.broker.config.max_body_bytes as usize,
+                None => BUFFER_BYTES - 4,
+            };
+            if expired.deadline() != self.login.deadline {
+                expired.as_mut().reset(self.login.deadline);
+            }
+            let has_room = self.in_flight.len() < MAX_IN_FLIGHT;
+            let step = tokio::select! {
+                biased;
+                response = first_response(&mut self.in_flight) => self.acknowledge(response).await,
+                frame = self.frames.next(&mut self.stream, max_bytes), if has_room => match frame {
+                    Ok(Some(frame)) => self.serve(frame).await,
+                    Ok(None) => Err(End::Quiet),
+                    Err(error) => Err(error.into()),
+                },
+                () = &mut ending => Err(End::Quiet),
+                () = &mut expired => Err(End::Quiet),
+            };
+            if let Err(end) = step {
+                return end;
+            }
+        }
+    }
+
+    /// Sends the response to the oldest produce request, and to all after it that are done.
+    async fn acknowledge(&mut self, response: Writer) -> Result<(), End> {
+        let mut next = Some(response);
+        while let Some((response, InFlight { open, wants_response, .. })) =
+            next.and_then(|response| Some((response, self.in_flight.pop_front()?)))
+        {
+            let has_failed = response.first_error != NONE;
+            self.finish(open, response, wants_response).await?;
+            if has_failed && !wants_response {
+                return Err(End::Quiet);
+            }
+            next = first_response(&mut self.in_flight).now_or_never();
+        }
+        Ok(self.stream.flush().await?)
+    }
+
+    /// Acknowledges all produce requests in flight.
+    async fn drain(&mut self) -> Result<(), End> {
+        while !self.in_flight.is_empty() {
+            let response = first_response(&mut self.in_flight).await;
+            self.acknowledge(response).await?;
+        }
+        Ok(())
+    }
+
+    async fn finish(&mut self, open: Open, mut response: Writer, is_sent: bool) -> io::Result<()> {
+        let metrics = self.broker.metrics(open.api);
+        metrics.answered(response.first_error.name);
+        metrics.took(open.started.elapsed());
+        if is_sent { self.stream.write_all(response.finish()).await } else { Ok(()) }
+    }
+
+    async fn serve(&mut self, (bytes, reservation): Frame) -> Result<(), End> {
+        let started = Instant::now();
+        if self.shutdown.is_requested() || started >= self.login.deadline {
+            return Err(End::Quiet);
+        }
+        if self.login.expects_bare_token {
+            return self.authenticate_bare(&bytes).await;
+        }
+        let (api, request) = self.decode(bytes)?;
+        let open = Open { api, started, _held: (self.slots.requests.begin(), reservation) };
+        let mut out = Writer::response(self.header.correlation_id, self.header.version);
+        if api != ApiKey::Produce {
+            self.drain().await?;
+        }
+        let (mut is_last, mut _response_memory) = (false, Reservation::default());
+        match request {
+            Request::ApiVersions => api::versions(&mut out),
+            Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
+            Request::SaslAuthenticate(message) => {
+                is_last = !self.authenticate(&message, &mut out).await
+            }
+            Request::Produce(request) => {
+                let (wants_response, call) =
+                    (request.acks != 0, call(self.broker, self.client, &self.login, &self.header)?);
+                let (response, may_continue) =
+                    produce::submit(&call, self.broker, request, out).await;
+                self.in_flight.push_back(InFlight {
+                    open,
+                    response: Box::pin(response),
+                    wants_response,
+                });
+                return if may_continue { Ok(()) } else { Err(End::Quiet) };
+            }
+            Request::Other(request) => {
+                _response_memory = Box::pin(self.respond(request, &mut out)).await?
+            }
+        }
+        self.finish(open, out, true).await?;
+        self.stream.flush().await?;
+        if is_last { Err(End::Quiet) } else { Ok(()) }
+    }
+
+    fn decode(&mut self, bytes: Bytes) -> Result<(ApiKey, Request), End> {
+        let mut reader = Reader::new(bytes);
+        let malformed =
+            |Malformed(reason)| End::Violation(format!("a request is malformed: {reason}"));
+        self.header = Header::decode(&mut reader).map_err(malformed)?;
+        let Header { api_key, version, .. } = self.header;
+        let decoded =
+            self.header.api().and_then(|api| Ok((api, Request::decode(api, &mut reader)?)));
+        decoded.map_err(|Malformed(reason)| {
+            End::Violation(format!("API {api_key} in version {version}: {reason}"))
+        })
+    }
+
+    /// A request that waits is given up with its connection. Any other is completed.
+    async fn respond(&mut self, request: Other, out: &mut Writer) -> Result<Reservation, End> {
+        let may_wait =
+            matches!(request, Other::Fetch(_) | Other::JoinGroup(..) | Other::SyncGroup(..));
+        let call = call(self.broker, self.client, &self.login, &self.header)?;
+        tokio::select! {
+            biased;
+            responded = api::respond(&call, request, out) => responded.ok_or(End::Quiet),
+            () = self.frames.closed(&mut self.stream), if may_wait => Err(End::Quiet),
+            () = self.shutdown.requested(), if may_wait => Err(End::Quiet),
+            () = sleep_until(self.login.deadline), if may_wait && self.broker.admission.is_guarded() => Err(End::Quiet),
+        }
+    }
+
+    /// Returns whether the login has succeeded.
+    async fn authenticate(&mut self, message: &[u8], out: &mut Writer) -> bool {
+        let lifetime = self.login.authenticate(message);
+        if lifetime.is_err() {
+            sleep(REJECTION_DELAY).await;
+        }
+        let lifetime_ms =
+            lifetime.clone().ok().flatten().map_or(0, |time| time.as_millis().max(1) as i64);
+        out.outcome(&lifetime).message(&lifetime).bytes(&[]).since(1, |out| out.i64(lifetime_ms));
+        lifetime.is_ok()
+    }
+
+    /// The response is empty, and a failure has none.
+    async fn authenticate_bare(&mut self, message: &[u8]) -> Result<(), End> {
+        if !self.authenticate(message, &mut Writer::bare()).await {
+            return Err(End::Quiet);
+        }
+        self.stream.write_all(&[0; 4]).await?;
+        Ok(self.stream.flush().await?)
+    }
+}
+
+/// While the logs are being opened, the client is made to connect again, perhaps to another node.
+fn call<'a>(
+    broker: &'a Broker,
+    client: &'a Client,
+    login: &'a Login<'_>,
+    header: &'a Header,
+) -> Result<Call<'a>, End> {
+    let no_login = || {
+        End::Violation(
+            "the client hasn't logged in: it needs SASL with a token, or a certificate".into(),
+        )
+    };
+    let caller = login.caller.as_ref().ok_or_else(no_login)?;
+    let set = broker.logs.set().map_err(|_| End::Quiet)?;
+    Ok(Call { broker, set, client, caller, client_id: &header.client_id })
+}
+
+/// Waits for the response to the oldest request; forever if there is none.
+async fn first_response(in_flight: &mut VecDeque<InFlight<'_>>) -> Writer {
+    match in_flight.front_mut() {
+        Some(first) => first.response.as_mut().await,
+        None => pending().await,
+    }
+}

@@ -1,0 +1,75 @@
+//! The one table from the errors of a log to Kafka's error codes.
+
+use super::protocol::error_code::{self as code, ErrorCode, Failure};
+use crate::log::{CatalogError, LogError, ProducerError};
+use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
+
+/// The failure of a request about a partition.
+impl From<ServiceError> for Failure {
+    fn from(error: ServiceError) -> Failure {
+        code_of(&error).because(format!("{error}; {}", error.hint()))
+    }
+}
+
+impl From<ServiceError> for ErrorCode {
+    fn from(error: ServiceError) -> ErrorCode {
+        code_of(&error)
+    }
+}
+
+fn code_of(error: &ServiceError) -> ErrorCode {
+    match error {
+        ServiceError::OutOfRange { .. } => code::OFFSET_OUT_OF_RANGE,
+        // Unlike a storage error, this one reaches the application.
+        ServiceError::Corrupt(_) | ServiceError::Lost { .. } => code::CORRUPT_MESSAGE,
+        ServiceError::RecordTooLarge { .. } | ServiceError::BatchTooLarge { .. } => {
+            code::MESSAGE_TOO_LARGE
+        }
+        ServiceError::TimestampAhead { .. } => code::INVALID_TIMESTAMP,
+        ServiceError::Busy { .. } | ServiceError::AnswerLost => code::REQUEST_TIMED_OUT,
+        ServiceError::Failed(LogError::Producer(error)) => match error {
+            ProducerError::Invalid(_) => code::INVALID_RECORD,
+            ProducerError::Unknown { .. } => code::UNKNOWN_PRODUCER_ID,
+            ProducerError::Fenced { .. } => code::INVALID_PRODUCER_EPOCH,
+            ProducerError::SequenceReused { .. } | ProducerError::OutOfOrder { .. } => {
+                code::OUT_OF_ORDER_SEQUENCE_NUMBER
+            }
+        },
+        ServiceError::Failed(LogError::Catalog(error)) => match error {
+            CatalogError::NoSuchLog { .. } | CatalogError::LogReplaced { .. } => {
+                code::UNKNOWN_TOPIC_OR_PARTITION
+            }
+            CatalogError::BadLogName { .. } => code::INVALID_TOPIC_EXCEPTION,
+            CatalogError::BadLogSettings(_) => code::INVALID_CONFIG,
+            CatalogError::LogExists { .. } => code::TOPIC_ALREADY_EXISTS,
+            CatalogError::TooManyLogs { .. } | CatalogError::Full { .. } => code::POLICY_VIOLATION,
+            _ => code::KAFKA_STORAGE_ERROR,
+        },
+        // After these, nothing was done, and another node may serve the request.
+        _ => match error.code() {
+            NO_LEADER | TAKES_NO_PART | UPGRADE_NEEDED | "starting" | "closed" | "catching_up" => {
+                code::NOT_LEADER_OR_FOLLOWER
+            }
+            _ => code::KAFKA_STORAGE_ERROR,
+        },
+    }
+}
+
+/// The code for a request about a group, whose clients know other ones. They retry after both of the last two.
+pub(super) fn of_coordinator(error: impl Into<ErrorCode>) -> ErrorCode {
+    match error.into() {
+        code::POLICY_VIOLATION | code::MESSAGE_TOO_LARGE => code::INVALID_COMMIT_OFFSET_SIZE,
+        code::NOT_LEADER_OR_FOLLOWER => code::NOT_COORDINATOR,
+        _ => code::COORDINATOR_NOT_AVAILABLE,
+    }
+}
+
+/// The failure of a request that manages a topic.
+pub(super) fn of_controller(error: ServiceError) -> Failure {
+    match Failure::from(error) {
+        Failure { code: code::NOT_LEADER_OR_FOLLOWER, message } => {
+            Failure { code: code::NOT_CONTROLLER, message }
+        }
+        failure => failure,
+    }
+}

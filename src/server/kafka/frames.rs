@@ -1,0 +1,111 @@
+//! Reads the requests of a connection, each of which follows its length.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes, BytesMut};
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::time::{Instant, timeout_at};
+
+use crate::server::limits::byte_budget::{ByteBudget, Reservation};
+
+/// The size of the read buffer. A request up to this size needs no reservation, so heartbeats never wait for memory.
+pub(super) const BUFFER_BYTES: usize = 16 << 10;
+
+/// A request, and its share of the memory for all requests.
+pub(super) type Frame = (Bytes, Reservation);
+
+/// Its methods may be cancelled at any time.
+pub(super) struct FrameReader<'a> {
+    buffer: BytesMut,
+    budget: &'a ByteBudget,
+    timeout: Duration,
+    /// When the request that is arriving has to be complete.
+    deadline: Option<Instant>,
+    reservation: Option<Reservation>,
+}
+
+impl<'a> FrameReader<'a> {
+    pub(super) fn new(budget: &'a ByteBudget, timeout: Duration) -> FrameReader<'a> {
+        // Over a century, and yet no overflow when it is added to the time.
+        let timeout = timeout.min(Duration::from_secs(u32::MAX.into()));
+        FrameReader { buffer: BytesMut::new(), budget, timeout, deadline: None, reservation: None }
+    }
+
+    /// The next request; `None` if the client has closed the connection.
+    pub(super) async fn next(
+        &mut self,
+        stream: &mut (impl AsyncRead + Unpin),
+        max_bytes: usize,
+    ) -> io::Result<Option<Frame>> {
+        loop {
+            let length =
+                self.buffer.first_chunk().map(|length| u32::from_be_bytes(*length) as usize);
+            let end = length.map_or(4, |length| 4 + length);
+            if end > 4 + max_bytes {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, self.too_long(max_bytes)));
+            }
+            if length.is_some() && self.buffer.len() >= end {
+                return Ok(Some(self.take(end)));
+            }
+            let n_read = match self.buffer.is_empty() {
+                true => self.read(stream, end).await?,
+                false => {
+                    let deadline =
+                        *self.deadline.get_or_insert_with(|| Instant::now() + self.timeout);
+                    timeout_at(deadline, self.read(stream, end)).await??
+                }
+            };
+            if n_read == 0 {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Reads more of a request that ends at `end`.
+    async fn read(
+        &mut self,
+        stream: &mut (impl AsyncRead + Unpin),
+        end: usize,
+    ) -> io::Result<usize> {
+        if end > BUFFER_BYTES && self.reservation.is_none() {
+            self.reservation = Some(self.budget.reserve(end).await);
+        }
+        if self.buffer.capacity() < end.max(BUFFER_BYTES / 4) {
+            // Requests in flight may share the old buffer. That of a long request has its exact size, and goes with it.
+            let mut buffer = BytesMut::with_capacity(end.max(BUFFER_BYTES));
+            buffer.extend_from_slice(&self.buffer);
+            self.buffer = buffer;
+        }
+        stream.read_buf(&mut self.buffer).await
+    }
+
+    fn take(&mut self, end: usize) -> Frame {
+        let mut request = self.buffer.split_to(end).freeze();
+        request.advance(4);
+        if self.buffer.capacity() == 0 {
+            self.buffer = BytesMut::new();
+        }
+        self.deadline = None;
+        (request, self.reservation.take().unwrap_or_default())
+    }
+
+    fn too_long(&self, max_bytes: usize) -> String {
+        match self.buffer[..] {
+            [0x16, 0x03, ..] => {
+                "the client speaks TLS, but the server has no --tls-cert".to_owned()
+            }
+            _ => format!("a request has more than {max_bytes} bytes, or isn't of Kafka's protocol"),
+        }
+    }
+
+    /// Waits until the client has closed the connection. That can't be seen past a full buffer.
+    pub(super) async fn closed(&mut self, stream: &mut (impl AsyncRead + Unpin)) {
+        while self.buffer.len() < BUFFER_BYTES / 4 {
+            if !matches!(self.read(stream, 0).await, Ok(1..)) {
+                return;
+            }
+        }
+        std::future::pending().await
+    }
+}

@@ -1,0 +1,60 @@
+//! A member of a consumer group.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// The memory that a member or one of its protocols takes beyond its bytes, about.
+pub(super) const OVERHEAD_BYTES: usize = 256;
+
+/// What a member says about itself when it joins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::server::kafka) struct Profile {
+    /// The id of a static member, which keeps its assignment when it is restarted.
+    pub(in crate::server::kafka) instance: Option<String>,
+    pub(in crate::server::kafka) client_id: String,
+    pub(in crate::server::kafka) host: String,
+    pub(in crate::server::kafka) session_timeout: Duration,
+    pub(in crate::server::kafka) rebalance_timeout: Duration,
+    /// Its assignors, the preferred one first, each with its subscription.
+    pub(in crate::server::kafka) protocols: Vec<(String, Vec<u8>)>,
+}
+
+/// `T` stands for a request that waits for its response.
+#[derive(Debug)]
+pub(in crate::server::kafka) struct Member<T> {
+    pub(in crate::server::kafka) profile: Profile,
+    pub(in crate::server::kafka) assignment: Vec<u8>,
+    /// The end of its session. It doesn't count while the member waits.
+    pub(super) expires_at: Instant,
+    /// Its JoinGroup while the group is joining, its SyncGroup while the group is syncing.
+    pub(super) waiting: Option<T>,
+}
+
+impl Profile {
+    pub(in crate::server::kafka) fn subscription(&self, protocol: &str) -> Option<&[u8]> {
+        self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| &**bytes)
+    }
+
+    pub(in crate::server::kafka) fn memory_bytes(&self) -> usize {
+        let protocols =
+            self.protocols.iter().map(|(name, bytes)| OVERHEAD_BYTES + name.len() + bytes.len());
+        let texts = self.instance.as_ref().map_or(0, String::len) + self.client_id.len();
+        OVERHEAD_BYTES + texts + protocols.sum::<usize>()
+    }
+}
+
+impl<T> Member<T> {
+    pub(super) fn new(profile: Profile, now: Instant) -> Member<T> {
+        Member {
+            expires_at: now + profile.session_timeout,
+            profile,
+            assignment: Vec::new(),
+            waiting: None,
+        }
+    }
+
+    pub(super) fn renew_session(&mut self, now: Instant) {
+        self.expires_at = now + self.profile.session_timeout;
+    }
+}

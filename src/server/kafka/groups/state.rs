@@ -1,0 +1,446 @@
+//! The state machine of one consumer group.
+//!
+//! A rebalance has two phases. In `Joining` all members send JoinGroup, and get the next generation. In `Syncing` their
+//! leader sends the assignments, and each member gets its own.
+//!
+//! Invariants
+//! - Each request that waits gets exactly one reply, at the latest after the rebalance timeout.
+//! - Only a member of the current generation may commit, and not between the two phases.
+//! - An assignment is handed out only after [`Group::take_output`] has asked to store it.
+
+use std::collections::BTreeMap;
+use std::mem;
+
+use tokio::time::Instant;
+
+use super::member::{Member, OVERHEAD_BYTES, Profile};
+use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
+use crate::server::kafka::protocol::request::MemberId;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::server::kafka) enum Phase {
+    /// Also that of a group without members.
+    Stable,
+    /// With the time at which members that haven't taken part are removed.
+    Joining(Instant),
+    Syncing(Instant),
+}
+
+/// The response to a request that has waited.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::server::kafka) enum Reply {
+    Joined(Joined),
+    Assigned(Vec<u8>),
+    Rejected(ErrorCode),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::server::kafka) struct Joined {
+    pub(in crate::server::kafka) generation: i32,
+    pub(in crate::server::kafka) protocol: String,
+    pub(in crate::server::kafka) leader: String,
+    /// Only for the leader: all members with their subscriptions.
+    pub(in crate::server::kafka) members: Vec<(MemberId, Vec<u8>)>,
+}
+
+/// A JoinGroup request.
+#[derive(Clone, Debug)]
+pub(in crate::server::kafka) struct Joiner {
+    pub(in crate::server::kafka) id: String,
+    /// Whether the id was drawn for this request, which had none.
+    pub(in crate::server::kafka) is_new: bool,
+    /// Whether a new member repeats the request with its id. A client that retries then doesn't join twice.
+    pub(in crate::server::kafka) confirms_id: bool,
+    pub(in crate::server::kafka) protocol_type: String,
+    pub(in crate::server::kafka) profile: Profile,
+}
+
+/// `T` stands for a request that waits for its reply.
+#[derive(Debug)]
+pub(in crate::server::kafka) struct Group<T> {
+    pub(super) generation: i32,
+    pub(in crate::server::kafka) protocol_type: String,
+    pub(in crate::server::kafka) protocol: String,
+    pub(super) leader: String,
+    pub(in crate::server::kafka) phase: Phase,
+    pub(in crate::server::kafka) members: BTreeMap<String, Member<T>>,
+    /// The ids that were handed out and haven't been confirmed, and when they expire.
+    unconfirmed: BTreeMap<String, Instant>,
+    /// The state to store next; empty if the group has no members any more.
+    unstored: Option<Vec<u8>>,
+    replies: Vec<(T, Reply)>,
+}
+
+impl<T> Default for Group<T> {
+    fn default() -> Group<T> {
+        let (protocol_type, protocol, leader, members, unconfirmed, replies) = Default::default();
+        let (generation, phase, unstored) = (0, Phase::Stable, None);
+        Group {
+            generation,
+            protocol_type,
+            protocol,
+            leader,
+            phase,
+            members,
+            unconfirmed,
+            unstored,
+            replies,
+        }
+    }
+}
+
+impl<T> Group<T> {
+    pub(in crate::server::kafka) fn join(&mut self, joiner: Joiner, request: T, now: Instant) {
+        let Joiner { id, is_new, confirms_id, protocol_type, profile } = joiner;
+        let replaced =
+            profile.instance.as_deref().filter(|_| is_new).and_then(|it| self.id_of(it)).cloned();
+        let known = MemberId { id: id.clone(), instance: profile.instance.clone() };
+        let checked = if is_new || self.unconfirmed.contains_key(&id) {
+            Ok(())
+        } else {
+            self.check_member(&known)
+        };
+        let checked = checked.and_then(|()| {
+            self.check_protocols(replaced.as_ref().unwrap_or(&id), &protocol_type, &profile)
+        });
+        if let Err(error) = checked {
+            return self.replies.push((request, Reply::Rejected(error)));
+        }
+        if is_new && confirms_id && profile.instance.is_none() {
+            self.unconfirmed.insert(id, now + profile.session_timeout);
+            return self.replies.push((request, Reply::Rejected(code::MEMBER_ID_REQUIRED)));
+        }
+        self.unconfirmed.remove(&id);
+        self.protocol_type = protocol_type;
+        let old = self.remove(
+            replaced.as_ref().unwrap_or(&id),
+            match replaced {
+                Some(_) => code::FENCED_INSTANCE_ID,
+                None => code::REBALANCE_IN_PROGRESS,
+            },
+        );
+        let keeps_generation = old.as_ref().is_some_and(|old| match self.phase {
+            Phase::Stable if replaced.is_some() => profile.subscription(&self.protocol).is_some(),
+            // The leader joins again to have partitions assigned anew.
+            Phase::Stable => old.profile.protocols == profile.protocols && id != self.leader,
+            Phase::Syncing(_) => old.profile.protocols == profile.protocols && replaced.is_none(),
+            Phase::Joining(_) => false,
+        });
+        let assignment = old.map(|old| old.assignment).unwrap_or_default();
+        self.members.insert(id.clone(), Member { assignment, ..Member::new(profile, now) });
+        if keeps_generation {
+            // A restarted leader is told of its old id, so that it computes no assignments.
+            self.replies.push((request, Reply::Joined(self.joined(&id))));
+            if let Some(replaced) = replaced {
+                self.leader =
+                    if self.leader == replaced { id } else { mem::take(&mut self.leader) };
+                self.unstored = Some(self.encode());
+            }
+            return;
+        }
+        self.rebalance(now);
+        self.members.entry(id).and_modify(|member| member.waiting = Some(request));
+        self.finish_joining(now);
+    }
+
+    pub(in crate::server::kafka) fn sync(
+        &mut self,
+        (member, generation): (&MemberId, i32),
+        assignments: Vec<(String, Vec<u8>)>,
+        request: T,
+        now: Instant,
+    ) {
+        let reply =
+            match (self.heartbeat(member, generation, now), self.members.get_mut(&member.id)) {
+                (Ok(()), Some(own)) if self.phase == Phase::Stable => {
+                    Reply::Assigned(own.assignment.clone())
+                }
+                (Ok(()), Some(own)) => {
+                    let earlier = own.waiting.replace(request);
+                    self.replies.extend(
+                        earlier.map(|it| (it, Reply::Rejected(code::REBALANCE_IN_PROGRESS))),
+                    );
+                    if member.id == self.leader {
+                        self.finish_syncing(assignments, now);
+                    }
+                    return;
+                }
+                (checked, _) => Reply::Rejected(checked.err().unwrap_or(code::UNKNOWN_MEMBER_ID)),
+            };
+        self.replies.push((request, reply));
+    }
+
+    pub(in crate::server::kafka) fn heartbeat(
+        &mut self,
+        member: &MemberId,
+        generation: i32,
+        now: Instant,
+    ) -> Result<(), ErrorCode> {
+        self.renew_session(member, generation, now)?;
+        if matches!(self.phase, Phase::Joining(_)) {
+            Err(code::REBALANCE_IN_PROGRESS)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Whether offsets may be committed. Someone who isn't a member may do that while there are none.
+    pub(in crate::server::kafka) fn check_commit(
+        &mut self,
+        member: &MemberId,
+        generation: i32,
+        now: Instant,
+    ) -> Result<(), ErrorCode> {
+        if generation < 0 && self.members.is_empty() {
+            return Ok(());
+        }
+        self.renew_session(member, generation, now)?;
+        if matches!(self.phase, Phase::Syncing(_)) {
+            Err(code::REBALANCE_IN_PROGRESS)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// An administrator may name a static member by its instance alone.
+    pub(in crate::server::kafka) fn leave(
+        &mut self,
+        member: &MemberId,
+        now: Instant,
+    ) -> Result<(), ErrorCode> {
+        if self.unconfirmed.remove(&member.id).is_none() {
+            let of_instance = member
+                .instance
+                .as_deref()
+                .filter(|_| member.id.is_empty())
+                .and_then(|it| self.id_of(it));
+            let member =
+                MemberId { id: of_instance.unwrap_or(&member.id).clone(), ..member.clone() };
+            self.check_member(&member)?;
+            self.remove(&member.id, code::UNKNOWN_MEMBER_ID);
+            self.rebalance(now);
+        }
+        self.finish_joining(now);
+        Ok(())
+    }
+
+    /// Removes the members whose session has ended, or that hold up a rebalance for too long.
+    pub(super) fn expire(&mut self, now: Instant) {
+        let is_late = matches!(self.phase, Phase::Joining(end) | Phase::Syncing(end) if end <= now);
+        self.unconfirmed.retain(|_, expires_at| *expires_at > now && !is_late);
+        let n_members = self.members.len();
+        self.members
+            .retain(|_, member| member.waiting.is_some() || (member.expires_at > now && !is_late));
+        if self.members.len() < n_members {
+            self.rebalance(now);
+        }
+        self.finish_joining(now);
+    }
+
+    /// When [`Group::expire`] has to be called next; `None` if nothing is left of the group.
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        let sessions = self.members.values().filter(|member| member.waiting.is_none());
+        let of_phase = match self.phase {
+            Phase::Joining(end) | Phase::Syncing(end) => Some(end),
+            Phase::Stable => None,
+        };
+        sessions
+            .map(|member| member.expires_at)
+            .chain(self.unconfirmed.values().copied())
+            .chain(of_phase)
+            .min()
+    }
+
+    /// The state to store, and the replies to send once it is durable.
+    pub(super) fn take_output(&mut self) -> (Option<Vec<u8>>, Vec<(T, Reply)>) {
+        (self.unstored.take(), mem::take(&mut self.replies))
+    }
+
+    /// Takes back replies whose state couldn't be stored. All members have to join again.
+    pub(super) fn fail_to_store(
+        &mut self,
+        replies: Vec<(T, Reply)>,
+        error: ErrorCode,
+        now: Instant,
+    ) {
+        self.replies.extend(replies);
+        self.replies.iter_mut().for_each(|(_, reply)| *reply = Reply::Rejected(error));
+        if !self.members.is_empty() {
+            self.rebalance(now);
+        }
+    }
+
+    pub(in crate::server::kafka) fn memory_bytes(&self) -> usize {
+        let members = self
+            .members
+            .values()
+            .map(|member| member.profile.memory_bytes() + member.assignment.len());
+        members.sum::<usize>()
+            + 2 * OVERHEAD_BYTES * self.unconfirmed.len()
+            + self.protocol_type.len()
+    }
+
+    fn id_of(&self, instance: &str) -> Option<&String> {
+        let mut members = self.members.iter();
+        members
+            .find(|(_, member)| member.profile.instance.as_deref() == Some(instance))
+            .map(|(id, _)| id)
+    }
+
+    fn check_member(&self, member: &MemberId) -> Result<(), ErrorCode> {
+        match member.instance.as_deref().and_then(|instance| self.id_of(instance)) {
+            Some(id) if *id != member.id => Err(code::FENCED_INSTANCE_ID),
+            _ if self.members.contains_key(&member.id) => Ok(()),
+            _ => Err(code::UNKNOWN_MEMBER_ID),
+        }
+    }
+
+    /// A member has to share a protocol with all others.
+    fn check_protocols(
+        &self,
+        id: &str,
+        protocol_type: &str,
+        profile: &Profile,
+    ) -> Result<(), ErrorCode> {
+        let others =
+            || self.members.iter().filter(|(other, _)| *other != id).map(|(_, member)| member);
+        let is_shared =
+            |name: &str| others().all(|other| other.profile.subscription(name).is_some());
+        let is_consistent = !protocol_type.is_empty()
+            && (others().next().is_none() || protocol_type == self.protocol_type)
+            && profile.protocols.iter().any(|(name, _)| is_shared(name));
+        if is_consistent { Ok(()) } else { Err(code::INCONSISTENT_GROUP_PROTOCOL) }
+    }
+
+    fn renew_session(
+        &mut self,
+        member: &MemberId,
+        generation: i32,
+        now: Instant,
+    ) -> Result<(), ErrorCode> {
+        self.check_member(member)?;
+        if generation != self.generation {
+            return Err(code::ILLEGAL_GENERATION);
+        }
+        self.members.get_mut(&member.id).into_iter().for_each(|member| member.renew_session(now));
+        Ok(())
+    }
+
+    /// Removes a member, and rejects the request with which it waits.
+    fn remove(&mut self, id: &str, error: ErrorCode) -> Option<Member<T>> {
+        let mut member = self.members.remove(id)?;
+        self.replies.extend(member.waiting.take().map(|request| (request, Reply::Rejected(error))));
+        Some(member)
+    }
+
+    /// Replies to all members that wait.
+    fn reply_to_all(&mut self, now: Instant, reply: impl Fn(&Group<T>, &str) -> Reply) {
+        let waiting = self.members.iter_mut().filter_map(|(id, member)| {
+            let request = member.waiting.take()?;
+            member.renew_session(now);
+            Some((id.clone(), request))
+        });
+        for (id, request) in Vec::from_iter(waiting) {
+            self.replies.push((request, reply(self, &id)));
+        }
+    }
+
+    fn rebalance_deadline(&self, now: Instant) -> Instant {
+        now + self
+            .members
+            .values()
+            .map(|member| member.profile.rebalance_timeout)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Begins the first phase, unless the group is in it.
+    fn rebalance(&mut self, now: Instant) {
+        if !matches!(self.phase, Phase::Joining(_)) {
+            self.reply_to_all(now, |_, _| Reply::Rejected(code::REBALANCE_IN_PROGRESS));
+            self.phase = Phase::Joining(self.rebalance_deadline(now));
+        }
+    }
+
+    /// Begins the next generation, if all members have joined.
+    fn finish_joining(&mut self, now: Instant) {
+        let has_joined =
+            |member: &Member<T>| member.waiting.is_some() && self.unconfirmed.is_empty();
+        let have_joined = self.members.values().all(has_joined);
+        if !matches!(self.phase, Phase::Joining(_)) || !have_joined {
+            return;
+        }
+        self.generation = self.generation.checked_add(1).unwrap_or(1);
+        let Some(first) = self.members.keys().next() else {
+            (self.phase, self.unstored) = (Phase::Stable, Some(Vec::new()));
+            return;
+        };
+        if !self.members.contains_key(&self.leader) {
+            self.leader.clone_from(first);
+        }
+        (self.protocol, self.phase) =
+            (self.elect_protocol(), Phase::Syncing(self.rebalance_deadline(now)));
+        self.reply_to_all(now, |group, id| Reply::Joined(group.joined(id)));
+    }
+
+    /// Each member votes for the first of its protocols that all support.
+    fn elect_protocol(&self) -> String {
+        let profiles = || self.members.values().map(|member| &member.profile);
+        let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
+        for (name, _) in profiles().take(1).flat_map(|first| &first.protocols) {
+            votes.extend(
+                profiles().all(|it| it.subscription(name).is_some()).then_some((&**name, 0)),
+            );
+        }
+        for profile in profiles() {
+            let choice = profile.protocols.iter().find(|(name, _)| votes.contains_key(&**name));
+            choice
+                .and_then(|(name, _)| votes.get_mut(&**name))
+                .into_iter()
+                .for_each(|n_votes| *n_votes += 1);
+        }
+        votes
+            .into_iter()
+            .max_by_key(|(_, n_votes)| *n_votes)
+            .map(|(name, _)| name.to_owned())
+            .unwrap_or_default()
+    }
+
+    fn joined(&self, id: &str) -> Joined {
+        let members = self.members.iter().filter(|_| id == self.leader).map(
+            |(id, Member { profile, .. })| {
+                let subscription =
+                    profile.subscription(&self.protocol).unwrap_or_default().to_vec();
+                (MemberId { id: id.clone(), instance: profile.instance.clone() }, subscription)
+            },
+        );
+        let (protocol, leader) = (self.protocol.clone(), self.leader.clone());
+        Joined { generation: self.generation, protocol, leader, members: members.collect() }
+    }
+
+    fn finish_syncing(&mut self, assignments: Vec<(String, Vec<u8>)>, now: Instant) {
+        let mut assignments = BTreeMap::from_iter(assignments);
+        for (id, member) in &mut self.members {
+            member.assignment = assignments.remove(id).unwrap_or_default();
+        }
+        (self.phase, self.unstored) = (Phase::Stable, Some(self.encode()));
+        self.reply_to_all(now, |group, id| Reply::Assigned(group.members[id].assignment.clone()));
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        super::stored::encode(
+            (self.generation, [&self.protocol_type, &self.protocol, &self.leader]),
+            &self.members,
+        )
+    }
+
+    /// A stored group, whose members all begin a new session.
+    pub(super) fn decode(bytes: &[u8], now: Instant) -> Option<Group<T>> {
+        let ((generation, [protocol_type, protocol, leader]), members) =
+            super::stored::decode(bytes, now).ok()?;
+        Some(Group { generation, protocol_type, protocol, leader, members, ..Group::default() })
+    }
+}
+
+#[cfg(test)]
+mod tests;

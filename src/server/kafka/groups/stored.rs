@@ -1,0 +1,54 @@
+//! A stable group as the catalog keeps it, in Kafka's encoding. `docs/format.md` specifies it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use super::member::{Member, Profile};
+use crate::server::kafka::protocol::reader::{Decoded, Malformed, Reader};
+use crate::server::kafka::protocol::writer::Writer;
+
+const FORMAT: i8 = 1;
+
+/// The generation, the protocol type, the protocol and the leader.
+type Head<S> = (i32, [S; 3]);
+
+type Members<T> = BTreeMap<String, Member<T>>;
+
+pub(super) fn encode<T>((generation, names): Head<&String>, members: &Members<T>) -> Vec<u8> {
+    let (mut out, [protocol_type, protocol, leader]) = (Writer::bare(), names);
+    out.i8(FORMAT).i32(generation).string(protocol_type).string(protocol).string(leader);
+    out.array(members, |out, (id, Member { profile, assignment, .. })| {
+        out.string(id).nullable_string(profile.instance.as_deref());
+        out.string(&profile.client_id).string(&profile.host);
+        out.i32(profile.session_timeout.as_millis() as i32)
+            .i32(profile.rebalance_timeout.as_millis() as i32);
+        out.array(&profile.protocols, |out, (name, bytes)| out.string(name).bytes(bytes))
+            .bytes(assignment)
+    });
+    out.bytes
+}
+
+pub(super) fn decode<T>(bytes: &[u8], now: Instant) -> Decoded<(Head<String>, Members<T>)> {
+    let r = &mut Reader::new(Bytes::copy_from_slice(bytes));
+    if r.i8()? != FORMAT {
+        return Err(Malformed("its format is unknown"));
+    }
+    let head = (r.i32()?, [r.string()?, r.string()?, r.string()?]);
+    let duration = |r: &mut Reader| Ok(Duration::from_millis(r.i32()?.unsigned_abs().into()));
+    let members = r.array(|r| {
+        let id = r.string()?;
+        let profile = Profile {
+            instance: r.nullable_string()?,
+            client_id: r.string()?,
+            host: r.string()?,
+            session_timeout: duration(r)?,
+            rebalance_timeout: duration(r)?,
+            protocols: r.array(|r| Ok((r.string()?, r.bytes()?.to_vec())))?,
+        };
+        Ok((id, Member { assignment: r.bytes()?.to_vec(), ..Member::new(profile, now) }))
+    })?;
+    Ok((head, members.into_iter().collect()))
+}

@@ -1,0 +1,109 @@
+//! Who a connection's client is: by its certificate, or by a token that SASL carries.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tokio::time::Instant;
+
+use super::protocol::error_code::{self as code, Failure};
+use super::protocol::writer::Writer;
+use crate::server::admission::{Admission, Caller, Certificate};
+
+/// The longest time that a timer is set for.
+const FOREVER: Duration = Duration::from_secs(u32::MAX as u64);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mechanism {
+    Plain,
+    OAuthBearer,
+}
+
+const MECHANISMS: [(&str, Mechanism); 2] =
+    [("PLAIN", Mechanism::Plain), ("OAUTHBEARER", Mechanism::OAuthBearer)];
+
+impl Mechanism {
+    fn token(self, message: &[u8]) -> Option<&str> {
+        let message = str::from_utf8(message).ok()?;
+        match self {
+            // RFC 4616. The password follows two names, which the token makes redundant.
+            Mechanism::Plain => message.splitn(3, '\0').nth(2).map(str::trim_ascii),
+            // RFC 7628.
+            Mechanism::OAuthBearer => {
+                let authorization =
+                    message.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?;
+                crate::security::bearer_token(authorization.as_bytes())
+            }
+        }
+    }
+}
+
+pub(super) struct Login<'a> {
+    admission: &'a Admission,
+    certificate: Option<&'a Certificate>,
+    /// `None` until the client is authenticated.
+    pub(super) caller: Option<Caller>,
+    /// When the credentials expire, or the time to present some is over.
+    pub(super) deadline: Instant,
+    /// The mechanism of a handshake, until its token comes.
+    mechanism: Option<Mechanism>,
+    /// Whether that token comes without a request around it, as after a handshake of version 0.
+    pub(super) expects_bare_token: bool,
+}
+
+impl<'a> Login<'a> {
+    pub(super) fn new(
+        admission: &'a Admission,
+        certificate: Option<&'a Certificate>,
+        timeout: Duration,
+    ) -> Login<'a> {
+        let deadline = Instant::now() + timeout.min(FOREVER);
+        let mut login = Login {
+            admission,
+            certificate,
+            caller: None,
+            deadline,
+            mechanism: None,
+            expects_bare_token: false,
+        };
+        if (certificate.is_some() || !admission.is_guarded())
+            && let Ok(caller) = admission.authenticate(certificate, None, None)
+        {
+            login.accept(caller);
+        }
+        login
+    }
+
+    /// Returns how long the credentials last, if they expire.
+    fn accept(&mut self, caller: Caller) -> Option<Duration> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let lifetime = caller
+            .expires_at_s()
+            .map(|at| Duration::from_secs(at).saturating_sub(now).min(FOREVER));
+        (self.caller, self.deadline) = (Some(caller), Instant::now() + lifetime.unwrap_or(FOREVER));
+        lifetime
+    }
+
+    pub(super) fn handshake(&mut self, name: &str, out: &mut Writer) {
+        self.mechanism =
+            MECHANISMS.iter().find(|(known, _)| *known == name).map(|(_, mechanism)| *mechanism);
+        self.expects_bare_token = self.mechanism.is_some() && out.version == 0;
+        out.outcome(&self.mechanism.ok_or(code::UNSUPPORTED_SASL_MECHANISM));
+        out.array(MECHANISMS, |out, (name, _)| out.string(name));
+    }
+
+    /// Checks the token, also to renew a login. Returns how long it lasts, if it expires.
+    pub(super) fn authenticate(&mut self, message: &[u8]) -> Result<Option<Duration>, Failure> {
+        self.expects_bare_token = false;
+        let mechanism = self
+            .mechanism
+            .take()
+            .ok_or(code::ILLEGAL_SASL_STATE.because("SaslHandshake comes first"))?;
+        let token = mechanism.token(message).unwrap_or_default();
+        let caller = self.admission.authenticate(self.certificate, Some(token), None).ok();
+        let is_same =
+            |new: &Caller| self.caller.as_ref().is_none_or(|old| old.name() == new.name());
+        let message = "not authenticated: the password has to be a valid token; the server's log has the reason";
+        Ok(self.accept(
+            caller.filter(is_same).ok_or(code::SASL_AUTHENTICATION_FAILED.because(message))?,
+        ))
+    }
+}

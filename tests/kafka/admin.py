@@ -1,0 +1,52 @@
+"""Managing topics and groups, and what is rejected."""
+
+import json
+import time
+from collections.abc import Callable
+
+import confluent_kafka as ck
+from broker import GRPC, KAFKA, WAIT, admin_client, consume, expect_error, produce, result, run, server, settings
+from confluent_kafka.admin import ConfigResource, NewPartitions, NewTopic
+
+
+def check_topics_grow_and_lose_old_records() -> None:
+    with server():
+        admin = admin_client()
+        config = {"retention.ms": "86400000", "segment.bytes": "4096"}
+        result(admin.create_topics([NewTopic("orders", 2, config=config)]))
+        result(admin.create_partitions([NewPartitions("orders", 3)]))
+        expect_error("INVALID_PARTITIONS", lambda: result(admin.create_partitions([NewPartitions("orders", 2)])))
+        described = result(admin.describe_configs([ConfigResource("topic", "orders")]))
+        assert {name: described[name].value for name in config} == config
+        assert run(f"proglog logs list --server {GRPC} | grep -o '^orders[^ ]*'") == "orders\norders~1\norders~2\n"
+        produce("orders", [{"value": b"x" * 1000, "partition": 2}] * 50, batch_num_messages=1)
+        lowest = result(admin.delete_records([ck.TopicPartition("orders", 2, 30)])).low_watermark
+        info = json.loads(run(f"proglog --log orders~2 info --output json --server {GRPC}"))
+        assert 20 < lowest == info["lowest_offset"] <= 30, (lowest, info)
+        assert consume("orders", 1, "mailer")[0].offset() == lowest
+        groups = lambda: [group.group_id for group in admin.list_consumer_groups().result(WAIT).valid]  # noqa: E731
+        assert groups() == ["mailer"]
+        result(admin.delete_consumer_groups(["mailer"]))
+        assert groups() == []
+
+
+def check_what_is_unsupported_fails_at_once() -> None:
+    def create(*arguments: object, **config: str) -> Callable[[], object]:
+        return lambda: result(admin.create_topics([NewTopic(*arguments, config=config)]))
+
+    with server("--max-record-bytes 1000 --no-kafka-auto-create"):
+        admin = admin_client()
+        transactional = ck.Producer(settings({"transactional_id": "one"}))
+        expect_error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", lambda: transactional.init_transactions(WAIT))
+        expect_error("INVALID_CONFIG", create("a", 1, **{"cleanup.policy": "compact"}), "no compaction")
+        expect_error("INVALID_CONFIG", create("a", 1, **{"flush.ms": "1"}), "flush.ms")
+        expect_error("INVALID_REPLICATION_FACTOR", create("a", 1, 3))
+        expect_error("TOPIC_EXCEPTION", create("a~1", 1))
+        assert "Unknown topic" in run(f"kcat -b {KAFKA} -L -t a")
+        create("a", 1, 1)()
+        expect_error("MSG_SIZE_TOO_LARGE", lambda: produce("a", [{"value": b"x" * 1001}]))
+        tomorrow = int(time.time() + 86_400) * 1000
+        expect_error("INVALID_TIMESTAMP", lambda: produce("a", [{"value": b"x", "timestamp": tomorrow}]))
+        scram = "-X security.protocol=sasl_plaintext -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=a"
+        assert "PLAIN,OAUTHBEARER" in run(f"! kcat -b {KAFKA} -L -m 1 {scram} -X sasl.password=b 2>&1")
+        assert produce("a", [{"value": b"x"}]) == [0]

@@ -1,0 +1,80 @@
+"""An idempotent producer and a group of two, while the leader is killed every 5 seconds."""
+
+import os
+import threading
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+
+import confluent_kafka as ck
+from broker import NODE_FLAGS, WAIT, admin_client, consumer, result, run, settings
+from confluent_kafka.admin import NewTopic
+from nodes import Nodes, cluster, wait_until
+
+N_PARTITIONS = 2
+N_KILLS = int(os.environ.get("PROGLOG_KILLS", 4))
+
+
+def produce_until(stop: threading.Event, brokers: str) -> list[int]:
+    """Each record has the offset that it should get. Small batches keep five requests in flight."""
+    small = {"enable_idempotence": True, "batch_num_messages": 2, "linger_ms": 0}
+    producer, counts, wrong = ck.Producer(settings({"bootstrap_servers": brokers, **small})), [0] * N_PARTITIONS, []
+
+    def report(error: ck.KafkaError | None, message: ck.Message) -> None:
+        if error or message.offset() != int(message.value()):
+            wrong.append((error, message.offset(), message.value()))
+
+    while not stop.is_set() and not wrong:
+        for partition in range(N_PARTITIONS):
+            producer.produce("orders", b"%d" % counts[partition], partition=partition, on_delivery=report)
+            counts[partition] += 1
+        while len(producer) > 100 and not stop.is_set() and not wrong:
+            producer.poll(0.01)
+    assert not wrong and producer.flush(WAIT) == 0 and not wrong, f"NOT STORED ONCE: {wrong[:3]}"
+    return counts
+
+
+def consume_until(stop: threading.Event, brokers: str, seen: list[list[int]], members: set[int]) -> None:
+    def assigned(member: ck.Consumer, partitions: list[ck.TopicPartition]) -> None:
+        (members.add if len(partitions) == 1 else members.discard)(id(member))
+
+    with consumer("mailer", bootstrap_servers=brokers) as member:
+        member.subscribe(["orders"], on_assign=assigned)
+        while not stop.is_set():
+            for message in member.consume(1000, 0.1):
+                assert not message.error(), message.error()
+                seen[message.partition()].append(int(message.value()))
+
+
+def kill_leaders(nodes: Nodes, producer: Future[list[int]]) -> None:
+    for _ in range(N_KILLS):
+        if wait([producer], timeout=5).done:
+            return
+        leader = nodes.leader()
+        nodes.stop(leader, 9)
+        nodes.leader()
+        nodes.start(leader, "proglog", *NODE_FLAGS)
+
+
+def check_failover() -> None:
+    produced, consumed = threading.Event(), threading.Event()
+    seen, members = [[] for _ in range(N_PARTITIONS)], set()
+    with cluster("proglog", *NODE_FLAGS) as nodes, ThreadPoolExecutor() as pool:
+        brokers = nodes.all("kafka")
+        admin = admin_client(bootstrap_servers=brokers)
+        result(admin.create_topics([NewTopic("orders", N_PARTITIONS)]))
+        consumers = [pool.submit(consume_until, consumed, brokers, seen, members) for _ in range(2)]
+        try:
+            wait_until("two members share the topic", lambda: len(members) == 2)
+            producer = pool.submit(produce_until, produced, brokers)
+            kill_leaders(nodes, producer)
+            produced.set()
+            expected = [list(range(count)) for count in producer.result()]
+            has_all = lambda: [each[-1:] for each in seen] == [each[-1:] for each in expected]  # noqa: E731
+            wait_until("all is consumed", lambda: has_all() or any(each.done() for each in consumers))
+        finally:
+            produced.set()
+            consumed.set()
+        assert [each.result() for each in consumers] and seen == expected, "NOT CONSUMED ONCE"
+        for log, numbers in zip(["orders", "orders~1"], expected, strict=True):
+            stored = run(f"proglog --log {log} read --server {nodes.all_grpc()}")
+            assert list(map(int, stored.split())) == numbers, "NOT STORED ONCE"
+    print(f"{N_KILLS} leaders killed, {sum(map(len, expected))} records: 0 lost, 0 wrong")

@@ -1,0 +1,86 @@
+"""A partition is a plain log: the command line, HTTP, gRPC and backups see what Kafka's clients see."""
+
+import json
+import time
+from pathlib import Path
+
+import confluent_kafka as ck
+from broker import GRPC, HTTP, KAFKA, SHARED, consume, consumer, expect_error, get, produce, run, server, take
+
+TO = f"--server {GRPC}"
+NULL_HEADER = {"name": "a", "value": None}
+
+
+def check_a_real_log_file_survives_both_ways() -> None:
+    sample = SHARED / "fixtures/real-logs/HDFS_2k.log"
+    with server():
+        run(f"kcat -b {KAFKA} -P -t in <{sample}")
+        run(f"proglog -d data --log in read | cmp - {sample}")
+        run(f"proglog logs create out {TO}; proglog --log out append {TO} <{sample}")
+        run(f"kcat -b {KAFKA} -C -t out -e | cmp - {sample}")
+
+
+def check_nulls_and_times_survive_every_interface() -> None:
+    now = int(time.time() * 1000)
+    records = [
+        {"key": b"k", "value": None, "timestamp": now, "headers": [("a", None), ("b", b"")]},
+        {"key": None, "value": b"", "timestamp": now - 1000, "headers": None},
+    ]
+    with server():
+        produce("in", records)
+        printed = run("proglog -d data --log in read --format json")
+        first, second = map(json.loads, printed.splitlines())
+        assert (first["value"], first["headers"][0], second["created_ms"]) == (None, NULL_HEADER, now - 1000), printed
+        assert run(f"proglog --log in read --format json {TO}") == printed
+        served = list(map(json.loads, get("/v1/logs/in/records?offset=0").splitlines()))
+        assert served == [first, second], served
+        run(f"proglog logs create grpc {TO}; proglog --log grpc append --format json {TO}", printed)
+        post = f"curl -fsS {HTTP}/v1/logs/http/records -H 'Content-Type: application/x-ndjson' --data-binary @-"
+        run(f"proglog logs create http {TO}; {post}", printed)
+        run(f"proglog backup copy {TO}")
+    run("rm -r data; mv copy data")
+    with server():
+        for topic in "in", "grpc", "http":
+            messages = consume(topic, 2)
+            seen = [(m.key(), m.value(), m.timestamp()[1], m.headers()) for m in messages]
+            assert seen == [tuple(record.values()) for record in records], (topic, seen)
+
+
+def check_offsets_are_cursors() -> None:
+    with server("--kafka-partitions 2"):
+        produce("orders", [{"value": b"%d" % number, "partition": 1} for number in range(10)])
+        consume("orders", 4, "mailer")
+        assert 'proglog_cursor_lag_records{log="orders~1",cursor="mailer"} 6.0' in get("/metrics")
+        assert run(f"proglog --log orders~1 read --cursor mailer --count 2 {TO}") == "4\n5\n"
+        assert consume("orders", 1, "mailer")[0].value() == b"6"
+        assert 'protocol="kafka",method="Produce"' in get("/metrics")
+
+
+def check_a_group_survives_a_restart_without_redelivery() -> None:
+    assignments = []
+    with consumer("mailer", enable_auto_commit=False) as member:
+        member.subscribe(["orders"], on_assign=lambda _, partitions: assignments.append(partitions))
+        with server() as process:
+            produce("orders", [{"value": b"first"}])
+            assert take(member, 1)[0].value() == b"first"
+            process.kill()
+        with server():
+            produce("orders", [{"value": b"second"}])
+            assert take(member, 1)[0].value() == b"second"
+            assert [partition.offset for partition in member.commit(asynchronous=False)] == [2]
+            assert len([partitions for partitions in assignments if partitions]) == 1
+            member.close()
+
+
+def check_damage_is_an_error_and_repair_leaves_a_gap() -> None:
+    run("proglog -d data logs create orders --segment-bytes 4KiB")
+    run("seq -f r%0100.0f 99 | proglog -d data --log orders append")
+    (store,) = [path for path in Path("data").rglob("*.store") if b"r%0100d" % 3 in path.read_bytes()]
+    store.write_bytes(store.read_bytes().replace(b"r%0100d" % 3, b"X%0100d" % 3))
+    with server(), consumer("first") as member:
+        member.assign([ck.TopicPartition("orders", 0, 0)])
+        assert [message.offset() for message in take(member, 2)] == [0, 1]
+        expect_error("INVALID_MSG", lambda: take(member, 1))
+    run("proglog -d data --log orders repair --yes --accept-loss")
+    with server():
+        assert [message.offset() for message in consume("orders", 98, "second")] == [0, 1, *range(3, 99)]

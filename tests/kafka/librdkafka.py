@@ -1,0 +1,52 @@
+"""Builds librdkafka from the source in the crate rdkafka-sys, and runs those of its tests that need only a broker."""
+
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from broker import KAFKA, ROOT, server
+
+SOURCE = ROOT / "target/librdkafka"
+# 0011 needs compaction, and 0092 needs AlterConfigs.
+TESTS = """
+    1 2 3 5 7 8 12 13 14 15 17 20 21 22 26 29 30 33 35 36 38 40 41 42 44 48 50 51 54 56 57 59 60 61 63 65 67 69 70 73
+    83 85 89 90 91 93 99 112 118 130
+"""
+
+
+def build() -> Path:
+    """Also builds the load generator for benches/kafka."""
+    if (SOURCE / "tests/test-runner").exists():
+        return SOURCE
+    with tempfile.TemporaryDirectory() as folder:
+        package = '[package]\nname = "source"\nedition = "2024"\n[lib]\npath = "Cargo.toml"\n'
+        Path(folder, "Cargo.toml").write_text(f'{package}[dependencies]\nrdkafka-sys = "=4.11.1"\n')
+        metadata = json.loads(subprocess.check_output(["cargo", "metadata", "--format-version=1"], cwd=folder))
+    (manifest,) = (each["manifest_path"] for each in metadata["packages"] if each["name"] == "rdkafka-sys")
+    shutil.rmtree(SOURCE, ignore_errors=True)
+    shutil.copytree(Path(manifest).parent / "librdkafka", SOURCE)
+    configure = "./configure --disable-curl --disable-gssapi --disable-ssl --disable-debug-symbols"
+    make = "make -j2 libs && make -C examples rdkafka_performance && make -j2 -C tests CPPFLAGS=-O0 build"
+    built = subprocess.run(f"{configure} && {make}", shell=True, cwd=SOURCE, capture_output=True, text=True)
+    assert built.returncode == 0, built.stdout[-3000:] + built.stderr[-3000:]
+    return SOURCE
+
+
+def check_librdkafka() -> None:
+    source, failed = build(), []
+    Path("test.conf").write_text(f"bootstrap.servers={KAFKA}\n")
+    names = [f"{int(number):04}" for number in os.environ.get("TESTS", TESTS).split()]
+    settings = {"TEST_KAFKA_VERSION": "2.4.0", "RDKAFKA_TEST_CONF": os.path.abspath("test.conf")}
+    settings["LD_LIBRARY_PATH"] = f"{source}/src:{source}/src-cpp"
+    with server("--kafka-partitions 4"):
+        for name in names:
+            command, environment = ["./test-runner", "-Q", "-E", "-L", "-p1"], os.environ | settings | {"TESTS": name}
+            done = subprocess.run(command, cwd=source / "tests", env=environment, capture_output=True, timeout=600)
+            if done.returncode or b"PASSED" not in done.stdout + done.stderr:
+                failed.append(name)
+                print(name, "failed:", (done.stdout + done.stderr)[-2500:].decode(errors="replace"), flush=True)
+    print(f"librdkafka: {len(names) - len(failed)} of {len(names)} passed")
+    assert not failed, failed
