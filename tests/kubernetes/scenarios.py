@@ -255,6 +255,23 @@ class Scenarios:
             self.pods.wait_ready(3, old)
         self.expect_voters(3)
 
+    def kafka(self) -> None:
+        """Kafka's clients inside and outside, with a group that continues after a rolling restart."""
+        old, kcat = self.pods.uids(), "timeout 60 kcat"
+        self.set_values("kafka: {enabled: true}\nexternal: {enabled: true, type: NodePort, domain: 127.0.0.1}")
+        run(f"{UPGRADE} --wait")
+        self.pods.wait_ready(3, old)
+        for address in "proglog:9092", "127.0.0.1:30921":
+            run(f"echo {address} | {kcat} -b {address} -P -t orders")
+            consumed = run(f"{kcat} -b {address} -q -X auto.offset.reset=earliest -c 1 -G mailer orders")
+            assert consumed.strip() == address, consumed
+            old = self.pods.uids()
+            run("kubectl rollout restart statefulset proglog")
+            self.pods.wait_ready(3, old)
+        assert "at 127.0.0.1:30922" in run(f"{kcat} -b 127.0.0.1:30920 -L")
+        self.set_values("kafka: {enabled: false}\nexternal: {enabled: false}")
+        run(f"{UPGRADE} --wait")
+
     def release_names(self) -> None:
         """Names that YAML would take for a number or a boolean."""
         for name in ("123", "true"):
@@ -281,8 +298,8 @@ class Scenarios:
 
 QUICK = ["rolling_upgrade", "lost_volume"]
 ALL = [
-    *QUICK, "tls", "failed_test", "drain", "restart_all", "scale", "rejected_upgrades", "kubectl_scale", "resize",
-    "recovery", "backup", "recovery_from_fourth", "release_names", "placement", "migration",
+    *QUICK, "kafka", "tls", "failed_test", "drain", "restart_all", "scale", "rejected_upgrades", "kubectl_scale",
+    "resize", "recovery", "backup", "recovery_from_fourth", "release_names", "placement", "migration",
 ]
 
 

@@ -68,7 +68,14 @@ service:
   type: ClusterIP
   annotations: {}
 
-# gRPC clients outside Kubernetes. Each node gets its own service and DNS name, since clients connect to the leader.
+# Kafka's protocol, on port 9092.
+kafka:
+  enabled: false
+  # With external.enabled: like external.port and external.firstNodePort.
+  externalPort: 9092
+  firstNodePort: 30920
+
+# gRPC and Kafka outside Kubernetes. Each node gets its own service and DNS name, since clients connect to the leader.
 external:
   enabled: false
   # LoadBalancer or NodePort.

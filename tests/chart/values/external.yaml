@@ -7,3 +7,4 @@ metrics:
   serviceMonitor: {enabled: true, labels: {release: prometheus}}
   alerts: {enabled: true}
   dashboard: {enabled: true}
+kafka: {enabled: true}

@@ -13,6 +13,9 @@ spec:
     - ports:
         - {port: http}
         - {port: grpc}
+        {{- if (.Values.kafka).enabled }}
+        - {port: kafka}
+        {{- end }}
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}
@@ -25,6 +28,9 @@ spec:
         - {port: health}
         {{- if .Values.external.enabled }}
         - {port: grpc-external}
+        {{- if (.Values.kafka).enabled }}
+        - {port: kafka-external}
+        {{- end }}
         {{- end }}
     {{- if gt (int .Values.replicas) 1 }}
     - ports:

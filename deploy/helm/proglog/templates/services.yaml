@@ -19,6 +19,9 @@ spec:
     - {name: http, port: 8080, targetPort: http, appProtocol: http}
     - {name: grpc, port: 8400, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     {{- end }}
+    {{- if (.Values.kafka).enabled }}
+    - {name: kafka, port: 9092, targetPort: kafka}
+    {{- end }}
 ---
 # Gives each node a DNS name, even before it is ready.
 apiVersion: v1
@@ -68,5 +71,13 @@ spec:
       {{- if eq $.Values.external.type "NodePort" }}
       nodePort: {{ add $.Values.external.firstNodePort $number }}
       {{- end }}
+    {{- if ($.Values.kafka).enabled }}
+    - name: kafka
+      port: {{ $.Values.kafka.externalPort }}
+      targetPort: kafka-external
+      {{- if eq $.Values.external.type "NodePort" }}
+      nodePort: {{ add $.Values.kafka.firstNodePort $number }}
+      {{- end }}
+    {{- end }}
 {{- end }}
 {{- end }}

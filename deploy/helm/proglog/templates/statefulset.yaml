@@ -104,6 +104,18 @@ spec:
             {{- end }}
             {{- end }}
             {{- end }}
+            {{- if (.Values.kafka).enabled }}
+            - --kafka-addr=0.0.0.0:9092
+            - --advertise-kafka=$(POD_NAME).{{ $domain }}:9092
+            {{- if .Values.external.enabled }}
+            - --external-kafka-addr=0.0.0.0:9094
+            {{- if eq .Values.external.type "NodePort" }}
+            - --advertise-external-kafka={{ .Values.external.domain }}:{{ div .Values.kafka.firstNodePort 10 }}$(POD_NUMBER)
+            {{- else }}
+            - --advertise-external-kafka=$(POD_NAME).{{ .Values.external.domain }}:{{ .Values.kafka.externalPort }}
+            {{- end }}
+            {{- end }}
+            {{- end }}
             {{- if $tls }}
             - --tls-cert=/etc/proglog/tls/tls.crt
             - --tls-key=/etc/proglog/tls/tls.key
@@ -155,6 +167,12 @@ spec:
             - {name: health, containerPort: 8402}
             {{- if .Values.external.enabled }}
             - {name: grpc-external, containerPort: 8403}
+            {{- end }}
+            {{- if (.Values.kafka).enabled }}
+            - {name: kafka, containerPort: 9092}
+            {{- if .Values.external.enabled }}
+            - {name: kafka-external, containerPort: 9094}
+            {{- end }}
             {{- end }}
           # Allows an hour for crash recovery and for catching up.
           startupProbe:
