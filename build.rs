@@ -45,10 +45,12 @@ fn generate() -> Result<(), Box<dyn Error>> {
 /// The last field of messages that were released without it. A new field breaks a program that builds or destructures
 /// the struct, so `wire::v1` lacks these, and `wire::extended` has them.
 #[cfg(feature = "program")]
-const ADDED_FIELDS: [(&str, &str); 3] = [
+const ADDED_FIELDS: [(&str, &str); 5] = [
     ("ProduceBatchRequest", "producer"),
     ("ProduceBatchResponse", "duplicate"),
     ("GetLogResponse", "log_id"),
+    ("ConsumeBatchRequest", "filter"),
+    ("ConsumeBatchResponse", "next_offset"),
 ];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.

@@ -188,7 +188,12 @@ mod tests {
         for command in all(&command()) {
             let values = command.get_arguments().filter(|arg| arg.get_action().takes_values());
             for (arg, long) in values.filter_map(|arg| Some((arg, arg.get_long()?))) {
-                if ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long) {
+                // The variables for `append --key` and `--header` mustn't hide records from `read`.
+                let is_filter =
+                    command.get_name() == "read" && ["key", "header", "grep"].contains(&long);
+                if is_filter
+                    || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)
+                {
                     assert_eq!(arg.get_env(), None, "{} --{long}", command.get_name());
                     continue;
                 }

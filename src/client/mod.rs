@@ -63,3 +63,5 @@ pub use records::{Records, RecordsOptions};
 pub(crate) use servers::connect_directly;
 pub use status::LogStatus;
 pub use token::{BadToken, Token};
+
+pub use crate::text::filter::{BadPattern, RecordFilter};

@@ -11,8 +11,9 @@ use super::backoff::Backoff;
 use super::connection::Connection;
 use super::record_fingerprint::{RecordFingerprint, log_replaced};
 use super::{Client, ClientError};
-use crate::service::{Chunk, Missing, Offset, Record};
-use crate::wire::v1;
+use crate::service::{Chunk, Header, Missing, Offset, Record};
+use crate::text::filter::RecordFilter;
+use crate::wire::extended as v1;
 
 /// The range of a stream of records, and the size of its chunks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,6 +44,7 @@ pub struct Records {
     options: RecordsOptions,
     /// Records are skipped until one has reached this time, in Unix microseconds.
     start_time_us: Option<u64>,
+    filter: Option<RecordFilter>,
     /// The open stream, if there is one, and its connection.
     stream: Option<OpenStream>,
     backoff: Backoff,
@@ -67,6 +69,7 @@ impl Records {
             last_record,
             options,
             start_time_us: None,
+            filter: None,
             stream,
             backoff,
             is_done: false,
@@ -80,6 +83,14 @@ impl Records {
     #[must_use]
     pub fn since(mut self, timestamp_us: u64) -> Records {
         self.start_time_us = Some(timestamp_us);
+        self
+    }
+
+    /// Returns only the records that match; the server does the search. A chunk then may have no records, and only
+    /// report progress in [`Chunk::next`].
+    #[must_use]
+    pub fn matching(mut self, filter: RecordFilter) -> Records {
+        (self.filter, self.stream) = (filter.if_any(), None);
         self
     }
 
@@ -101,7 +112,7 @@ impl Records {
                 Ok(Some(message)) => {
                     self.backoff.reset();
                     let mut chunk = self.chunk(message)?;
-                    if self.skip_to_start(&mut chunk) {
+                    if self.skip_to_start(&mut chunk) || self.filter.is_some() {
                         return Ok(Some(chunk));
                     }
                     continue;
@@ -151,9 +162,9 @@ impl Records {
 
     /// Opens a new stream at the current position, and checks that the server still has the same log.
     async fn open(&mut self) -> Result<OpenStream, AttemptFailure> {
-        let request = request(self.position, &self.options);
+        let request = &request(self.position, &self.options, self.filter.as_ref());
         let open = |connection: Connection| async move {
-            let opened = connection.clone().consume_batch(request).await?;
+            let opened = connection.clone().consume_batch(request.clone()).await?;
             Ok(opened.map(|messages| (connection, messages)))
         };
         let opened = self.client.attempt(open).await;
@@ -229,7 +240,7 @@ impl Records {
     }
 
     fn chunk(&mut self, message: v1::ConsumeBatchResponse) -> Result<Chunk, ClientError> {
-        let records: Vec<Record> = message.records.into_iter().map(Record::from).collect();
+        let mut records: Vec<Record> = message.records.into_iter().map(Record::from).collect();
         let missing: Vec<Missing> = message.missing.into_iter().map(Missing::from).collect();
         let is_ordered = records.is_sorted_by(|one, next| one.offset < next.offset)
             && records.first().is_none_or(|first| first.offset >= self.position);
@@ -241,13 +252,29 @@ impl Records {
         self.last_record = records.last().map(RecordFingerprint::of).or(self.last_record);
         let after_records = records.last().map(|record| record.offset.next());
         let after_missing = missing.last().map(|missing| missing.offsets.end);
-        self.position = self.position.max(after_records.max(after_missing).unwrap_or_default());
+        let next = after_records.max(after_missing).max(message.next_offset.map(Offset));
+        self.position = self.position.max(next.unwrap_or_default());
+        // A server of 0.1.0 has ignored the filter.
+        if let (Some(filter), None) = (&self.filter, message.next_offset) {
+            records.retain(|record| filter.matches(&record.borrowed()));
+        }
         Ok(Chunk { records, missing, next: self.position })
     }
 }
 
-fn request(from: Offset, options: &RecordsOptions) -> v1::ConsumeBatchRequest {
+fn request(
+    from: Offset,
+    options: &RecordsOptions,
+    filter: Option<&RecordFilter>,
+) -> v1::ConsumeBatchRequest {
+    let header = |Header { name, value }| v1::Header { name, value: value.into() };
+    let filter = filter.cloned().map(|RecordFilter { key, headers, grep }| v1::Filter {
+        key: key.map(Into::into),
+        headers: headers.into_iter().map(header).collect(),
+        grep: grep.map(|pattern| pattern.to_string()).unwrap_or_default(),
+    });
     v1::ConsumeBatchRequest {
+        filter,
         offset: from.0,
         end_offset: options.end.map(|end| end.0),
         follow: options.follow,

@@ -35,6 +35,7 @@ mod queue;
 mod record;
 mod registry;
 mod retention;
+mod search;
 mod starting;
 
 pub(crate) use self::retention::enforcer::{
@@ -70,6 +71,7 @@ pub(crate) use queue::{Job, Queue};
 pub use record::{Batch, BatchSize, NewRecord, Record};
 pub(crate) use registry::LogRegistry;
 pub use retention::Retention;
+pub(crate) use search::{SEARCH_STEP_BYTES, search};
 pub use starting::{ProgressNote, StartingLog};
 
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};

@@ -5,6 +5,8 @@
 mod byte_order_mark;
 mod calendar_time;
 pub(crate) mod decode;
+#[cfg(feature = "directory")]
+pub(crate) mod filter;
 pub(crate) mod format;
 pub(crate) mod go_json;
 pub(crate) mod json_record;

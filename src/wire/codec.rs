@@ -166,7 +166,21 @@ impl MessageLimits for extended::ProduceBatchRequest {
     }
 }
 
+impl MessageLimits for extended::ConsumeBatchRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        if message.len() > 64 << 10 {
+            return Err(bad_filter("the filter is longer than 64 KiB"));
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn bad_filter(reason: &str) -> Status {
+    with_code(Code::InvalidArgument, "bad_filter", reason, "correct the filter")
+}
+
 impl MessageLimits for extended::ProduceBatchResponse {}
+impl MessageLimits for extended::ConsumeBatchResponse {}
 impl MessageLimits for extended::GetLogResponse {}
 impl MessageLimits for v1::ProduceResponse {}
 impl MessageLimits for v1::ProduceBatchResponse {}

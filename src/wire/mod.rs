@@ -21,7 +21,8 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
 ///
 /// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
-/// `ProduceBatchResponse.duplicate` and `GetLogResponse.log_id` are missing here; [`crate::client::Client`] uses them.
+/// `ProduceBatchResponse.duplicate`, `GetLogResponse.log_id`, `ConsumeBatchRequest.filter` and
+/// `ConsumeBatchResponse.next_offset` are missing here; [`crate::client::Client`] uses them.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {
     tonic::include_proto!("log.v1");

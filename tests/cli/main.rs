@@ -11,6 +11,7 @@
 //! - `messages`: foreign text, typos, and advice
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
+//! - `filters`: searches by key, header and pattern
 //! - `backup`: copies of a directory and of a server
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
@@ -28,6 +29,7 @@ mod damage;
 mod deploy;
 mod directories;
 mod exposure;
+mod filters;
 mod http;
 mod kafka;
 mod logs;

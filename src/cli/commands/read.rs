@@ -5,6 +5,7 @@ mod args;
 mod chomp;
 mod command;
 mod cursor;
+mod filter_args;
 mod follow;
 mod printer;
 #[cfg(feature = "program")]

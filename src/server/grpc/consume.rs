@@ -13,8 +13,10 @@ use tonic::Status;
 use super::status::status;
 use crate::server::Shutdown;
 use crate::server::limits::response_budget::{ReservationSlot, ResponseBudget};
-use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError};
-use crate::wire::v1;
+use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
+use crate::text::filter::RecordFilter;
+use crate::wire::codec::bad_filter;
+use crate::wire::extended as v1;
 
 /// The size of a chunk for a stream with one record in each message.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -50,6 +52,7 @@ struct ChunkReader {
     next: Offset,
     limits: ScanLimits,
     follows: bool,
+    filter: Option<Arc<RecordFilter>>,
 }
 
 /// Streams all records from `from` on, forever. If that offset is past the end of the log, waits for it, as the Go
@@ -61,7 +64,7 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::Consume
         max_bytes: CHUNK_BYTES,
         skips_corrupt: false,
     };
-    let reader = ChunkReader { source, next: from, limits, follows: true };
+    let reader = ChunkReader { source, next: from, limits, follows: true, filter: None };
     let message =
         |record: crate::service::Record| v1::ConsumeResponse { record: Some(record.into()) };
     Box::pin(reader.into_chunks().flat_map(move |chunk| match chunk {
@@ -76,6 +79,7 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::Consume
 pub(super) async fn in_batches(
     source: LogSource,
     request: &v1::ConsumeBatchRequest,
+    filter: Option<RecordFilter>,
 ) -> Result<Records<v1::ConsumeBatchResponse>, ServiceError> {
     let or_default = |requested: u32, default: u32, max: u32| {
         (if requested == 0 { default } else { requested.min(max) }) as usize
@@ -92,8 +96,10 @@ pub(super) async fn in_batches(
         max_bytes: or_default(request.max_bytes, DEFAULT_BATCH_BYTES, MAX_BATCH_BYTES),
         skips_corrupt: request.skip_corrupt,
     };
-    let reader = ChunkReader { source, next: at, limits, follows: request.follow };
-    let message = |chunk: Chunk| v1::ConsumeBatchResponse {
+    let (is_search, filter) = (request.filter.is_some(), filter.map(Arc::new));
+    let reader = ChunkReader { source, next: at, limits, follows: request.follow, filter };
+    let message = move |chunk: Chunk| v1::ConsumeBatchResponse {
+        next_offset: is_search.then_some(chunk.next.0),
         records: chunk.records.into_iter().map(v1::Record::from).collect(),
         missing: chunk.missing.into_iter().map(v1::Missing::from).collect(),
     };
@@ -102,6 +108,19 @@ pub(super) async fn in_batches(
         Err(error) => Err(status(&error)),
     });
     Ok(Box::pin(messages))
+}
+
+/// Checks the filter of a request; `None` if it has no condition.
+pub(super) fn filter_of(request: &v1::ConsumeBatchRequest) -> Result<Option<RecordFilter>, Status> {
+    let Some(v1::Filter { key, headers, grep }) = &request.filter else { return Ok(None) };
+    let mut filter = RecordFilter { key: key.as_deref().map(Vec::from), ..RecordFilter::default() };
+    filter =
+        headers.iter().fold(filter, |filter, header| filter.header(&header.name, &*header.value));
+    filter.check_size().map_err(bad_filter)?;
+    if !grep.is_empty() {
+        filter = filter.grep(grep).map_err(|error| bad_filter(&error.to_string()))?;
+    }
+    Ok(filter.if_any())
 }
 
 /// The approximate memory of a message with the chunk.
@@ -152,12 +171,13 @@ impl ChunkReader {
                     arrived = self.source.log.wait_for(self.next) => arrived?,
                 }
             }
-            let scan = || self.source.log.scan(self.next, self.limits);
+            let scan = || search(&self.source.log, self.next, self.limits, self.filter.as_ref());
             let (chunk, reservation) = self.source.response_budget.read(scan, bytes_of).await?;
             let chunk = defer_large_record(chunk);
             self.source.slot.put(reservation);
+            let has_searched = self.filter.is_some() && chunk.next > self.next;
             self.next = chunk.next;
-            if !chunk.records.is_empty() || !chunk.missing.is_empty() {
+            if has_searched || !chunk.records.is_empty() || !chunk.missing.is_empty() {
                 return Ok(Some(chunk));
             }
         }

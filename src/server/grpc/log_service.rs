@@ -162,7 +162,8 @@ impl v1::log_server::Log for LogService {
         let log = target::log(&self.logs, &request).await?;
         let source = self.source(log, &request);
         let long = request.get_ref().follow.then(|| LongCall::of(&request)).transpose()?;
-        let records = consume::in_batches(source, &request.into_inner()).await;
+        let filter = consume::filter_of(request.get_ref())?;
+        let records = consume::in_batches(source, request.get_ref(), filter).await;
         let records = records.map_err(|error| status(&error))?;
         Ok(Response::new(match long {
             Some(long) => Box::pin(long.track(records)),

@@ -11,15 +11,20 @@ pub(super) const NAMED_PREFIX: &str = "/v1/logs/";
 /// The parameter that all of those paths have.
 pub(super) const LOG_ID: &str = "log_id";
 
+/// The parameters of a filter. They are any bytes, and `+` is a space in them, as HTML forms and most libraries write it.
+const FREE_TEXT: [&str; 3] = ["key", "header", "grep"];
+
+/// The only parameter that may be repeated.
+const REPEATABLE: &str = "header";
+
 /// The parameters: names and decoded values.
 #[derive(Debug, Default)]
-pub(super) struct Query(Vec<(&'static str, String)>);
+pub(super) struct Query(Vec<(&'static str, Vec<u8>)>);
 
 impl Query {
     /// Parses a query that may have each of the `known` parameters once.
     ///
-    /// A `+` stands for itself, since times may contain one. HTML forms write a space that way, but no parameter has
-    /// spaces.
+    /// Outside of a filter a `+` stands for itself, since times may contain one.
     pub(super) fn of(
         request: &Request,
         known: &'static [&'static str],
@@ -33,12 +38,11 @@ impl Query {
             let Some(name) = known.iter().chain(id).find(|known| **known == name) else {
                 return Err(RequestError::UnknownParameter { name: name.into_owned(), known });
             };
-            if found.iter().any(|(other, _)| other == name) {
+            if *name != REPEATABLE && found.iter().any(|(other, _)| other == name) {
                 return Err(bad(name, "is given twice"));
             }
-            let value = percent_decode_str(value).decode_utf8();
-            let value = value.map_err(|_| bad(name, "is not UTF-8"))?;
-            found.push((*name, value.into_owned()));
+            let value = value.replace('+', if FREE_TEXT.contains(name) { " " } else { "+" });
+            found.push((*name, percent_decode_str(&value).collect()));
         }
         Ok(Query(found))
     }
@@ -49,9 +53,14 @@ impl Query {
         name: &'static str,
         parse: impl FnOnce(&str) -> Result<T, String>,
     ) -> Result<Option<T>, RequestError> {
-        let value = self.0.iter().find(|(known, _)| *known == name);
-        let parsed = value.map(|(_, value)| parse(value)).transpose();
-        parsed.map_err(|reason| RequestError::BadParameter { name, reason })
+        let Some(value) = self.bytes(name).next() else { return Ok(None) };
+        let text = str::from_utf8(value).map_err(|_| bad(name, "is not UTF-8"))?;
+        parse(text).map(Some).map_err(|reason| RequestError::BadParameter { name, reason })
+    }
+
+    /// All values of a parameter.
+    pub(super) fn bytes(&self, name: &str) -> impl Iterator<Item = &[u8]> {
+        self.0.iter().filter(move |(known, _)| *known == name).map(|(_, value)| &**value)
     }
 }
 

@@ -76,6 +76,8 @@ pub(super) struct Page {
     missing: Option<Vec<Missing>>,
     /// The `offset` for the next page.
     next_offset: u64,
+    /// With a filter: whether the range has records that this request hasn't scanned.
+    more: Option<bool>,
 }
 
 /// Records that can't be read any more.

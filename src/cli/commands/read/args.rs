@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use clap::Args;
 
+use super::filter_args::FilterArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::log::Cursor;
@@ -35,6 +36,7 @@ Examples:
   proglog read --offset 10:20 --format json
   proglog read --offset -10 --follow
   proglog read --offset @-1h --format '%o %t %v'
+  proglog read --key order-7 --grep '(?i)refund'
   proglog read > lines          gives back the lines that were appended
   proglog read --chomp > lines  the same, if the last line had no end
   proglog read -n 1 --format raw > photo.jpg
@@ -45,6 +47,9 @@ Examples:
 `value` prints a line end after each record, even if the last line had none when it was appended;
 --chomp leaves out the last one. `raw` prints only the bytes. With --skip-corrupt the exit code is still
 3 if something was skipped.
+
+Filters select among the records of --offset, and all of them have to match. --count counts matches, and
+a cursor moves past the other records, too.
 
 With --cursor, the start of --offset counts only for a new cursor. After a crash records may come again,
 but none is skipped. A pipe hides the failure of its reader, so let proglog run a COMMAND instead. It
@@ -62,6 +67,9 @@ pub(crate) struct ReadArgs {
     /// Stop after this many records
     #[arg(short = 'n', long, env = "PROGLOG_COUNT", value_name = "N")]
     pub(super) count: Option<u64>,
+
+    #[command(flatten)]
+    pub(super) filter: FilterArgs,
 
     /// Wait for more records at the end
     #[arg(short, long)]

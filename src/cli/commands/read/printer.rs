@@ -7,6 +7,7 @@ use indicatif::ProgressBar;
 
 use crate::cli::reporting::context::Context;
 use crate::log::{Corruption, LogError, Offset, RecordRef, Scan};
+use crate::text::filter::RecordFilter;
 use crate::text::format::RecordFormat;
 use crate::text::read_range::ReadRange;
 
@@ -35,12 +36,14 @@ pub(crate) struct Printer<'a, W> {
     pub(crate) range: ReadRange,
     /// Records of a scan are skipped until one has reached this time, in Unix microseconds.
     pub(crate) start_time_us: Option<u64>,
+    /// Records of a scan that don't match it are skipped.
+    pub(crate) filter: Option<RecordFilter>,
     /// The number of records still to be printed, if it is limited.
     pub(crate) remaining: Option<u64>,
     pub(crate) skips_corrupt: bool,
     pub(crate) progress: ProgressBar,
     pub(crate) n_printed: u64,
-    /// The offset before which everything is printed, or reported as missing.
+    /// The offset before which everything is printed, filtered out, or reported as missing.
     pub(crate) position: Offset,
     /// Whether a damaged record was skipped.
     pub(crate) skipped: bool,
@@ -66,7 +69,10 @@ impl<W: Write> Printer<'_, W> {
                 Some(Ok(record)) if record.timestamp_us < self.start_time_us => {}
                 Some(Ok(record)) => {
                     self.start_time_us = None;
-                    self.print_one(&record)?;
+                    match self.filter.as_ref().is_none_or(|filter| filter.matches(&record)) {
+                        true => self.print_one(&record)?,
+                        false => self.pass(&record),
+                    }
                 }
                 Some(Err(LogError::Corrupt(corruption))) if self.skips_corrupt => {
                     self.skip(scan, corruption)?;
@@ -80,12 +86,19 @@ impl<W: Write> Printer<'_, W> {
     pub(super) fn print_one(&mut self, record: &RecordRef<'_>) -> io::Result<()> {
         self.format.write(record, self.delimiter, self.out)?;
         self.remaining = self.remaining.map(|remaining| remaining - 1);
-        (self.n_printed, self.position) = (self.n_printed + 1, record.offset.next());
-        // The first one makes the bar appear.
-        if self.n_printed % RECORDS_PER_STEP == 1 || record.value.len() >= LONG_RECORD_BYTES {
-            self.progress.set_position(self.n_printed);
-        }
+        self.n_printed += 1;
+        self.pass(record);
         Ok(())
+    }
+
+    /// Moves past a record.
+    fn pass(&mut self, record: &RecordRef<'_>) {
+        self.position = record.offset.next();
+        let n_passed = self.position.since(self.range.from);
+        // The first one makes the bar appear.
+        if n_passed % RECORDS_PER_STEP == 1 || record.value.len() >= LONG_RECORD_BYTES {
+            self.progress.set_position(n_passed);
+        }
     }
 
     fn skip(&mut self, scan: &mut Scan, corruption: Corruption) -> anyhow::Result<()> {

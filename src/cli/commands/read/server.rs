@@ -38,11 +38,9 @@ pub(super) fn print(
     let bounds = ServerBounds { times, status };
     let next = bounds.status.next;
     let range = resolve(args.offset, &bounds, true, now_us).map_err(|error| advise(&error))?;
-    let mut records = server.client.records(range.from, options(args, range, next));
-    if let Some(time_us) = start_time(args.offset, now_us) {
-        records = records.since(time_us);
-    }
     let mut printer = printer(args, format, context, out, (range, next));
+    printer.start_time_us = start_time(args.offset, now_us);
+    let mut records = printer.records(&server, options(args, range, next));
     let printed = if args.follow {
         let stopping = stop_flag()?;
         server.block_on(follow(&mut records, &mut printer, &stopping))
@@ -79,10 +77,7 @@ pub(super) fn print_range<W: Write>(
 ) -> anyhow::Result<()> {
     let options =
         RecordsOptions { follow: false, ..options(args, printer.range, Offset(u64::MAX)) };
-    let mut records = server.client.records(printer.range.from, options);
-    if let Some(time_us) = printer.start_time_us {
-        records = records.since(time_us);
-    }
+    let mut records = printer.records(server, options);
     server.block_on(print_all(&mut records, printer))
 }
 
@@ -123,6 +118,13 @@ fn options(args: &ReadArgs, range: ReadRange, next: Offset) -> RecordsOptions {
 }
 
 impl<W: Write> Printer<'_, W> {
+    /// Asks a server for the records to print.
+    fn records(&self, server: &BlockingClient, options: RecordsOptions) -> Records {
+        let records = server.client.records(self.range.from, options);
+        let records = records.matching(self.filter.clone().unwrap_or_default());
+        self.start_time_us.into_iter().fold(records, Records::since)
+    }
+
     /// Prints the records of a chunk that a server sent, and reports which are missing from it.
     fn print_chunk(&mut self, chunk: &Chunk) -> io::Result<Progress> {
         let mut missing = chunk.missing.iter().peekable();
@@ -139,6 +141,7 @@ impl<W: Write> Printer<'_, W> {
             self.report_missing(gap)?;
         }
         self.out.flush()?;
+        self.progress.set_position(chunk.next.since(self.range.from));
         Ok(if self.is_complete(chunk.next) { Progress::Complete } else { Progress::AtEnd })
     }
 

@@ -29,7 +29,11 @@ pub(super) fn printer<'a, W: Write>(
     out: &'a mut W,
     (range, next): (ReadRange, Offset),
 ) -> Printer<'a, W> {
+    let filter = args.filter.to_filter();
+    // The bar counts the records that are scanned.
+    let count = args.count.filter(|_| filter.is_none());
     Printer {
+        filter,
         context,
         out,
         format,
@@ -38,7 +42,7 @@ pub(super) fn printer<'a, W: Write>(
         start_time_us: None,
         remaining: args.count,
         skips_corrupt: args.skip_corrupt,
-        progress: progress_bar(context, args.follow, range, args.count, next),
+        progress: progress_bar(context, args.follow, range, count, next),
         n_printed: 0,
         position: range.from,
         skipped: false,

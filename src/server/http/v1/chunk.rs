@@ -24,11 +24,6 @@ pub(super) fn in_order(chunk: &Chunk) -> impl Iterator<Item = ChunkItem<'_>> {
     })
 }
 
-/// Whether a chunk has neither records nor missing ones, as at the end of the log.
-pub(super) const fn is_empty(chunk: &Chunk) -> bool {
-    chunk.records.is_empty() && chunk.missing.is_empty()
-}
-
 /// The approximate length of a chunk as JSON. Values in base64 take a third more.
 pub(super) fn text_bytes(chunk: &Chunk) -> usize {
     chunk.records.iter().map(|record| record.value.len() + 96).sum()

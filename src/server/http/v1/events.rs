@@ -1,6 +1,7 @@
 //! Records as server-sent events: those in the log, then new ones, until the client disconnects or the server stops.
 //! The id of an event is the offset of its record, so a client that reconnects continues after it. If there is no
-//! record yet, an id without data tells the client where it stands; browsers remember that and show nothing.
+//! record yet, an id without data tells the client where it stands; browsers remember that and show nothing. A
+//! search sends one after each step.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -195,9 +196,16 @@ async fn next_of_log(
     let comment_at =
         Instant::now() + reader.time_left().map_or(keep_alive, |left| left.min(keep_alive));
     loop {
+        if let Some((last, tag)) = reader.progress().await? {
+            return Ok(Some(format!("id: {}\n\n", event_id(last, tag)).into()));
+        }
+        let from = reader.at();
         let events = reader.next_text(budget, events).await?;
         if events.as_ref().is_none_or(|events| !events.is_empty()) {
             return Ok(events);
+        }
+        if reader.at() > from && Instant::now() < comment_at {
+            continue;
         }
         tokio::select! {
             waited = reader.wait() => waited?,

@@ -23,6 +23,8 @@ const TEXT: &str = "text/plain; charset=utf-8";
 /// `Accept` chooses the format: a page of JSON with the offset of the next page, NDJSON up to the end of the log, or
 /// server-sent events, which tail the log. Without that header, or with `*/*`, the response is NDJSON, so a client that
 /// wants a page has to send `Accept: application/json`.
+///
+/// With a filter, a request scans at most 256 MiB. A page, and a last line of NDJSON, has `next_offset` and `more`.
 #[utoipa::path(
     method(get, head),
     path = "/v1/records",
@@ -31,6 +33,9 @@ const TEXT: &str = "text/plain; charset=utf-8";
         ("offset" = Option<String>, Query, description = "start (the default), end, N, -N (the newest N), A:B (without B), A:, :B, @TIME, @TIME:TIME; a TIME is in RFC 3339, or how long ago, such as -1h"),
         ("limit" = Option<u64>, Query, minimum = 1, description = "The most records, counted from `offset` if an event stream is resumed; a page of JSON has 1,000 by default and 10,000 at most"),
         ("max_bytes" = Option<u64>, Query, minimum = 1, description = "The most bytes of values, keys and headers, though a first record that is larger is still returned; a page of JSON has 1 MiB by default and 4 MiB at most"),
+        ("key" = Option<String>, Query, description = "Only records with exactly this key"),
+        ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
+        ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression; at most 1,024 bytes"),
         ("wait" = Option<String>, Query, description = "How long to wait if there is no record yet, such as 30s; at most 5m"),
         ("skip_corrupt" = Option<bool>, Query, description = "Skip damaged records, and report which are missing"),
         ("tags" = Option<bool>, Query, description = "Give each record its `tag`; the ids of events are then OFFSET.TAG"),

@@ -1,5 +1,6 @@
 //! What a `GET /v1/records` asks for.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::Request;
@@ -11,16 +12,31 @@ use super::super::request_error::RequestError;
 use super::offset_lookup;
 use super::range_reader::ReadLimits;
 use super::tag::Tag;
-use crate::service::{LogHandle, Offset, ServiceError};
+use crate::service::{LogHandle, Offset, SEARCH_STEP_BYTES, ServiceError};
+use crate::text::filter::{RecordFilter, parse_header, parse_pattern};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
 use crate::text::time_point::TimePoint;
 
-const KNOWN: &[&str] =
-    &["offset", "limit", "max_bytes", "wait", "skip_corrupt", "tags", "previous"];
+const KNOWN: &[&str] = &[
+    "offset",
+    "limit",
+    "max_bytes",
+    "wait",
+    "skip_corrupt",
+    "tags",
+    "previous",
+    "key",
+    "header",
+    "grep",
+];
 
 /// The longest time for which a request may wait for a record.
 const MAX_WAIT: Duration = Duration::from_secs(300);
+
+/// How much of the log one request searches. An event stream goes on: it notices a client that has gone, since it sends
+/// an id after each step.
+const MAX_SEARCH_BYTES: usize = 256 << 20;
 
 /// The header in which a client that reconnects names the last event that it received.
 const LAST_EVENT_ID: &str = "last-event-id";
@@ -29,7 +45,7 @@ const LAST_EVENT_ID: &str = "last-event-id";
 pub(super) const ID_BEFORE_ALL: &str = "-1";
 
 /// The parameters and headers of a request for records.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ListQuery {
     /// The media type of the response.
     pub(super) media_type: &'static str,
@@ -43,6 +59,7 @@ pub(super) struct ListQuery {
     pub(super) has_tags: bool,
     /// The last record that the client has, and its tag.
     previous: Option<(Offset, Tag)>,
+    filter: Option<Arc<RecordFilter>>,
 }
 
 impl ListQuery {
@@ -62,13 +79,19 @@ impl ListQuery {
             (None, Some(tag)) => Some((offset_before(offset)?, tag)),
             (None, None) => None,
         };
+        let (filter, limit) = (filter(&query)?.map(Arc::new), query.get("limit", positive)?);
+        if resumed.is_some() && filter.is_some() && limit.is_some() {
+            let reason = "can't count the matches before Last-Event-ID: leave it out".to_owned();
+            return Err(RequestError::BadParameter { name: "limit", reason });
+        }
         Ok(ListQuery {
+            filter,
             media_type,
             offset,
             resume_at: resumed.map(|(at, _)| at),
             has_tags: query.get("tags", truth)?.unwrap_or(false),
             previous,
-            limit: query.get("limit", positive)?,
+            limit,
             max_bytes: query.get("max_bytes", positive)?,
             wait,
             skips_corrupt: query.get("skip_corrupt", truth)?.unwrap_or(false),
@@ -104,6 +127,12 @@ impl ListQuery {
             max_bytes: self.max_bytes.unwrap_or(u64::MAX),
             skips_corrupt: self.skips_corrupt,
             has_tags: self.has_tags,
+            filter: self.filter.clone(),
+            max_steps: if self.media_type == EVENTS {
+                usize::MAX
+            } else {
+                MAX_SEARCH_BYTES / SEARCH_STEP_BYTES
+            },
         })
     }
 
@@ -133,6 +162,22 @@ impl ListQuery {
         let is_event_stream = self.media_type == EVENTS;
         Some(to.to_micros(now_us)).filter(|time_us| is_event_stream && *time_us > now_us)
     }
+}
+
+/// `None` without a condition.
+fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
+    let bad_header = |reason| RequestError::BadParameter { name: "header", reason };
+    let filter = RecordFilter {
+        key: query.bytes("key").next().map(Vec::from),
+        headers: query
+            .bytes("header")
+            .map(parse_header)
+            .collect::<Result<_, _>>()
+            .map_err(bad_header)?,
+        grep: query.get("grep", parse_pattern)?,
+    };
+    filter.check_size().map_err(|reason| bad_header(reason.to_owned()))?;
+    Ok(filter.if_any())
 }
 
 /// The offset after the event that the client received last, and that event's tag if it had one.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::response::Response;
+use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 
 use super::super::app::App;
@@ -11,6 +12,7 @@ use super::super::problem::Problem;
 use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record};
 use super::list_response::{log_abort, response};
 use super::range_reader::{RangeReader, ReadLimits};
+use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Chunk, LogHandle, ServiceError};
 
 /// Streams records. An error in the first chunk becomes a problem document; a later one aborts the response.
@@ -21,21 +23,37 @@ pub(super) async fn respond(
     media_type: &'static str,
 ) -> Result<Response, Problem> {
     let mut reader = RangeReader::new(log, limits);
-    let first = reader.next_text(&app.response_budget, lines).await?.unwrap_or_default();
+    let (first, is_last) = next_lines(&mut reader, &app.response_budget).await?;
     // The response is complete already, so it is sent with its length.
-    if reader.is_done() || first.is_empty() {
+    if is_last {
         return Ok(response(media_type, Body::from(first)));
     }
-    let rest = stream::try_unfold(
-        (reader, Arc::clone(&app.response_budget)),
-        async |(mut reader, budget)| {
-            let lines = reader.next_text(&budget, lines).await.map_err(log_abort)?;
-            let lines = lines.filter(|lines| !lines.is_empty());
-            Ok::<_, ServiceError>(lines.map(|lines| (lines, (reader, budget))))
-        },
-    );
+    let rest =
+        stream::try_unfold(Some((reader, Arc::clone(&app.response_budget))), async |state| {
+            let Some((mut reader, budget)) = state else { return Ok(None) };
+            let (lines, is_last) = next_lines(&mut reader, &budget).await.map_err(log_abort)?;
+            Ok::<_, ServiceError>(Some((lines, (!is_last).then_some((reader, budget)))))
+        });
     let body = Body::from_stream(stream::once(async { Ok(first) }).chain(rest));
     Ok(response(media_type, body))
+}
+
+/// The next lines, and whether they are the last. A search ends with a line of its own.
+async fn next_lines(
+    reader: &mut RangeReader,
+    budget: &ResponseBudget,
+) -> Result<(Bytes, bool), ServiceError> {
+    loop {
+        let from = reader.at();
+        let text = reader.next_text(budget, lines).await?.unwrap_or_default();
+        let is_last = reader.is_done() || reader.at() == from;
+        match reader.end_of_search(reader.at()).filter(|_| is_last) {
+            _ if text.is_empty() && !is_last => {}
+            None => return Ok((text, is_last)),
+            Some(_) if !text.is_empty() => return Ok((text, false)),
+            Some(end) => return Ok((format!("{{{end}}}\n").into(), true)),
+        }
+    }
 }
 
 fn lines(chunk: &Chunk, has_tags: bool) -> Result<Vec<u8>, ServiceError> {

@@ -6,7 +6,7 @@ use axum::response::Response;
 use super::super::accept::JSON;
 use super::super::app::App;
 use super::super::problem::Problem;
-use super::chunk::{is_empty, text_bytes, write_missing, write_record};
+use super::chunk::{text_bytes, write_missing, write_record};
 use super::list_response::response;
 use super::range_reader::{RangeReader, ReadLimits};
 use crate::service::{Chunk, LogHandle, Missing, Offset, ServiceError};
@@ -36,18 +36,20 @@ pub(super) async fn respond(
     limits: ReadLimits,
 ) -> Result<Response, Problem> {
     // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could deadlock.
-    let (page, reservation) = app.response_budget.read(|| read(log, limits), Vec::len).await?;
+    let (page, reservation) =
+        app.response_budget.read(|| read(log, limits.clone()), Vec::len).await?;
     Ok(response(JSON, Body::from(reservation.attach_to(page))))
 }
 
 async fn read(log: &LogHandle, limits: ReadLimits) -> Result<Vec<u8>, ServiceError> {
-    let mut reader = RangeReader::new(log, limits);
+    let (has_tags, mut reader) = (limits.has_tags, RangeReader::new(log, limits));
     let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
     let next = loop {
-        let chunk = reader.next().await?.filter(|chunk| !is_empty(chunk));
+        let from = reader.at();
+        let chunk = reader.next().await?.filter(|chunk| chunk.next > from);
         let Some(chunk) = chunk else { break reader.at() };
-        let left_out = write_records(&chunk, limits.has_tags, &mut page)?;
+        let left_out = write_records(&chunk, has_tags, &mut page)?;
         missing.extend(chunk.missing);
         if let Some(next) = left_out {
             missing.retain(|missing| missing.offsets.start < next);
@@ -56,7 +58,8 @@ async fn read(log: &LogHandle, limits: ReadLimits) -> Result<Vec<u8>, ServiceErr
     };
     page.extend_from_slice(b"],");
     write_all_missing(&missing, &mut page)?;
-    page.extend_from_slice(format!("\"next_offset\":{next}}}\n").as_bytes());
+    let end = reader.end_of_search(next).unwrap_or_else(|| format!("\"next_offset\":{next}"));
+    page.extend_from_slice(format!("{end}}}\n").as_bytes());
     page.shrink_to_fit();
     Ok(page)
 }

@@ -1,11 +1,14 @@
 //! Reads the records for a response chunk by chunk, so that a response of any length needs little memory.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::tag::Tag;
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError};
+use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
+use crate::text::filter::RecordFilter;
 use crate::text::time::now_us;
 
 /// The size of a chunk. It is large enough that the costs for each read, such as the switch to another thread, matter
@@ -14,7 +17,7 @@ const CHUNK_BYTES: u64 = 256 << 10;
 const CHUNK_RECORDS: u64 = 4096;
 
 /// The range and the number of records that a reader may still get.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ReadLimits {
     pub(super) from: Offset,
     /// The start, if it is a time that no record has reached yet, in Unix microseconds. Older records may still be
@@ -30,6 +33,9 @@ pub(super) struct ReadLimits {
     pub(super) skips_corrupt: bool,
     /// Whether records are written with their tags.
     pub(super) has_tags: bool,
+    pub(super) filter: Option<Arc<RecordFilter>>,
+    /// The most steps of a search with that filter.
+    pub(super) max_steps: usize,
 }
 
 impl ReadLimits {
@@ -49,18 +55,21 @@ impl ReadLimits {
 }
 
 /// The position of a reader in the log.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct RangeReader {
     log: LogHandle,
     /// What is left to read.
     left: ReadLimits,
     has_started: bool,
     is_full: bool,
+    /// The last position that [`RangeReader::progress`] has returned.
+    reported: Offset,
 }
 
 impl RangeReader {
     pub(super) fn new(log: &LogHandle, limits: ReadLimits) -> RangeReader {
-        RangeReader { log: log.clone(), left: limits, has_started: false, is_full: false }
+        let (log, reported) = (log.clone(), limits.from);
+        RangeReader { log, left: limits, has_started: false, is_full: false, reported }
     }
 
     /// The offset of the next record.
@@ -70,12 +79,33 @@ impl RangeReader {
 
     /// Whether all that was asked for has been read.
     pub(super) fn is_done(&self) -> bool {
-        let ReadLimits { from, end, max_records, max_bytes, .. } = self.left;
-        self.is_full || max_records == 0 || max_bytes == 0 || end.is_some_and(|end| from >= end)
+        let ReadLimits { from, end, max_records, max_bytes, max_steps, .. } = self.left;
+        let is_spent = max_records == 0 || max_bytes == 0 || max_steps == 0;
+        self.is_full || is_spent || end.is_some_and(|end| from >= end)
+    }
+
+    /// The fields that end the response to a search: where to continue, and whether the range has more to scan.
+    pub(super) fn end_of_search(&self, next: Offset) -> Option<String> {
+        let has_more = self.left.end.is_some_and(|end| next < end);
+        self.left.filter.as_ref().map(|_| format!(r#""next_offset":{next},"more":{has_more}"#))
+    }
+
+    /// If a search has moved on since the last call: the last offset that it has scanned, and its tag if tags are wanted.
+    pub(super) async fn progress(&mut self) -> Result<Option<(Offset, Option<Tag>)>, ServiceError> {
+        if self.left.filter.is_none()
+            || self.left.start_time_us.is_some()
+            || self.reported == self.at()
+        {
+            return Ok(None);
+        }
+        let last = Offset(self.at().0 - 1);
+        let tag = if self.left.has_tags { Tag::at(&self.log, last).await? } else { None };
+        self.reported = self.at();
+        Ok(Some((last, tag)))
     }
 
     /// Reads the next chunk. `None` if all that was asked for has been read. The chunk is empty at the current end of
-    /// the log.
+    /// the log, and after a step of a search without a match.
     pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ServiceError> {
         let is_at_start = self.left.seek_start(&self.log).await?;
         if self.time_left() == Some(Duration::ZERO)
@@ -95,7 +125,9 @@ impl RangeReader {
             max_bytes: self.left.max_bytes.min(CHUNK_BYTES) as usize,
             skips_corrupt: self.left.skips_corrupt,
         };
-        let mut chunk = self.log.scan(self.left.from, scan_limits).await?;
+        let mut chunk =
+            search(&self.log, self.left.from, scan_limits, self.left.filter.as_ref()).await?;
+        self.left.max_steps -= usize::from(self.left.filter.is_some());
         self.subtract(&mut chunk);
         Ok(Some(chunk))
     }
@@ -109,7 +141,7 @@ impl RangeReader {
     ) -> Result<Option<Bytes>, ServiceError> {
         // If there is no memory, the chunk is dropped and read again.
         let read = || async {
-            let mut ahead = RangeReader { log: self.log.clone(), ..*self };
+            let mut ahead = self.clone();
             let text =
                 ahead.next().await?.map(|chunk| write(&chunk, self.left.has_tags)).transpose()?;
             Ok((ahead, text))

@@ -1,0 +1,101 @@
+//! Filters: which records a search returns.
+
+use regex::bytes::{Regex, RegexBuilder};
+
+use crate::log::{Header, RecordRef};
+
+/// The longest pattern, and the most memory for its compiled form. The time of a match is linear in both that and the
+/// record.
+const MAX_PATTERN_BYTES: usize = 1024;
+const MAX_COMPILED_BYTES: usize = 1 << 20;
+
+/// Conditions on a record, all of which have to hold. The default has none.
+///
+/// ```
+/// # use proglog::client::RecordFilter;
+/// let filter = RecordFilter::default().key("order-7").header("source", "shop").grep("(?i)refund")?;
+/// # Ok::<(), proglog::client::BadPattern>(())
+/// ```
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct RecordFilter {
+    pub(crate) key: Option<Vec<u8>>,
+    pub(crate) headers: Vec<Header>,
+    pub(crate) grep: Option<Regex>,
+}
+
+/// Why text is no pattern for [`RecordFilter::grep`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+#[non_exhaustive]
+pub struct BadPattern(String);
+
+#[cfg_attr(not(feature = "program"), allow(dead_code, unreachable_pub, reason = "for the client"))]
+impl RecordFilter {
+    /// The key has to be exactly this.
+    #[must_use]
+    pub fn key(self, key: impl Into<Vec<u8>>) -> RecordFilter {
+        RecordFilter { key: Some(key.into()), ..self }
+    }
+
+    /// A header of this name has to have exactly this value. Each call adds a condition; a server accepts 16.
+    #[must_use]
+    pub fn header(mut self, name: impl Into<String>, value: impl Into<Vec<u8>>) -> RecordFilter {
+        self.headers.push(Header { name: name.into(), value: value.into() });
+        self
+    }
+
+    /// The value has to contain a match of this regular expression, in the syntax of the crate `regex`.
+    ///
+    /// # Errors
+    /// It is malformed, longer than 1 KiB, or takes more than 1 MiB when it is compiled.
+    pub fn grep(self, pattern: &str) -> Result<RecordFilter, BadPattern> {
+        Ok(RecordFilter { grep: Some(parse_pattern(pattern).map_err(BadPattern)?), ..self })
+    }
+
+    /// Whether a record meets all conditions.
+    #[must_use]
+    #[inline]
+    pub fn matches(&self, record: &RecordRef<'_>) -> bool {
+        let has = |wanted: &Header| {
+            record.headers.iter().any(|header| header == (&*wanted.name, &*wanted.value))
+        };
+        self.key.as_deref().is_none_or(|key| record.key == Some(key))
+            && self.headers.iter().all(has)
+            && self.grep.as_ref().is_none_or(|pattern| pattern.is_match(record.value))
+    }
+
+    /// `None` without a condition.
+    pub(crate) fn if_any(self) -> Option<RecordFilter> {
+        (self.key.is_some() || !self.headers.is_empty() || self.grep.is_some()).then_some(self)
+    }
+
+    /// Each condition on headers costs a pass over those of every record.
+    pub(crate) fn check_size(&self) -> Result<(), &'static str> {
+        if self.headers.len() > 16 { Err("a filter may have at most 16 headers") } else { Ok(()) }
+    }
+}
+
+/// The error is one line.
+pub(crate) fn parse_pattern(pattern: &str) -> Result<Regex, String> {
+    if pattern.len() > MAX_PATTERN_BYTES {
+        return Err(format!("the pattern is longer than {MAX_PATTERN_BYTES} bytes"));
+    }
+    let compiled = RegexBuilder::new(pattern).size_limit(MAX_COMPILED_BYTES).build();
+    compiled.map_err(|error| match error {
+        regex::Error::Syntax(report) => {
+            let reason = report.rsplit_once("error: ").map_or(&*report, |(_, reason)| reason);
+            format!("not a regular expression: {reason}; a backslash makes punctuation literal")
+        }
+        _ => "the pattern is too large: repeat less, or begin with (?-u) for ASCII".to_owned(),
+    })
+}
+
+/// Parses `NAME=VALUE`. The value is everything after the first `=`.
+pub(crate) fn parse_header(text: &[u8]) -> Result<Header, String> {
+    let parts = memchr::memchr(b'=', text).map(|at| (str::from_utf8(&text[..at]), &text[at + 1..]));
+    match parts {
+        Some((Ok(name), value)) => Ok(Header { name: name.to_owned(), value: value.to_vec() }),
+        _ => Err("use NAME=VALUE".to_owned()),
+    }
+}

@@ -1,0 +1,238 @@
+//! Filters give the result of a model, through every interface.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use fastrand::Rng;
+use serde_json::{Value, json};
+
+use crate::http::call;
+use crate::serving::Serving;
+use crate::support::Place;
+
+const N_RECORDS: usize = 300;
+const KEYS: [&str; 4] = ["", "a", "a b", "ä+"];
+const HEADERS: [(&str, &str); 4] = [("x", "1"), ("x", "2"), ("y", "1"), ("y", "a=b")];
+const WORDS: [&str; 5] = ["error", "Error 42", "a b", "line\nerror", "ok"];
+
+/// A pattern, and what it means.
+type Pattern = (&'static str, fn(&str) -> bool);
+
+const PATTERNS: [Pattern; 5] = [
+    ("error", |text| text.contains("error")),
+    ("(?i)^error", |text| text.to_lowercase().starts_with("error")),
+    ("[0-9]+$", |text| text.ends_with("42")),
+    ("a b|^ok", |text| text.contains("a b") || text.starts_with("ok")),
+    ("nowhere", |_| false),
+];
+
+/// A record, or with a pattern in place of its text, a filter.
+struct Labelled<T> {
+    key: Option<&'static str>,
+    headers: Vec<(&'static str, &'static str)>,
+    text: T,
+}
+
+fn labelled<T>(random: &mut Rng, text: T) -> Labelled<T> {
+    let headers =
+        (0..random.usize(0..4).saturating_sub(1)).map(|_| HEADERS[random.usize(..4)]).collect();
+    Labelled { key: KEYS.get(random.usize(..8)).copied(), headers, text }
+}
+
+impl Labelled<Option<Pattern>> {
+    fn matches(&self, record: &Labelled<String>) -> bool {
+        self.key.is_none_or(|key| record.key == Some(key))
+            && self.headers.iter().all(|header| record.headers.contains(header))
+            && self.text.is_none_or(|(_, matches)| matches(&record.text))
+    }
+
+    fn parameters(&self) -> Vec<(&str, String)> {
+        let headers =
+            self.headers.iter().map(|(name, value)| ("header", format!("{name}={value}")));
+        let key = self.key.map(|key| ("key", key.to_owned()));
+        headers
+            .chain(key)
+            .chain(self.text.map(|(pattern, _)| ("grep", pattern.to_owned())))
+            .collect()
+    }
+
+    /// As an HTML form writes it.
+    fn query(&self) -> String {
+        let encode = |byte| if byte == b' ' { "+".to_owned() } else { format!("%{byte:02X}") };
+        let pair = |(name, value): (&str, String)| {
+            format!("&{name}={}", String::from_iter(value.bytes().map(encode)))
+        };
+        self.parameters().into_iter().map(pair).collect()
+    }
+}
+
+/// Some records are long, so that a search takes several steps.
+fn fill(place: &Place, random: &mut Rng) -> Vec<Labelled<String>> {
+    let records = Vec::from_iter((0..N_RECORDS).map(|number| {
+        let padding = ".".repeat(if number % 60 == 7 { 600_000 } else { 0 });
+        let text = WORDS[random.usize(..5)].to_owned() + &padding;
+        labelled(random, text)
+    }));
+    let line = |Labelled { key, headers, text }: &Labelled<String>| {
+        let headers =
+            Vec::from_iter(headers.iter().map(|(name, text)| json!({"name": name, "text": text})));
+        format!("{}\n", json!({"key": key, "headers": headers, "text": text}))
+    };
+    let lines = String::from_iter(records.iter().map(line));
+    place
+        .run_with("append --format json --segment-bytes 1MiB --batch-records 20", lines.as_bytes())
+        .success();
+    records
+}
+
+fn get(serving: &Serving, query: &str, headers: &str) -> String {
+    let mut stream = TcpStream::connect(serving.http).expect("connected");
+    write!(stream, "GET /v1/records?{query} HTTP/1.0\r\n{headers}\r\n\r\n").expect("sent");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a whole response");
+    response.split_once("\r\n\r\n").expect("a body").1.to_owned()
+}
+
+fn offset_of(record: &Value) -> usize {
+    record["offset"].as_u64().expect("an offset") as usize
+}
+
+fn offsets_in<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<usize> {
+    lines.map(|line| offset_of(&serde_json::from_str(line).expect("JSON"))).collect()
+}
+
+fn check_http(
+    serving: &Serving,
+    filter: &str,
+    (from, to, limit): (usize, usize, usize),
+    expected: &[usize],
+) {
+    let (mut paged, mut next) = (Vec::new(), from as u64);
+    loop {
+        let request = format!("GET /v1/records?offset={next}:{to}&limit={limit}{filter}");
+        let page = call(serving.http, &request, &[], "", 200);
+        let records = page["records"].as_array().expect("records");
+        assert!(records.len() <= limit);
+        paged.extend(records.iter().map(offset_of));
+        next = page["next_offset"].as_u64().expect("an offset");
+        if page["more"] == false {
+            break;
+        }
+    }
+    assert_eq!((&*paged, next), (expected, to as u64), "pages");
+    let query = format!("offset={from}:{to}{filter}");
+    let lines = get(serving, &query, "Accept: application/x-ndjson");
+    let records = lines.strip_suffix(&format!("{{\"next_offset\":{to},\"more\":false}}\n"));
+    assert_eq!(offsets_in(records.expect("a last line").lines()), expected, "NDJSON");
+    let events = get(serving, &query, "Accept: text/event-stream");
+    assert_eq!(
+        offsets_in(events.lines().filter_map(|line| line.strip_prefix("data: "))),
+        expected,
+        "events"
+    );
+    assert!(events.ends_with(&format!("id: {}\n\n", to - 1)), "the last id");
+}
+
+#[test]
+fn filters_equal_a_model_through_every_interface() {
+    let seed = std::env::var("PROGLOG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
+    let (place, random) = (Place::new(), &mut Rng::with_seed(seed));
+    let records = fill(&place, random);
+    let (serving, mut n_matches) = (place.serve(), 0);
+    for round in 0..24 {
+        let pattern = PATTERNS.get(round % 6).copied();
+        let mut filter = labelled(random, pattern);
+        filter.key = filter.key.or(pattern.is_none().then_some("a"));
+        let (from, to, limit) =
+            (random.usize(..100), random.usize(200..=N_RECORDS), random.usize(1..30));
+        let expected =
+            Vec::from_iter((from..to).filter(|offset| filter.matches(&records[*offset])));
+        println!("seed {seed}: {from}:{to}, {limit} at a time, {:?}", filter.parameters());
+        n_matches += expected.len();
+        check_http(&serving, &filter.query(), (from, to, limit), &expected);
+        for source in [String::new(), format!("--server {}", serving.grpc)] {
+            let read = |flags: &str| -> Vec<usize> {
+                let words = format!("read --format %o --offset {from}:{to} {flags} {source}");
+                let filters = filter
+                    .parameters()
+                    .into_iter()
+                    .map(|(name, value)| format!("--{name}={value}"));
+                let output = place
+                    .command(words.split_whitespace().map(str::to_owned).chain(filters))
+                    .output();
+                let printed =
+                    crate::support::RunOutput::of(output.expect("proglog runs")).success();
+                printed.lines().map(|line| line.parse().expect("an offset")).collect()
+            };
+            assert_eq!(read("--follow"), expected, "{source}");
+            let cursor = format!("--cursor c{round}-{}", source.len());
+            let first = read(&format!("{cursor} --count {limit}"));
+            assert_eq!(first.len(), limit.min(expected.len()), "{source}");
+            assert_eq!([first, read(&cursor)].concat(), expected, "a cursor, {source}");
+        }
+    }
+    let cursors = call(serving.http, "GET /v1/logs/@default/cursors", &[], "", 200);
+    assert!(
+        cursors["cursors"]
+            .as_array()
+            .expect("cursors")
+            .iter()
+            .all(|cursor| offset_of(cursor) >= 200)
+    );
+    assert!(n_matches > 100, "{n_matches} matches prove little");
+}
+
+#[test]
+fn a_request_scans_a_bounded_amount_and_says_how_far() {
+    let (place, line) = (Place::new(), ".".repeat(1 << 20) + "\n");
+    place.run_with("append --fsync never", (line.repeat(260) + "needle\n").as_bytes()).success();
+    let serving = place.serve();
+    let page = call(serving.http, "GET /v1/records?grep=needle", &[], "", 200);
+    assert_eq!(page, json!({"records": [], "next_offset": 256, "more": true}));
+    assert_eq!(
+        get(&serving, "grep=needle", "Accept: */*"),
+        "{\"next_offset\":256,\"more\":true}\n"
+    );
+    let resumed =
+        get(&serving, "grep=needle&offset=:261", "Accept: text/event-stream\r\nLast-Event-ID: 257");
+    assert!(resumed.starts_with("id: 258\n\n") && resumed.contains("needle"), "{resumed}");
+}
+
+#[test]
+fn times_select_the_range_and_the_variables_of_append_select_nothing() {
+    let place = Place::new();
+    let lines = (1..=4).map(|day| {
+        format!(
+            "{}\n",
+            json!({"text": format!("day {day}"), "timestamp": format!("2026-01-0{day}T00:00:00Z")})
+        )
+    });
+    place.run_with("append --format json", String::from_iter(lines).as_bytes()).success();
+    let serving = place.serve();
+    for source in [String::new(), format!("--server {}", serving.grpc)] {
+        let words = format!("read --offset @2026-01-02T00:00:00Z --grep [13] {source}");
+        let output = place.command(words.split_whitespace()).env("PROGLOG_KEY", "k").output();
+        assert_eq!(output.expect("proglog runs").stdout, b"day 3\n");
+    }
+}
+
+#[test]
+fn a_bad_filter_is_rejected_with_its_reason() {
+    let place = Place::new();
+    let serving = place.serve();
+    for (name, value, reason) in [
+        ("grep", "(", "unclosed group"),
+        ("grep", &"a".repeat(1025), "longer than 1024 bytes"),
+        ("grep", "(a{1000}){1000}", "too large"),
+        ("header", "a:b", "NAME=VALUE"),
+    ] {
+        let run = place.run(&format!("read --{name} {value}"));
+        assert!(run.exit == Some(2) && run.stderr.contains(reason), "{}", run.stderr);
+        let value = value.replace('{', "%7B").replace('}', "%7D");
+        let problem = call(serving.http, &format!("GET /v1/records?{name}={value}"), &[], "", 400);
+        assert!(problem.to_string().contains(reason), "{problem}");
+    }
+    place.run_with(&format!("append --server {}", serving.grpc), b"a\n").success();
+    let run = place.run(&format!("read --server {}{}", serving.grpc, " -H a=b".repeat(17)));
+    assert!(run.exit != Some(0) && run.stderr.contains("at most 16 headers"), "{}", run.stderr);
+}
