@@ -23,6 +23,8 @@ pub(super) use crate::security::Action;
 /// How often the permission for a stream is checked again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+const LOG_ACTIONS: [Action; 3] = [Action::Produce, Action::Consume, Action::Admin];
+
 /// Who may make a kind of request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Access {
@@ -231,9 +233,13 @@ impl Caller {
 
     /// Whether the caller has any permission on a log, and so may know of it.
     pub(super) fn may_see(&self, log: &LogName) -> bool {
-        [Action::Produce, Action::Consume, Action::Admin]
-            .into_iter()
-            .any(|action| self.may(log, action))
+        LOG_ACTIONS.into_iter().any(|action| self.may(log, action))
+    }
+
+    /// What the caller may do with a log.
+    pub(super) fn permissions(&self, log: &LogName) -> Vec<String> {
+        let allowed = LOG_ACTIONS.into_iter().filter(|action| self.may(log, *action));
+        allowed.map(|action| action.to_string()).collect()
     }
 
     /// The permission to renew while the caller sends.

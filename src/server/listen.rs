@@ -71,6 +71,7 @@ struct Service {
     /// For external clients: the listener, and its advertised address.
     external_grpc: Option<(TcpListener, String)>,
     kafka: Option<KafkaConfig>,
+    has_console: bool,
 }
 
 impl Server<LocalLog> {
@@ -95,7 +96,15 @@ impl<L: CommitLog> Server<L> {
     pub(crate) fn of_registry(logs: Arc<LogRegistry>, config: ServerConfig) -> Server<L> {
         let (config, (metrics, advertised, external_grpc)) = (Arc::new(config), Default::default());
         Server {
-            service: Service { logs, config, metrics, advertised, external_grpc, kafka: None },
+            service: Service {
+                logs,
+                config,
+                metrics,
+                advertised,
+                external_grpc,
+                kafka: None,
+                has_console: true,
+            },
             kind: PhantomData,
         }
     }
@@ -132,6 +141,13 @@ impl<L: CommitLog> Server<L> {
         self
     }
 
+    /// Whether HTTP has the console at `/console`, as by default.
+    #[must_use]
+    pub fn with_console(mut self, has_console: bool) -> Server<L> {
+        self.service.has_console = has_console;
+        self
+    }
+
     /// Serves Kafka's protocol as well.
     pub(crate) fn with_kafka(mut self, kafka: Option<KafkaConfig>) -> Server<L> {
         self.service.kafka = kafka;
@@ -156,7 +172,7 @@ impl<L: CommitLog> Server<L> {
 
 impl Service {
     async fn run(self, listeners: Listeners, shutdown: Shutdown) {
-        let Service { logs, config, metrics, advertised, external_grpc, kafka } = self;
+        let Service { logs, config, metrics, advertised, external_grpc, kafka, has_console } = self;
         let addresses = Addresses {
             http: public_address(advertised.http.as_ref(), listeners.http.as_ref()),
             grpc: public_address(advertised.grpc.as_ref(), listeners.grpc.as_ref()),
@@ -177,7 +193,7 @@ impl Service {
                 metrics: &metrics,
                 shutdown: shutdown.clone(),
             };
-            let router = http::router(parts, addresses.clone());
+            let router = http::router(parts, addresses.clone(), has_console);
             let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
             let serve = move |stream, slots| {
                 let (config, shutdown) = (Arc::clone(&config), shutdown.clone());

@@ -5,8 +5,9 @@ import time
 from collections.abc import Callable
 
 import confluent_kafka as ck
-from broker import GRPC, KAFKA, WAIT, admin_client, consume, expect_error, produce, result, run, server, settings
+from broker import WAIT, admin_client, consume, expect_error, produce, result, server, settings
 from confluent_kafka.admin import ConfigResource, NewPartitions, NewTopic
+from programs import GRPC, KAFKA, run
 
 
 def check_topics_grow_and_lose_old_records() -> None:

@@ -1,66 +1,26 @@
-"""What the checks share: a server with a listener for Kafka, commands, and confluent-kafka's clients."""
+"""What the checks share: a server with a listener for Kafka, and confluent-kafka's clients."""
 
 import contextlib
 import logging
 import os
-import signal
-import socket
 import subprocess
-import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import confluent_kafka as ck
+import programs
 from confluent_kafka.admin import AdminClient
-from nodes import Nodes, wait_until
+from nodes import wait_until
+from programs import KAFKA
 
 ROOT = Path(__file__).resolve().parents[2]
 SHARED = Path(os.environ.get("PROGLOG_SHARED", ROOT.parent / "shared"))
-HTTP, GRPC, KAFKA = (Nodes(Path()).address("a", protocol) for protocol in ("http", "grpc", "kafka"))
 NODE_FLAGS = ["--kafka-addr={kafka}", "--election-timeout=600ms"]
 WAIT = 60
 
 
-def run(words: str, stdin: str = "") -> str:
-    command = ["bash", "-euo", "pipefail", "-c", words]
-    done = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=300)
-    assert done.returncode == 0, f"{words}: exit {done.returncode}\n{done.stdout[-3000:]}{done.stderr[-3000:]}"
-    return done.stdout
-
-
-def get(path: str) -> str:
-    with urllib.request.urlopen(f"http://{HTTP}{path}", timeout=WAIT) as response:
-        return response.read().decode()
-
-
-def listens(address: str) -> bool:
-    host, port = address.split(":")
-    with socket.socket() as probe:
-        return probe.connect_ex((host, int(port))) == 0
-
-
-@contextlib.contextmanager
-def background(words: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Runs a command, and stops it with SIGTERM."""
-    with subprocess.Popen(["bash", "-c", f"exec {words}"]) as process:
-        try:
-            yield process
-        finally:
-            process.terminate()
-
-
-@contextlib.contextmanager
-def server(flags: str = "") -> Iterator[subprocess.Popen[bytes]]:
-    """Serves the directory `data`. The server's messages are in `served`."""
-    addresses = f"--http-addr {HTTP} --grpc-addr {GRPC} --kafka-addr {KAFKA}"
-    with background(f"proglog -d data serve {addresses} {flags} >>served 2>&1") as process:
-        try:
-            wait_until("the server listens", lambda: listens(KAFKA) or process.poll() is not None)
-            yield process
-        except Exception:
-            print(*Path("served").read_text().splitlines()[-15:], sep="\n")
-            raise
-    assert process.returncode in (0, -signal.SIGKILL), Path("served").read_text()
+def server(flags: str = "") -> contextlib.AbstractContextManager[subprocess.Popen[bytes]]:
+    return programs.server(f"--kafka-addr {KAFKA} {flags}")
 
 
 def settings(more: dict[str, object]) -> dict[str, object]:

@@ -5,9 +5,10 @@ import threading
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 import confluent_kafka as ck
-from broker import NODE_FLAGS, WAIT, admin_client, consumer, result, run, settings
+from broker import NODE_FLAGS, WAIT, admin_client, consumer, result, settings
 from confluent_kafka.admin import NewTopic
 from nodes import Nodes, cluster, wait_until
+from programs import run
 
 N_PARTITIONS = 2
 N_KILLS = int(os.environ.get("PROGLOG_KILLS", 4))

@@ -5,7 +5,8 @@ import time
 from pathlib import Path
 
 import confluent_kafka as ck
-from broker import GRPC, HTTP, KAFKA, SHARED, consume, consumer, expect_error, get, produce, run, server, take
+from broker import SHARED, consume, consumer, expect_error, produce, server, take
+from programs import GRPC, HTTP, KAFKA, get, run
 
 TO = f"--server {GRPC}"
 NULL_HEADER = {"name": "a", "value": None}

@@ -7,7 +7,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from broker import KAFKA, ROOT, server
+from broker import ROOT, server
+from programs import KAFKA
 
 SOURCE = ROOT / "target/librdkafka"
 # 0011 needs compaction, and 0092 needs AlterConfigs.

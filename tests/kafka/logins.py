@@ -6,9 +6,10 @@ from pathlib import Path
 
 import confluent_kafka as ck
 import kafka
-from broker import KAFKA, WAIT, admin_client, consume, expect_error, produce, result, run, server, settings
+from broker import WAIT, admin_client, consume, expect_error, produce, result, server, settings
 from confluent_kafka.admin import NewTopic
 from nodes import wait_until
+from programs import KAFKA, run
 
 POLICY = """
 p, root, *, admin

@@ -6,8 +6,9 @@ import textwrap
 from pathlib import Path
 
 import aiokafka
-from broker import GRPC, HTTP, KAFKA, NODE_FLAGS, ROOT, SHARED, background, consume, listens, run, server
+from broker import NODE_FLAGS, ROOT, SHARED, consume, server
 from nodes import cluster, wait_until
+from programs import GRPC, HTTP, KAFKA, background, listens, run
 
 
 def check_one_server() -> None:

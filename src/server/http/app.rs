@@ -31,6 +31,7 @@ pub(super) struct App {
     pub(super) addresses: Addresses,
     /// Whether health checks report only the error code, because unauthenticated callers see them.
     pub(super) has_brief_health: bool,
+    pub(super) has_console: bool,
     /// The document that describes all routes.
     pub(super) openapi: Bytes,
 }

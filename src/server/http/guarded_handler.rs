@@ -66,6 +66,8 @@ impl<H: Handler> axum::handler::Handler<(), Arc<App>> for GuardedHandler<H> {
 
 fn admit(app: &Arc<App>, access: Access, request: &Request) -> Result<Context, Box<Problem>> {
     app.origins.check(request).map_err(Problem::from)?;
+    // That page has no data, and leads to the console's login.
+    let access = if app.has_console && welcome::is_visit(request) { Access::Open } else { access };
     let name = context::log_name(request).filter(|_| access.uses_log());
     let caller = app.admission.admit(access, name.as_deref(), request).map_err(Problem::from)?;
     let log_id = context::log_id(request).map_err(Problem::from)?;

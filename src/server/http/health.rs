@@ -90,7 +90,7 @@ mod tests {
             metrics: &Arc::default(),
             shutdown: shutdown.clone(),
         };
-        let mut router = router(parts, Addresses::default());
+        let mut router = router(parts, Addresses::default(), true);
         let request = Request::get(path).body(Body::empty()).expect("a request");
         let Ok(response) = router.call(request).await;
         let status = response.status().as_u16();

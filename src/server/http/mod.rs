@@ -2,15 +2,16 @@
 //!
 //! - `routes`, `resource`, `app`, `context`: routing and shared state
 //! - `guarded_handler`, `origin`, `cors`, `request_log`, `path`: middleware
-//! - `query`, `accept`, `producer`, `body`, `coding`, `inflate`, `zstd`: parse a request
+//! - `query`, `accept`, `producer`, `body`, `coding`, `inflate`: parse a request
 //! - `request_error`, `problem`, `document`: errors and JSON responses
-//! - `v1`, `original`, `health`, `metrics`, `welcome`: the handlers
+//! - `v1`, `original`, `health`, `metrics`, `welcome`, `console`: the handlers
 //! - `openapi`, `schemas`: the OpenAPI document
 
 mod accept;
 mod app;
 mod body;
 mod coding;
+mod console;
 mod context;
 mod cors;
 mod document;

@@ -75,7 +75,7 @@ pub(super) async fn produce(context: Context, request: Request) -> Result<Respon
 )]
 pub(super) async fn consume(context: Context, request: Request) -> Result<Response, Problem> {
     if welcome::is_visit(&request) {
-        return Ok(welcome::page());
+        return Ok(welcome::page(context.app.has_console));
     }
     let body = context.app.bodies.read(request).await?;
     let offset = go_json::consume_offset(&body.bytes)

@@ -16,7 +16,7 @@ use super::origin::Origins;
 use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::Resource;
-use super::{cors, health, metrics, openapi, original, path, request_log, v1};
+use super::{console, cors, health, metrics, openapi, original, path, request_log, v1};
 use crate::server::addresses::Addresses;
 use crate::server::admission::{Access, Action, Admission};
 use crate::server::limits::response_budget::ResponseBudget;
@@ -37,13 +37,18 @@ pub(in crate::server) struct Parts<'a> {
     pub(in crate::server) shutdown: Shutdown,
 }
 
-/// Creates all routes, for a server that clients reach at `addresses`. Each comes from a [`Resource`], so each is in
-/// the OpenAPI document.
-pub(in crate::server) fn router(parts: Parts<'_>, addresses: Addresses) -> Router {
+/// Creates all routes, for a server that clients reach at `addresses`. Those of the API come from a [`Resource`],
+/// so each is in the OpenAPI document.
+pub(in crate::server) fn router(
+    parts: Parts<'_>,
+    addresses: Addresses,
+    has_console: bool,
+) -> Router {
     let (routes, api) = v1::add_to(common()).split_for_parts();
+    let routes = if has_console { console::add_to(routes) } else { routes };
     let logging =
         middleware::from_fn_with_state(Arc::clone(parts.metrics), request_log::respond_and_log);
-    let app = App { addresses, openapi: openapi::document(&api), ..app(parts) };
+    let app = App { addresses, has_console, openapi: openapi::document(&api), ..app(parts) };
     let cors_origins = app.origins.has_pages().then(|| Arc::new(app.origins.clone()));
     let routes = routes
         .fallback(GuardedHandler { handler: path::redirect_or_reject, access: Access::Known })
@@ -93,6 +98,7 @@ fn app(parts: Parts<'_>) -> App {
         shutdown,
         metrics: Arc::clone(metrics),
         addresses: Addresses::default(),
+        has_console: false,
         openapi: Bytes::new(),
     }
 }

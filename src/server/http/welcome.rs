@@ -19,8 +19,10 @@ pub(super) fn is_visit(request: &Request) -> bool {
 }
 
 /// The response with the page. The page needs no scripts or other files, so browsers are told to load none.
-pub(super) fn page() -> Response {
-    let mut response = Response::new(Body::from(PAGE));
+pub(super) fn page(has_console: bool) -> Response {
+    let lines =
+        PAGE.split_inclusive('\n').filter(|line| has_console || !line.contains("\"console\""));
+    let mut response = Response::new(Body::from(lines.collect::<String>()));
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8"));
     headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static("default-src 'none'"));

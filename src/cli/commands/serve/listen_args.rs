@@ -60,6 +60,10 @@ pub(super) struct ListenArgs {
     #[arg(long, env = "PROGLOG_ADVERTISE_EXTERNAL_GRPC", value_name = "HOST:PORT")]
     #[arg(value_parser = parse_advertised, requires = "external_grpc_addr")]
     advertise_external_grpc: Option<String>,
+
+    /// Don't serve the console, which shows the logs in a browser at /console
+    #[arg(long)]
+    no_console: bool,
 }
 
 /// Where clients reach a server, as `HOST:PORT`.
@@ -123,8 +127,8 @@ impl ListenArgs {
         }
     }
 
-    /// Has the server tell clients the addresses that were given for that. `external_grpc` is the listener for those
-    /// outside.
+    /// Has the server tell clients the addresses that were given for that, and serve the console unless it is off.
+    /// `external_grpc` is the listener for clients outside.
     pub(super) fn advertise<L: CommitLog>(
         &self,
         mut server: Server<L>,
@@ -139,7 +143,7 @@ impl ListenArgs {
         if let (Some(listener), Some(address)) = (external_grpc, &self.advertise_external_grpc) {
             server = server.with_external_grpc(listener, address);
         }
-        server
+        server.with_console(!self.no_console)
     }
 }
 

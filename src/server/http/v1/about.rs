@@ -25,6 +25,8 @@ pub(in crate::server::http) struct About {
     log_id: String,
     /// Its own settings.
     settings: Settings,
+    /// What the caller may do with it: `produce`, `consume`, `admin`.
+    permissions: Vec<String>,
     /// The offset of the oldest record that is still kept.
     lowest_offset: u64,
     /// The offset of the next record to be appended.
@@ -106,6 +108,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         name: context.name().to_string(),
         log_id: log.id.to_string(),
         settings: settings.into(),
+        permissions: context.caller.permissions(context.name()),
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,
         committed_offset: info.committed.0,

@@ -14,6 +14,7 @@ use super::super::request_error::RequestError;
 use super::json_body;
 use super::settings::Settings;
 use crate::log::{LogName, LogSummary, SettingsChange};
+use crate::server::admission::Caller;
 
 const SETTINGS: &str = r#"one JSON object, such as {"retain_age":"7d"}"#;
 
@@ -33,6 +34,8 @@ pub(in crate::server::http) struct ListedLog {
     /// A log that is deleted and created again has another id.
     log_id: String,
     settings: Settings,
+    /// What the caller may do with it: `produce`, `consume`, `admin`.
+    permissions: Vec<String>,
     lowest_offset: u64,
     next_offset: u64,
     /// 0 if the log can't be read, and its offsets are unknown.
@@ -42,9 +45,10 @@ pub(in crate::server::http) struct ListedLog {
     problem: Option<String>,
 }
 
-impl From<LogSummary> for ListedLog {
-    fn from(log: LogSummary) -> ListedLog {
+impl ListedLog {
+    fn of(log: LogSummary, caller: &Caller) -> ListedLog {
         ListedLog {
+            permissions: caller.permissions(&log.name),
             name: log.name.to_string(),
             log_id: log.id.to_string(),
             settings: log.settings.into(),
@@ -66,6 +70,7 @@ impl From<LogSummary> for ListedLog {
     tag = "logs",
     params(
         ("after" = Option<String>, Query, description = "The list begins after this name"),
+        ("contains" = Option<String>, Query, description = "Only logs with this text in their name, in any case"),
         ("limit" = Option<u64>, Query, minimum = 1, description = "The most logs: 1,000 by default, and at most"),
     ),
     responses(
@@ -74,12 +79,17 @@ impl From<LogSummary> for ListedLog {
     ),
 )]
 pub(super) async fn list_logs(context: Context, request: Request) -> Result<Response, Problem> {
-    let query = Query::of(&request, &["after", "limit"])?;
+    let query = Query::of(&request, &["after", "contains", "limit"])?;
     let after = query.get("after", |name| LogName::new(name).map_err(|error| error.to_string()))?;
     let Context { app, caller, .. } = context;
     let limit = query.get("limit", positive)?;
-    let (logs, next_after) = app.logs.page(after, limit, move |name| caller.may_see(name)).await?;
-    let logs = logs.into_iter().map(ListedLog::from).collect();
+    let (part, viewer) = (query.get("contains", |text| Ok(text.to_lowercase()))?, caller.clone());
+    let is_listed = move |name: &LogName| {
+        part.as_ref().is_none_or(|part| name.as_str().to_lowercase().contains(part))
+            && viewer.may_see(name)
+    };
+    let (logs, next_after) = app.logs.page(after, limit, is_listed).await?;
+    let logs = logs.into_iter().map(|log| ListedLog::of(log, &caller)).collect();
     Ok(document(&Logs { logs, next_after: next_after.map(|name| name.to_string()) })?)
 }
 
@@ -109,7 +119,7 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
         if body.is_empty() { Settings::default() } else { json_body::parse(&body, SETTINGS)? };
     let settings = SettingsChange::from(settings).settings();
     let created = context.app.logs.set()?.create(context.name(), settings).await?;
-    Ok((StatusCode::CREATED, document(&ListedLog::from(created))?).into_response())
+    Ok((StatusCode::CREATED, document(&ListedLog::of(created, &context.caller))?).into_response())
 }
 
 /// Change the settings of a log
@@ -131,7 +141,7 @@ pub(super) async fn configure_log(context: Context, request: Request) -> Result<
     let body = json_body::read(&context, request, &[]).await?.0;
     let change = json_body::parse::<Settings>(&body, SETTINGS)?.into();
     let log = context.app.logs.set()?.configure(context.name(), context.log_id, change).await?;
-    Ok(document(&ListedLog::from(log))?)
+    Ok(document(&ListedLog::of(log, &context.caller))?)
 }
 
 /// Delete a log

@@ -16,6 +16,13 @@ use crate::service::{ServerInfo, ServerRole};
 pub(in crate::server::http) struct Servers {
     /// One, unless the log is replicated.
     servers: Vec<LogServer>,
+    /// In a cluster: the name of the node that responds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seen_by: Option<String>,
+    /// What is wrong with the cluster as a whole, for people. Left out if nothing is.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    problems: Vec<String>,
 }
 
 /// One server of the log.
@@ -29,6 +36,24 @@ pub(in crate::server::http) struct LogServer {
     grpc_address: Option<String>,
     /// Whether it is the leader.
     is_leader: bool,
+    /// In a cluster: its state, as the responding node sees it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    status: Option<NodeStatus>,
+}
+
+/// The state of a node, as `cluster status` shows it.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct NodeStatus {
+    /// `leader`, `follower` or `learner`.
+    role: &'static str,
+    /// Empty if it has never responded.
+    version: String,
+    /// Its replication lag, if that is known.
+    lag_records: Option<u64>,
+    /// Its disk usage at the last contact.
+    disk_percent: Option<u8>,
+    /// What is wrong with it, for people.
+    problem: Option<String>,
 }
 
 impl From<ServerInfo> for LogServer {
@@ -38,6 +63,13 @@ impl From<ServerInfo> for LogServer {
             id: server.name,
             http_address: server.http_address,
             grpc_address: server.grpc_address,
+            status: Some(NodeStatus {
+                role: server.role.as_str(),
+                version: server.version,
+                lag_records: server.lag_records,
+                disk_percent: server.disk_percent,
+                problem: server.problem,
+            }),
         }
     }
 }
@@ -57,8 +89,12 @@ pub(super) async fn servers(
     request: Request,
 ) -> Result<Response, Problem> {
     Query::of(&request, &[])?;
+    let (mut seen_by, mut problems) = (None, Vec::new());
     let servers = match app.logs.cluster() {
-        Some(cluster) => cluster.servers.into_iter().map(LogServer::from).collect(),
+        Some(cluster) => {
+            (seen_by, problems) = (Some(cluster.seen_by), cluster.problems);
+            cluster.servers.into_iter().map(LogServer::from).collect()
+        }
         // They aren't known yet.
         None if app.logs.is_replicated() => Vec::new(),
         None => vec![LogServer {
@@ -66,7 +102,8 @@ pub(super) async fn servers(
             http_address: app.addresses.http.clone(),
             grpc_address: app.addresses.grpc.clone(),
             is_leader: true,
+            status: None,
         }],
     };
-    Ok(document(&Servers { servers })?)
+    Ok(document(&Servers { servers, seen_by, problems })?)
 }

@@ -1,0 +1,47 @@
+"""A page in Chromium."""
+
+import contextlib
+import os
+import shutil
+from collections.abc import Iterator
+
+from playwright.sync_api import Locator, Page, expect, sync_playwright
+
+expect.set_options(timeout=30_000)
+
+
+@contextlib.contextmanager
+def visit(url: str, **options: object) -> Iterator[Page]:
+    """Fails after an uncaught error, a violation of the content security policy, or a request to another server."""
+    faults: list[object] = []
+    origin = "/".join(url.split("/")[:3])
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        page = browser.new_context(**{"viewport": {"width": 1200, "height": 760}, **options}).new_page()
+        page.on("pageerror", faults.append)
+        page.on("dialog", faults.append)
+        page.on("console", lambda message: "Content Security" in message.text and faults.append(message.text))
+        page.on("request", lambda request: request.url.startswith(origin) or faults.append(request.url))
+        page.goto(url)
+        try:
+            yield page
+        except Exception:
+            print(page.locator("body").inner_text()[:1500], faults)
+            raise
+        assert not faults, faults
+
+
+def values(page: Page) -> Locator:
+    return page.locator(".record pre")
+
+
+def press(page: Page, name: str) -> None:
+    """Clicks a button, in the dialog if one is open."""
+    page.get_by_role("button", name=name, exact=True).last.click()
+
+
+def look(page: Page, name: str) -> None:
+    """Checks that nothing sticks out, and takes a screenshot if they are wanted."""
+    assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), f"{name} is too wide"
+    if folder := os.environ.get("PROGLOG_SCREENSHOTS"):
+        page.screenshot(path=f"{folder}/{name}.png")

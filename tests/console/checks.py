@@ -1,0 +1,238 @@
+"""What people do with the console."""
+
+import json
+import re
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from browser import look, press, values, visit
+from nodes import Nodes, cluster, wait_until
+from playwright.sync_api import Page, expect
+from programs import GRPC, HTTP, background, listens, run, server
+
+CONSOLE, TO = f"http://{HTTP}/console", f"--server {GRPC}"
+MARKUP = '<img src=x onerror="alert(1)"><b>bold</b>'
+PHONE = {"viewport": {"width": 375, "height": 740}, "is_mobile": True, "color_scheme": "dark"}
+
+
+def append(log: str, *records: dict[str, object]) -> None:
+    run(f"proglog --log {log} append --format json {TO}", "\n".join(map(json.dumps, records)))
+
+
+def orders() -> None:
+    """A log with JSON, text and bytes."""
+    run(f"proglog logs create orders --retain-age 30d {TO}")
+    run(f"seq -f 'order %.0f' 0 199 | proglog --log orders append {TO}")
+    paid = '{"order":9007199254740993,"status":"paid","total":1.50,"items":[]}'
+    shop = [{"name": "source", "text": "shop"}]
+    append("orders", {"key": "order-7", "headers": shop, "text": paid}, {"value": "iVBORw0KGgoAAAANSUhEUgAA/w=="})
+
+
+def search(page: Page, **fields: str) -> None:
+    for name in "grep", "key", "header", "offset":
+        page.locator(f"[name={name}]").fill(fields.get(name, ""))
+    page.keyboard.press("Enter")
+
+
+def check_search_and_shared_links() -> None:
+    with server(), visit(f"http://{HTTP}/") as page:
+        page.get_by_role("link", name="The console").click()
+        expect(page.get_by_role("link", name="@default")).to_be_visible()
+        expect(page.get_by_text("free")).to_be_visible()
+        look(page, "empty")
+        orders()
+        page.get_by_role("link", name="orders").click()
+        expect(values(page)).to_have_count(50)
+        expect(values(page).nth(48)).to_contain_text('"order": 9007199254740993,\n  "status": "paid",\n  "total": 1.50')
+        expect(values(page).last).to_contain_text("000000  89 50 4e 47")
+        page.keyboard.press("/")
+        page.keyboard.type("order 1+7$\n")
+        expect(values(page)).to_have_text(["order 17", "order 117"])
+        page.reload()
+        expect(values(page)).to_have_text(["order 17", "order 117"])
+        search(page, key="order-7", header="source=shop")
+        expect(values(page)).to_have_text([re.compile("paid")])
+        search(page, grep="order")
+        page.get_by_role("link", name="Search on").click()
+        expect(values(page).first).to_have_text("order 50")
+        search(page, offset="1h")
+        expect(values(page).first).to_have_text("order 0")
+        search(page, offset="197")
+        expect(values(page).first).to_have_text("order 197")
+        look(page, "records")
+        search(page, grep="(")
+        expect(page.get_by_role("alert")).to_contain_text("unclosed group")
+
+
+def check_live_tail_across_a_restart() -> None:
+    run("echo one | proglog -d data append")
+    with server() as process, visit(f"{CONSOLE}#/logs/@default?live=true") as page:
+        expect(values(page)).to_have_text(["one"])
+        append("@default", {"text": "two"})
+        expect(values(page)).to_have_text(["one", "two"])
+        process.kill()
+        expect(page.get_by_text("Reconnecting")).to_be_visible()
+        run("echo three | proglog -d data append")
+        with server():
+            append("@default", {"text": "four"})
+            expect(values(page)).to_have_text(["one", "two", "three", "four"])
+        run("rm -r data; seq 9 | proglog -d data append")
+        with server():
+            expect(page.get_by_text("Stopped")).to_be_visible()
+            expect(values(page)).to_have_count(4)
+
+
+def check_markup_stays_text() -> None:
+    with server():
+        append("@default", {"text": MARKUP, "key": MARKUP, "headers": [{"name": MARKUP, "text": MARKUP}]})
+        append("@default", {"text": json.dumps({MARKUP: "\u202e"}, ensure_ascii=False)})
+        run(f"proglog cursors set '{MARKUP}' 1 --note '{MARKUP}' {TO}")
+        with visit(f"{CONSOLE}#/logs/@default") as page:
+            expect(values(page)).to_have_text([MARKUP, re.compile(r"bold</b>\": \"\\u202e")])
+            expect(page.locator(".chip")).to_have_text([f"key {MARKUP}", f"{MARKUP}={MARKUP}"])
+            expect(page.locator("main img, main b")).to_have_count(0)
+            page.get_by_role("link", name="Cursors").click()
+            expect(page.get_by_role("cell")).to_have_text([MARKUP, "1", "1", re.compile("Z"), MARKUP])
+            expect(page.locator("main img, main b")).to_have_count(0)
+            look(page, "cursors")
+            page.goto(f"{CONSOLE}#/logs/<img src=x>?appended=<b>")
+            expect(page.get_by_role("heading")).to_have_text("Logs / <img src=x>")
+            assert "TrustedHTML" in page.evaluate("try { document.body.innerHTML = '<b>' } catch (e) { e.message }")
+
+
+def check_changes_behind_a_prefix() -> None:
+    proxy = Nodes(Path()).address("b", "http")
+    location = f"location /tools/log/ {{ proxy_pass http://{HTTP}/; proxy_set_header Host $http_host; }}"
+    Path("nginx.conf").write_text(
+        f"daemon off; pid pid; events {{}} http {{ access_log off; server {{ listen {proxy}; {location} }} }}"
+    )
+    with server(), background(f"/usr/sbin/nginx -p {Path.cwd()} -e errors -c nginx.conf"):
+        wait_until("nginx listens", lambda: listens(proxy))
+        with visit(f"http://{proxy}/tools/log/console/") as page:
+            press(page, "Create log")
+            page.get_by_label("Name").fill("jobs")
+            page.get_by_label("Keep records for").fill("soon")
+            press(page, "Create")
+            expect(page.get_by_role("alert")).to_contain_text("soon")
+            look(page, "dialog")
+            page.get_by_label("Keep records for").fill("7d")
+            press(page, "Create")
+            expect(page.get_by_text("This log has no records.")).to_be_visible()
+            press(page, "Append")
+            page.get_by_label("Value", exact=True).fill("héllo")
+            page.get_by_label("Headers").fill("a=b=c\n")
+            press(page, "Append")
+            expect(values(page)).to_have_text(["héllo"])
+            assert run(f"proglog --log jobs read --header a=b=c {TO}") == "héllo\n"
+            page.get_by_role("link", name="Settings").click()
+            press(page, "Configure")
+            page.get_by_label("Keep at most").fill("1GiB")
+            press(page, "Save")
+            expect(page.get_by_role("table")).to_contain_text(re.compile("7d.*1.0 GiB"))
+            press(page, "Delete log")
+            press(page, "Delete")
+            assert "jobs" in run(f"proglog logs list {TO}")
+            page.get_by_label("Type its name").fill("jobs")
+            press(page, "Delete")
+            expect(page.get_by_role("cell").get_by_role("link")).to_have_text(["@default"])
+
+
+def check_login_by_token() -> None:
+    Path("policy.csv").write_text("p, ann, orders, consume\np, ann, inbox, produce\n")
+    run("openssl genpkey -algorithm ed25519 -out token.key; openssl pkey -in token.key -pubout -out token.pub")
+    run("for log in orders inbox secrets; do proglog -d data logs create $log; done")
+    run("echo one | proglog -d data --log orders append")
+    with server("--token-key token.pub --acl-policy-file policy.csv"), visit(f"http://{HTTP}/") as page:
+        page.get_by_role("link", name="The console").click()
+        page.get_by_label("Token").fill("wrong")
+        press(page, "Sign in")
+        expect(page.get_by_role("alert")).to_contain_text("invalid")
+        look(page, "login")
+        page.get_by_label("Token").fill(run("proglog token issue --sub ann --ttl 10m --key token.key"))
+        page.keyboard.press("Enter")
+        expect(page.get_by_role("cell").get_by_role("link")).to_have_text(["inbox", "orders"])
+        expect(page.locator(".tile")).to_have_count(0)
+        page.goto(f"{CONSOLE}#/logs/orders?live=true")
+        expect(values(page)).to_have_text(["one"])
+        expect(page.get_by_role("button", name="Append")).to_have_count(0)
+        page.goto(f"{CONSOLE}#/logs/secrets")
+        expect(page.get_by_role("alert")).to_contain_text("denied")
+        look(page, "forbidden")
+        page.goto(f"{CONSOLE}#/logs/inbox")
+        press(page, "Append")
+        page.get_by_label("Value", exact=True).fill("hi")
+        press(page, "Append")
+        expect(page.get_by_text("Appended at offset 0.")).to_be_visible()
+        press(page, "Sign out")
+        expect(page.get_by_label("Token")).to_be_visible()
+
+
+def check_login_by_certificate() -> None:
+    run(f"proglog certs init; proglog certs server --name {HTTP.split(':')[0]}; proglog certs client --cn ann")
+    run("echo one | proglog -d data append; echo 'p, ann, *, consume' >policy.csv")
+    tls = "--tls-cert certs/server.pem --tls-key certs/server-key.pem --tls-client-ca certs/ca.pem"
+    files = {"certPath": str(Path("certs/ann.pem").resolve()), "keyPath": str(Path("certs/ann-key.pem").resolve())}
+    options = {"client_certificates": [{"origin": f"https://{HTTP}", **files}], "ignore_https_errors": True}
+    url = f"https://{HTTP}/console#/logs/@default"
+    with server(f"{tls} --acl-policy-file policy.csv"), visit(url, **options) as page:
+        expect(values(page)).to_have_text(["one"])
+
+
+def check_damage_is_shown() -> None:
+    run("proglog -d data logs create orders; seq -f 'order %.0f' 5 | proglog -d data --log orders append")
+    (store,) = Path("data/logs").rglob("*.store")
+    store.write_bytes(store.read_bytes().replace(b"order 3", b"order X"))
+    with server(), visit(f"{CONSOLE}#/logs/orders") as page:
+        expect(values(page)).to_have_text(["order 1", "order 2", "order 4", "order 5"])
+        expect(page.get_by_text("Offset 2 is missing")).to_be_visible()
+        look(page, "damaged")
+
+
+def check_a_node_that_is_down_is_shown() -> None:
+    with cluster("proglog", "--election-timeout=600ms") as nodes:
+        leader = nodes.leader()
+        down = next(name for name in nodes.processes if name != leader)
+        with visit(f"http://{nodes.address(leader, 'http')}/console") as page:
+            expect(page.get_by_text("healthy")).to_have_count(3)
+            nodes.stop(down, 9)
+            expect(page.get_by_text("healthy")).to_have_count(2)
+            look(page, "node-down")
+
+
+def check_a_busy_server_also_on_a_phone() -> None:
+    with server():
+        orders()
+        run(f"for log in audit payments sensors.eu-west; do proglog logs create $log {TO}; done")
+        lines = "while sleep 0.05; do seq $((RANDOM % 400)); done"
+        with background(f"proglog -q --log sensors.eu-west append {TO} >appended < <({lines})"):
+            for name, options in ("busy", {}), ("phone", PHONE):
+                with visit(CONSOLE, **options) as page:
+                    expect(page.locator(".figure").first).to_have_text(re.compile(r"[1-9].*/s"))
+                    expect(page.locator("polyline").first).to_have_attribute("points", re.compile(" "))
+                    look(page, name)
+                    page.goto(f"{CONSOLE}#/logs/orders?offset=198")
+                    expect(values(page)).to_have_count(4)
+                    look(page, f"{name}-records")
+                    page.goto(f"{CONSOLE}#/logs/sensors.eu-west?live=true")
+                    expect(page.get_by_text("to keep up").last).to_be_attached()
+                    look(page, f"{name}-tail")
+
+
+def check_it_can_be_turned_off() -> None:
+    with server("--no-console"), visit(f"http://{HTTP}/") as page:
+        expect(page.get_by_role("heading")).to_have_text("proglog")
+        expect(page.get_by_text("console")).to_have_count(0)
+        assert page.request.get(CONSOLE).status == 404
+
+
+def check_many_logs() -> None:
+    with server("--max-logs 10000"), ThreadPoolExecutor(32) as pool:
+        create = lambda number: Nodes(Path()).call("a", "PUT", f"/v1/logs/tenant-{number:04}")[0]  # noqa: E731
+        assert set(pool.map(create, range(10_000))) == {201}
+        with visit(CONSOLE) as page:
+            page.get_by_role("link", name="Next page").click()
+            expect(page.get_by_role("link", name="tenant-0049")).to_be_visible()
+            look(page, "many-logs")
+            page.get_by_label("Find a log").fill("9999")
+            page.keyboard.press("Enter")
+            expect(page.get_by_role("cell").get_by_role("link")).to_have_text(["tenant-9999"])
