@@ -30,6 +30,7 @@ function ask(title, content, [text, style], submit) {
     confirm,
   );
   const form = element("form", { class: "stack" }, element("h2", {}, title), ...content, outcome, buttons);
+  /** @type {HTMLDialogElement} */
   const dialog = element("dialog", { "aria-label": title }, form);
   dialog.addEventListener("close", () => dialog.remove());
   form.addEventListener("submit", async (event) => {
