@@ -133,7 +133,9 @@ fn a_backup_has_all_logs_and_the_next_one_touches_only_what_is_new() {
         source.assert_equal("orders");
         let without_sizes = |list: String| {
             Vec::from_iter(
-                list.split(',').filter(|field| !field.starts_with("{\"bytes\"")).map(str::to_owned),
+                list.split([',', '{'])
+                    .filter(|field| !field.starts_with("\"bytes\""))
+                    .map(str::to_owned),
             )
         };
         let list = "logs list --output json";

@@ -70,7 +70,7 @@ impl Labelled<Option<Pattern>> {
 fn fill(place: &Place, random: &mut Rng) -> Vec<Labelled<String>> {
     let records = Vec::from_iter((0..N_RECORDS).map(|number| {
         let padding = ".".repeat(if number % 60 == 7 { 600_000 } else { 0 });
-        let text = WORDS[random.usize(..5)].to_owned() + &padding;
+        let text = WORDS[random.usize(..5)].to_owned() + padding.as_str();
         labelled(random, text)
     }));
     let line = |Labelled { key, headers, text }: &Labelled<String>| {

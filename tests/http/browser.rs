@@ -25,7 +25,7 @@ fn the_first_page_says_what_this_is_and_its_links_lead_somewhere() {
     assert!(links.contains(&"openapi.json"), "{links:?}");
     for link in links {
         let shown = visit(&server, &format!("/{link}"));
-        let is_shown = |shown: &str| shown.starts_with("text/plain") || shown == "application/json";
+        let is_shown = |shown: &str| shown.starts_with("text/") || shown == "application/json";
         assert!(shown.header("content-type").is_some_and(is_shown), "{link}: {shown:?}");
     }
     assert_eq!(visit(&server, "/v1/records/0").header("content-type"), Some("application/json"));

@@ -19,7 +19,7 @@ TESTS = """
 
 
 def build() -> Path:
-    """Also builds the load generator for benches/kafka."""
+    """Also builds the load generator for benches/peers."""
     if (SOURCE / "tests/test-runner").exists():
         return SOURCE
     with tempfile.TemporaryDirectory() as folder:
@@ -30,9 +30,10 @@ def build() -> Path:
     shutil.rmtree(SOURCE, ignore_errors=True)
     shutil.copytree(Path(manifest).parent / "librdkafka", SOURCE)
     configure = "./configure --disable-curl --disable-gssapi --disable-ssl --disable-debug-symbols"
-    make = "make -j2 libs && make -C examples rdkafka_performance && make -j2 -C tests CPPFLAGS=-O0 build"
+    make = "make -j2 libs && make -C examples rdkafka_performance"
+    make += " && echo 'CPPFLAGS += -O0' >>Makefile.config && make -j2 -C tests build"
     built = subprocess.run(f"{configure} && {make}", shell=True, cwd=SOURCE, capture_output=True, text=True)
-    assert built.returncode == 0, built.stdout[-3000:] + built.stderr[-3000:]
+    assert built.returncode == 0, built.stderr[-3000:]
     return SOURCE
 
 

@@ -217,7 +217,7 @@ mod tests {
     fn message_bytes(chunk: Chunk) -> usize {
         let records = chunk.records.into_iter().map(v1::Record::from).collect();
         let missing = chunk.missing.into_iter().map(v1::Missing::from).collect();
-        v1::ConsumeBatchResponse { records, missing }.encoded_len()
+        v1::ConsumeBatchResponse { records, missing, next_offset: Some(u64::MAX) }.encoded_len()
     }
 
     #[test]

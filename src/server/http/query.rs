@@ -116,12 +116,19 @@ mod tests {
             ("/?ofset=1", "no parameter `ofset`"),
             ("/?Limit=1", "no parameter `Limit`"),
             ("/?limit=1&limit=1", "`limit`: is given twice"),
-            ("/?limit=%FF", "`limit`: is not UTF-8"),
         ] {
             let error = query(uri).expect_err(uri);
             assert!(error.contains(said), "{uri}: {error}");
         }
-        for bad in ["/?limit", "/?limit=", "/?limit=0", "/?limit=-1", "/?limit=+1", "/?limit=1e3"] {
+        for bad in [
+            "/?limit",
+            "/?limit=",
+            "/?limit=0",
+            "/?limit=-1",
+            "/?limit=+1",
+            "/?limit=1e3",
+            "/?limit=%FF",
+        ] {
             assert!(query(bad).expect(bad).get("limit", positive).is_err(), "{bad}");
         }
     }
