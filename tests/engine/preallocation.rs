@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
-use proglog::log::{Append, Log, LogConfig, LogError, NewRecord, Verdict};
+use proglog::log::{Log, LogConfig, LogError, Verdict};
 
 use crate::disk::{Call, Disk};
 use crate::support::{LogDir, append, read_all, verify};
@@ -29,20 +29,14 @@ fn with_zeros(disk: &Disk, dir: &LogDir) -> Log {
 }
 
 #[test]
-fn several_callers_wait_for_fewer_zeros_at_a_time_than_a_single_one() {
-    let dir = LogDir::quick();
-    let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
-    let records = [NewRecord::new(&[7; 8 << 10])];
-    let n_zeros_after = |n_callers| {
-        let results = log.append_group(&vec![Append::new(&records); n_callers]);
-        assert!(results.iter().all(Result::is_ok), "{results:?}");
-        n_zeros(&log, &dir)
-    };
-    // Under load some writes are for one caller only, while others wait.
-    let shared = [1, 1, 1, 2].repeat(50).into_iter().map(n_zeros_after).max();
-    assert_eq!(shared, Some(256 << 10));
-    let alone = [1; 100].into_iter().map(n_zeros_after).max();
-    assert!(alone > Some(2 << 20), "{alone:?}");
+fn no_append_waits_for_many_zeros() {
+    for (n_bytes, most) in [(100, 128 << 10), (8 << 10, 256 << 10), (64 << 10, 0)] {
+        let (dir, value) = (LogDir::quick(), vec![7; n_bytes]);
+        let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
+        let n_zeros_after =
+            |_| append(&log, &[&value]).map(|_| n_zeros(&log, &dir)).expect("an append");
+        assert_eq!((0..100).map(n_zeros_after).max(), Some(most));
+    }
 }
 
 #[test]

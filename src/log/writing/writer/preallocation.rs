@@ -7,8 +7,6 @@
 //!
 //! Errors are ignored here: if something is wrong, the write that needs the space reports it.
 
-use std::mem;
-
 use crate::log::system::fs::{self, StorageFile};
 
 /// No blocks are reserved for smaller stores.
@@ -21,18 +19,15 @@ const MAX_RESERVED_BYTES: u64 = 32 << 20;
 /// rarely.
 const WRITES_BEFORE_ZEROS: u32 = 4;
 
-/// For a single caller, zeros cover this many writes of the last write's size, within the bounds below. The sync after
-/// them takes longer, so fewer than one call in a hundred waits for them.
-///
-/// Several callers would all be delayed by that sync, so they get only `MIN_ZEROED_BYTES` at a time. Writing zeros on
-/// another thread doesn't help: the next sync waits for them just as long.
-const WRITES_PER_ZEROING: u64 = 256;
-const MIN_ZEROED_BYTES: u64 = 256 << 10;
-const MAX_ZEROED_BYTES: u64 = 4 << 20;
+/// Zeros cover this many writes of the last write's size, within the bounds below. The sync after them takes longer: the
+/// upper bound keeps that near a millisecond, and with short writes fewer than one in a hundred waits for it. Writing
+/// zeros on another thread doesn't help, since the next sync waits for them just as long.
+const WRITES_PER_ZEROING: u64 = 128;
+const MIN_ZEROED_BYTES: u64 = 128 << 10;
+const MAX_ZEROED_BYTES: u64 = 256 << 10;
 
-/// For larger writes no zeros are written: the disk has to write them as well, which costs as much as they save, and
-/// falls on a few writes.
-const MAX_ZEROED_WRITE_BYTES: u64 = MAX_ZEROED_BYTES / 128;
+/// For larger writes no zeros are written: the disk has to write them as well, which costs as much as they save.
+const MAX_ZEROED_WRITE_BYTES: u64 = MAX_ZEROED_BYTES / 8;
 
 /// How far the active store is preallocated.
 #[derive(Clone, Copy, Debug)]
@@ -42,14 +37,12 @@ pub(super) struct Preallocation {
     /// The end of the reserved blocks; `u64::MAX` if no more are to be reserved in this segment.
     reserved: u64,
     n_synced_writes: u32,
-    /// Whether a write since the last zeros was for several callers.
-    is_shared: bool,
 }
 
 impl Preallocation {
     /// A store whose file and blocks end at `position`.
     pub(super) const fn none(position: u64) -> Self {
-        Preallocation { zeroed: position, reserved: position, n_synced_writes: 0, is_shared: false }
+        Preallocation { zeroed: position, reserved: position, n_synced_writes: 0 }
     }
 
     /// Notes that the file and its blocks end at `position` now.
@@ -92,11 +85,6 @@ impl Preallocation {
         (self.zeroed, self.reserved) = (end, self.reserved.max(end));
     }
 
-    /// Notes that a write is for several callers.
-    pub(super) fn note_shared(&mut self) {
-        self.is_shared = true;
-    }
-
     /// Frees the zeros and the reserved blocks after `position`, since something else needs the space, and reserves no
     /// more in this segment. Returns whether there may be more free space now. Each later call truncates the store
     /// again, since an earlier truncation may have failed.
@@ -126,9 +114,8 @@ impl Preallocation {
         if !is_worthwhile {
             return;
         }
-        let most = if mem::take(&mut self.is_shared) { MIN_ZEROED_BYTES } else { MAX_ZEROED_BYTES };
         let n_bytes = n_just_written * WRITES_PER_ZEROING;
-        let to = (position + n_bytes.clamp(MIN_ZEROED_BYTES, most)).min(end);
+        let to = (position + n_bytes.clamp(MIN_ZEROED_BYTES, MAX_ZEROED_BYTES)).min(end);
         if fs::write_zeros(store, position.max(self.zeroed), to).is_ok() {
             self.zeroed = to;
         } else if store.set_len(position).is_ok() {

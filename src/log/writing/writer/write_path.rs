@@ -82,10 +82,6 @@ impl Writer {
         let syncs = self.syncs_appends();
         // A cluster node also syncs almost every write, though not here.
         if syncs || self.role == Role::Member {
-            // In a cluster, one batch may hold the records of many clients.
-            if self.buffer.n_batches() > 1 || self.role == Role::Member {
-                self.preallocation.note_shared();
-            }
             let end = self.config.segment_bytes;
             self.preallocation.zero_fill(&*self.files.store, self.position, n_bytes, end);
         }
