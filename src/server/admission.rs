@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
-use hyper::Request;
 use hyper::body::{Frame, SizeHint};
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
@@ -45,7 +44,7 @@ impl Access {
     }
 }
 
-/// The client certificate that the TLS handshake has verified. An extension of each request.
+/// The client certificate that the TLS handshake has verified.
 #[derive(Clone, Debug)]
 pub(super) struct Certificate {
     pub(super) subject: Arc<str>,
@@ -90,17 +89,17 @@ impl Admission {
 
     /// Checks the credentials of a request, and its caller's permission on the log that it names; `None` names the
     /// default log. Whether that log exists is for those with the permission to find out.
-    pub(super) fn admit<B>(
+    pub(super) fn admit(
         &self,
         access: Access,
         log: Option<&str>,
-        request: &Request<B>,
+        certificate: Option<&Certificate>,
+        headers: &HeaderMap,
     ) -> Result<Caller, Denial> {
         let action = if let Access::Needs(action) = access { Some(action) } else { None };
         let mut caller = Caller::default();
         if self.is_guarded() && access != Access::Open {
-            let certificate = request.extensions().get::<Certificate>();
-            caller = self.authenticate(certificate, bearer(request.headers()), action)?;
+            caller = self.authenticate(certificate, bearer(headers), action)?;
         }
         if let Some(log) = log {
             caller.log = self.log_name(log).map_err(Denial::BadName)?;
@@ -191,6 +190,10 @@ fn object<'a>(guard: &'a Guard, log: &'a LogName) -> &'a str {
 }
 
 impl Caller {
+    pub(super) const fn has_identity(&self) -> bool {
+        self.identity.is_some()
+    }
+
     /// Whether it has no credentials and names no log.
     pub(super) fn is_plain(&self) -> bool {
         self.identity.is_none() && self.log.is_default()

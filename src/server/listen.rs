@@ -193,11 +193,11 @@ impl Service {
                 metrics: &metrics,
                 shutdown: shutdown.clone(),
             };
-            let router = http::router(parts, addresses.clone(), has_console);
+            let router = Arc::new(http::router(parts, addresses.clone(), has_console));
             let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
             let serve = move |stream, slots| {
                 let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
-                serve_connection::serve_http(stream, router.clone(), slots, config, shutdown)
+                serve_connection::serve_http(stream, Arc::clone(&router), slots, config, shutdown)
             };
             accept_loop(Protocol::Http.as_str())
                 .run(listener, LimitWarnings::default(), serve)
@@ -240,7 +240,7 @@ impl Service {
             metrics: &self.metrics,
             shutdown,
         };
-        let router = http::probe_router(parts);
+        let router = Arc::new(http::probe_router(parts));
         let accept_loop = AcceptLoop {
             protocol: Protocol::Http.as_str(),
             config: Arc::clone(&config),
@@ -251,7 +251,7 @@ impl Service {
         let serve = move |stream, slots| {
             serve_connection::serve_http(
                 stream,
-                router.clone(),
+                Arc::clone(&router),
                 slots,
                 Arc::clone(&config),
                 end.clone(),

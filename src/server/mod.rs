@@ -28,7 +28,6 @@ mod http;
 pub(crate) mod kafka;
 mod limits;
 mod listen;
-mod panics;
 mod rejection_log;
 mod serve_connection;
 mod shutdown;

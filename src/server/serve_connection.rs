@@ -4,18 +4,18 @@
 //! doesn't offer HTTP/2: without TLS, its clients never ask for it.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use bytes::Bytes;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
-use hyper::{Method, Request, Response};
+use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::graceful::GracefulConnection;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -23,15 +23,15 @@ use tokio::net::TcpStream;
 use tokio::time::sleep;
 use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::server::TlsStream;
-use tower::Service;
 
 use super::admission::Certificate;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
-use super::connection::peer::{Peer, PeerStream};
+use super::connection::peer::PeerStream;
 use super::connection::send_queue::TcpTransport;
 use super::connection::slot_holder::SlotHolder;
-use super::grpc::{Calls, LongCalls, N_SHORT_CALLS};
+use super::grpc::{self, Calls, LongCalls, N_SHORT_CALLS};
+use super::http::{Client, Router};
 use super::kafka::{self, Broker, Endpoint};
 use super::rejection_log::ClientAddress;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
@@ -56,7 +56,7 @@ const MAX_GRPC_END: Duration = Duration::from_secs(5);
 /// request in flight is completed.
 pub(super) async fn serve_http(
     stream: TcpStream,
-    router: Router,
+    router: Arc<Router>,
     slots: Arc<SlotHolder>,
     config: Arc<ServerConfig>,
     shutdown: Shutdown,
@@ -73,20 +73,10 @@ pub(super) async fn serve_http(
         .await;
 }
 
-/// What the connection tells about its client.
-#[derive(Clone)]
-struct Client {
-    address: Option<ClientAddress>,
-    certificate: Option<Certificate>,
-    /// `None` over TLS: there the socket can't tell whether the client has disconnected, since its `close_notify` looks
-    /// like any other data.
-    peer: Option<Peer>,
-}
-
 async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>(
     stream: S,
     client: Client,
-    router: Router,
+    router: Arc<Router>,
     slots: Arc<SlotHolder>,
     config: Arc<ServerConfig>,
     shutdown: Shutdown,
@@ -94,39 +84,32 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     // A client may half-close after the request (`nc -N`), and still gets its response. Over TLS no client does that,
     // and hyper itself detects a disconnect.
     let half_closes = client.peer.is_some();
-    let tracker = RequestTracker::default();
-    let (header_tracker, holder) = (tracker.clone(), Arc::clone(&slots));
-    let progress = ResponseProgress::default();
+    let (tracker, progress) = (&RequestTracker::default(), &ResponseProgress::default());
+    let (router, client, slots) = (&*router, &client, &*slots);
     let stream = ResettingStream::new(stream, progress.clone());
-    let service = service_fn(move |mut request: Request<Incoming>| {
-        // Only reads may wait for long, and have to detect that their client has disconnected.
-        if let Some(peer) = client.peer.clone().filter(|_| request.method() == Method::GET) {
-            request.extensions_mut().insert(peer);
-        }
-        if let Some(address) = client.address.filter(|_| request.method() == Method::POST) {
-            request.extensions_mut().insert(address);
-        }
-        if let Some(certificate) = client.certificate.clone() {
-            request.extensions_mut().insert(certificate);
-        }
-        let open = (header_tracker.begin(!request.is_end_stream()), holder.requests.begin());
+    let service = service_fn(move |request: Request<Incoming>| {
+        let open = (tracker.begin(!request.is_end_stream()), slots.requests.begin());
         let version = request.version();
-        let responding = Arc::clone(&holder).close_if_needed(version, router.clone().call(request));
-        let (responding, progress) = (hold_until_sent(open, responding), progress.clone());
-        async move { Ok::<_, Infallible>(responding.await?.map(|body| progress.track(body))) }
+        router.respond(request.map(axum::body::Body::new), client).map(move |mut response| {
+            slots.close_if_needed(version, &mut response);
+            Ok::<_, Infallible>(hold_until_sent(open, response).map(|body| progress.track(body)))
+        })
     });
     let stream = with_write_timeout(stream, config.write_stall_timeout);
-    let deadline = HeadDeadline::new(tracker, config.header_read_timeout);
+    let deadline = HeadDeadline::new(tracker.clone(), config.header_read_timeout);
     let stream = TokioIo::new(ReadDeadline::new(stream, deadline));
     let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(config.idle_timeout)
+        // hyper's idle timeout would set a timer for each request.
+        .header_read_timeout(None)
         .max_buf_size(config.max_header_bytes.max(MIN_HEADER_BYTES))
         .max_header_size(config.max_header_bytes.max(MIN_HEADER_BYTES))
         .half_close(half_closes)
         .serve_connection(stream, service);
-    // hyper closes a connection that is idle for too long, so there is no deadline for that here.
-    serve(connection, slots.http_end(), pending(), shutdown).await;
+    let idle = || slots.requests.idle_for(config.idle_timeout);
+    let end = async {
+        tokio::select! { () = idle() => {} () = slots.http_end() => {} }
+    };
+    serve(connection, end, idle(), shutdown).await;
 }
 
 /// Fails a write that makes no progress within `limit`. hyper would wait forever for a client that doesn't read.
@@ -138,17 +121,16 @@ fn with_write_timeout<S: AsyncWrite>(stream: S, limit: Duration) -> Pin<Box<Time
 }
 
 /// Keeps `held` until the response's body is dropped.
-async fn hold_until_sent<T: Send + 'static, B: Body<Data = Bytes>>(
+fn hold_until_sent<T: Send + 'static, B: Body<Data = Bytes>>(
     held: T,
-    responding: impl Future<Output = Result<Response<B>, Infallible>>,
-) -> Result<Response<impl Body<Data = Bytes, Error = B::Error>>, Infallible> {
-    let response = responding.await?;
-    Ok(response.map(|body| {
+    response: Response<B>,
+) -> Response<impl Body<Data = Bytes, Error = B::Error>> {
+    response.map(|body| {
         body.map_err(move |error| {
             let _ = &held;
             error
         })
-    }))
+    })
 }
 
 /// Does the TLS handshake, and reads the client's certificate if there is one. `None` if the connection has to be
@@ -202,17 +184,13 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let open_calls = slots.requests.clone();
     let call_counter = open_calls.clone();
     let long_calls = LongCalls::new(config.max_concurrent_streams);
+    let client = grpc::Client { address, certificate, long_calls };
     let coalescer = Coalescer::default();
     let bodies = coalescer.clone();
     let service = service_fn(move |request: Request<Incoming>| {
-        let mut request = bodies.request(request);
-        if let Some(certificate) = certificate.clone() {
-            request.extensions_mut().insert(certificate);
-        }
-        request.extensions_mut().insert(long_calls.clone());
-        let calls = Arc::clone(&calls);
-        let responding = async move { Ok(calls.respond(request, address).await) };
-        hold_until_sent(call_counter.begin(), responding)
+        let open = call_counter.begin();
+        let responding = calls.respond(bodies.request(request), &client);
+        responding.map(move |response| Ok::<_, Infallible>(hold_until_sent(open, response)))
     });
     let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);
@@ -275,14 +253,15 @@ async fn serve<C>(
     C: GracefulConnection<Error = hyper::Error>,
 {
     let mut connection = pin!(connection);
-    let end = async {
+    // With a waker of its own, this isn't polled for each request, which would lock what all connections share.
+    let mut end = FuturesUnordered::from_iter([async {
         tokio::select! { () = idle => {} () = shutdown.requested() => {} }
-    };
+    }]);
     let served = tokio::select! {
         // Polls the connection first, so that a request that has already arrived is still served.
         biased;
         served = connection.as_mut() => served,
-        () = end => {
+        _ = end.next() => {
             connection.as_mut().graceful_shutdown();
             tokio::select! {
                 served = connection => served,

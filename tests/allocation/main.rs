@@ -1,6 +1,9 @@
-//! Appending and scanning allocate nothing in the steady state; a read allocates what it returns.
+//! Appending and scanning allocate nothing in the steady state; a read allocates what it returns, and a request a
+//! fixed number of times.
 //!
 //! A test binary of its own with one test, since all threads of the process are counted.
+
+mod requests;
 
 use std::alloc::System;
 use std::sync::Arc;
@@ -87,6 +90,8 @@ fn nothing_is_allocated_in_the_steady_state() {
     [SyncPolicy::Never, SyncPolicy::Always].into_iter().for_each(appends);
     observed_appends();
     scans_and_reads();
+    let [http, grpc] = requests::n_allocations_per_append();
+    assert!(http <= 19 && grpc <= 33, "allocations per append: {http} over HTTP, {grpc} over gRPC");
     // The counter counts.
     assert_eq!(n_allocations(|| drop(Box::new(1))), 1);
 }

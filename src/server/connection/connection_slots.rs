@@ -3,6 +3,7 @@
 //! Connections that have a slot can see that others wait for one, so that an idle connection can be evicted.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -16,6 +17,8 @@ pub(crate) struct ConnectionSlots {
     max_queued: usize,
     /// Whether there is demand: more connections wait than are about to end.
     demand: watch::Sender<bool>,
+    /// The same without a lock, since each response asks.
+    has_demand: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -67,7 +70,12 @@ impl ConnectionSlots {
         let state =
             SlotState { n_free: n_slots, queue: VecDeque::new(), n_ending: 0, demand_since: None };
         let (demand, _) = watch::channel(false);
-        Arc::new(ConnectionSlots { state: Mutex::new(state), max_queued, demand })
+        Arc::new(ConnectionSlots {
+            state: Mutex::new(state),
+            max_queued,
+            demand,
+            has_demand: false.into(),
+        })
     }
 
     /// Takes a free slot, or else a place in the queue.
@@ -93,7 +101,7 @@ impl ConnectionSlots {
     }
 
     pub(crate) fn has_demand(&self) -> bool {
-        *self.demand.borrow()
+        self.has_demand.load(Ordering::Acquire)
     }
 
     /// For how long there has been demand; zero if there is none.
@@ -113,6 +121,7 @@ impl ConnectionSlots {
     fn update_demand(&self, state: &mut SlotState) {
         let now = state.queue.len() > state.n_ending;
         state.demand_since = now.then(|| state.demand_since.unwrap_or_else(Instant::now));
+        self.has_demand.store(now, Ordering::Release);
         self.demand.send_if_modified(|has_demand| std::mem::replace(has_demand, now) != now);
     }
 }
@@ -125,8 +134,11 @@ impl ConnectionSlot {
     /// Whether the connection has to end, because another one waits for its slot. A caller that gets `true` must end
     /// the connection: nobody else is asked to.
     pub(crate) fn must_end(&mut self) -> bool {
+        if self.is_ending || !self.slots.has_demand() {
+            return self.is_ending;
+        }
         let mut state = self.slots.state();
-        if !self.is_ending && state.queue.len() > state.n_ending {
+        if state.queue.len() > state.n_ending {
             state.n_ending += 1;
             self.is_ending = true;
             self.slots.update_demand(&mut state);

@@ -1,7 +1,6 @@
 //! Times out a client that doesn't finish a request header (slowloris).
 //!
-//! hyper's own timeout runs from the end of the last response, so it is an idle timeout. A client that sends a header
-//! byte by byte has to time out sooner than one that sends nothing.
+//! A client that sends a header byte by byte has to time out sooner than one that sends nothing.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -53,7 +52,9 @@ pub(crate) struct HeadDeadline {
     n_requests: u64,
     /// The last bytes that were read, the newest first.
     newest: [u8; END_BYTES],
-    /// Runs from the first byte of a header. Boxed, so that this type is `Unpin`.
+    /// Whether bytes of the next header were read.
+    has_received: bool,
+    /// Runs once a header has begun and its rest isn't there, so most requests need none. Boxed, to be `Unpin`.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
@@ -64,13 +65,12 @@ impl HeadDeadline {
     pub(crate) const fn new(tracker: RequestTracker, limit: Duration) -> HeadDeadline {
         // A new connection is in the state after a complete header.
         let newest = [b'\n'; END_BYTES];
-        HeadDeadline { tracker, limit, n_requests: 0, newest, deadline: None }
+        HeadDeadline { tracker, limit, n_requests: 0, newest, has_received: false, deadline: None }
     }
 
     fn note(&mut self, read: &[u8]) {
         for &byte in &read[read.len().saturating_sub(END_BYTES)..] {
-            self.newest.rotate_right(1);
-            self.newest[0] = byte;
+            self.newest = [byte, self.newest[0], self.newest[1]];
         }
     }
 
@@ -87,13 +87,14 @@ impl DeadlineRule for HeadDeadline {
         let n_requests = self.tracker.0.n_requests.load(Ordering::Acquire);
         if n_requests != self.n_requests {
             // The header that the deadline was for is complete.
-            (self.n_requests, self.deadline) = (n_requests, None);
+            (self.n_requests, self.has_received, self.deadline) = (n_requests, false, None);
         }
         self.note(received);
         if self.tracker.0.is_responding.load(Ordering::Acquire) {
             return None;
         }
-        if !received.is_empty() || self.has_begun() {
+        self.has_received |= !received.is_empty();
+        if received.is_empty() && (self.has_received || self.has_begun()) {
             let limit = self.limit;
             self.deadline.get_or_insert_with(|| Box::pin(sleep(limit)));
         }

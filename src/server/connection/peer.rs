@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 /// A TCP stream. It is closed when this and all its [`Peer`]s are dropped.
@@ -68,9 +68,18 @@ impl AsyncRead for PeerStream {
     ) -> Poll<io::Result<()>> {
         loop {
             ready!(self.socket().poll_read_ready(context))?;
-            match self.socket().try_read_buf(buffer) {
+            let n_before = buffer.filled().len();
+            // A short read has emptied the socket. Saying so saves the system call that would find that out.
+            let read = self.socket().try_io(Interest::READABLE, || {
+                match self.socket().try_read_buf(buffer)? {
+                    1.. if buffer.remaining() > 0 => Err(io::ErrorKind::WouldBlock.into()),
+                    _ => Ok(()),
+                }
+            });
+            match read {
+                _ if buffer.filled().len() > n_before => return Poll::Ready(Ok(())),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                read => return Poll::Ready(read.map(|_| ())),
+                read => return Poll::Ready(read),
             }
         }
     }

@@ -6,7 +6,6 @@
 //! that opens more connections is likely to use its idle ones just then. A gRPC connection can end between any two
 //! calls: GOAWAY tells its client which calls were processed.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -58,12 +57,7 @@ impl SlotHolder {
     }
 
     /// Adds `Connection: close` to an HTTP response if another connection waits for a slot.
-    pub(crate) async fn close_if_needed<B: Body>(
-        self: Arc<Self>,
-        version: Version,
-        responding: impl Future<Output = Result<Response<B>, Infallible>>,
-    ) -> Result<Response<B>, Infallible> {
-        let mut response = responding.await?;
+    pub(crate) fn close_if_needed<B: Body>(&self, version: Version, response: &mut Response<B>) {
         // A response of unknown length may never end, and a long one lasts as long as its client reads slowly. Then
         // another connection has to end, too.
         let n_bytes = response.body().size_hint().exact();
@@ -76,7 +70,6 @@ impl SlotHolder {
                 *response.version_mut() = version;
             }
         }
-        Ok(response)
     }
 
     /// Waits until this HTTP connection has to be closed while it is idle.

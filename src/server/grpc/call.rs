@@ -1,13 +1,17 @@
 //! Handles calls: authorizes, dispatches, counts and logs them, and turns a panic into a status.
 //!
-//! For speed, all that is one boxed future, and the methods of the log are found without a router. A stack of tower
+//! All that comes before a method is plain code, so a call is moved into a future only once, by tonic. A stack of tower
 //! layers would copy the service and box a future in every layer, for each call.
 
+use std::convert::Infallible;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use axum::Router;
 use axum::body::{Body, Bytes, HttpBody};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
+use futures_util::future::{BoxFuture, ready};
+use futures_util::{FutureExt, TryFutureExt};
 use hyper::Request;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
@@ -20,12 +24,14 @@ use super::call_metrics::{CallMetrics, MeteredBody};
 use super::deadline::Deadline;
 use super::early_response::respond_early;
 use super::log_service::{LogService, ResponseSummary};
-use super::messages::MessageLimits;
+use super::long_calls::LongCalls;
+use super::messages::{MessageLimits, MessageMemory};
 use super::rejections::AppendCall;
 use super::status::status;
-use crate::server::admission::{Access, Action, Admission, Caller, Denial, subject_of};
+use crate::server::admission::{
+    Access, Action, Admission, Caller, Certificate, Denial, subject_of,
+};
 use crate::server::limits::response_budget::ReservationSlot;
-use crate::server::panics::catch_panic;
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::LogRegistry;
 use crate::wire::LOG_NAME;
@@ -55,127 +61,167 @@ pub(in crate::server) struct Calls {
     pub(super) rejections: Arc<RejectionLog>,
 }
 
+/// What a connection tells about its client.
+#[derive(Debug)]
+pub(in crate::server) struct Client {
+    pub(in crate::server) address: Option<ClientAddress>,
+    pub(in crate::server) certificate: Option<Certificate>,
+    pub(in crate::server) long_calls: LongCalls,
+}
+
+/// The response of a service, none of which returns an error.
+type Responding = BoxFuture<'static, Result<Response<tonic::body::Body>, Infallible>>;
+
+/// What a call holds until its response begins. One that was rejected has none of it.
+#[derive(Default)]
+struct Admitted {
+    deadline: Deadline,
+    /// Only if it has credentials.
+    caller: Option<Box<Caller>>,
+    slot: Option<ReservationSlot>,
+    _memory: Option<Arc<MessageMemory>>,
+}
+
 impl Calls {
-    /// Responds to a call, even if it panics. The log line is written when the response begins, since a stream may
-    /// never end.
-    pub(in crate::server) async fn respond<B>(
+    /// Responds to a call, even if it panics. No shared state is left half-changed then: the log is changed on other
+    /// threads. The log line is written when the response begins, since a stream may never end.
+    pub(in crate::server) fn respond<B>(
         &self,
         request: Request<B>,
-        client: Option<ClientAddress>,
-    ) -> Response<MeteredBody>
+        client: &Client,
+    ) -> impl Future<Output = Response<MeteredBody>> + Send + use<B>
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
     {
-        let call = self.metrics.begin(&request);
-        let span = call.span();
-        let append = AppendCall::of(request.uri().path());
-        let response = async {
-            let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
-            // Boxed, because hyper copies the future of a call several times, and this is the largest part of it.
-            let outcome = catch_panic(Box::pin(self.respond_by_deadline(request))).await;
-            let mut response = outcome.unwrap_or_else(|| {
-                let message = "internal error in the server; please report it";
-                Status::internal(message).into_http()
-            });
+        let (call, address) = (self.metrics.begin(&request), client.address);
+        let append = AppendCall::of(request.uri().path())
+            .map(|append| (append, Arc::clone(&self.rejections)));
+        let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
+        let (responding, mut admitted) =
+            catch_unwind(AssertUnwindSafe(|| self.begin(request, client)))
+                .unwrap_or_else(|_| (ready(Ok(panicked())).boxed(), Admitted::default()));
+        let mut responding = AssertUnwindSafe(responding).catch_unwind().instrument(call.span());
+        async move {
+            let outcome = tokio::select! {
+                biased;
+                outcome = &mut responding => Ok(outcome),
+                status = admitted.deadline.exceeded() => Err(status),
+            };
+            let mut response = match outcome {
+                Ok(Ok(Ok(response))) => admitted.guard(response.map(Body::new)),
+                Ok(Err(_)) => panicked(),
+                Err(exceeded) => exceeded.into_http(),
+            };
             correct_size_code(response.headers_mut());
-            let code = response.headers().get(STATUS);
+            let code = || response.headers().get(STATUS);
             let summary = response.extensions().get::<ResponseSummary>();
             tracing::info!(
                 method = path,
-                code = ?code.map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes())),
+                code = ?code().map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes())),
                 subject = subject_of(&response),
                 offset = summary.and_then(|summary| summary.offset),
                 bytes = summary.map(|summary| summary.bytes),
                 duration_us = u64::try_from(call.age().as_micros()).unwrap_or(u64::MAX),
                 "call"
             );
-            match append {
-                Some(append) => append.log_rejection(response, client, &self.rejections),
-                None => response,
+            if let Some((append, rejections)) = append {
+                response = append.log_rejection(response, address, &rejections);
+            }
+            call.track_response(response)
+        }
+    }
+
+    fn begin<B>(&self, mut request: Request<B>, client: &Client) -> (Responding, Admitted)
+    where
+        B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
+    {
+        let (deadline, access, caller) = match self.admit(&request, client) {
+            Ok(admitted) => admitted,
+            Err(response) => {
+                return (respond_early(request, *response).map(Ok).boxed(), Admitted::default());
             }
         };
-        let response = response.instrument(span).await;
-        call.track_response(response)
-    }
-
-    async fn respond_by_deadline<B>(&self, request: Request<B>) -> Response
-    where
-        B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
-    {
-        match Deadline::of(request.headers()) {
-            Ok(deadline) => deadline.bound(self.respond_or_reject(request)).await,
-            Err(status) => respond_early(request, status.into_http()).await,
-        }
-    }
-
-    async fn respond_or_reject<B>(&self, mut request: Request<B>) -> Response
-    where
-        B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
-    {
-        if !is_grpc(request.headers()) {
-            return respond_early(request, StatusCode::UNSUPPORTED_MEDIA_TYPE.into_response())
-                .await;
-        }
         match_compression(request.headers_mut());
-        let access = access::access(request.uri().path());
-        // Only callers with valid credentials learn which methods don't exist.
-        let caller = match self.admit(access.unwrap_or(Access::Known), &request) {
-            Ok(caller) => caller,
-            Err(status) => return respond_early(request, status.into_http()).await,
-        };
-        let Some(access) = access else {
-            let status =
-                Status::unimplemented("there is no such method; reflection lists all methods");
-            return respond_early(request, status.into_http()).await;
-        };
-        if access.uses_log()
-            && let Err(starting) = self.logs.default_log()
-        {
-            return respond_early(request, status(&starting).into_http()).await;
-        }
-        let (mut request, _memory) = self.limits.apply(request, access, caller.lease());
+        let (mut request, memory) = self.limits.apply(request, access, caller.lease());
+        // Extensions take allocations, so a call gets only those that it may need.
         let slot = (access == Access::Needs(Action::Consume)).then(ReservationSlot::default);
         if let Some(slot) = &slot {
             request.extensions_mut().insert(slot.clone());
         }
+        if AppendCall::of(request.uri().path()) != Some(AppendCall::Unary) {
+            request.extensions_mut().insert(client.long_calls.clone());
+        }
         if !caller.is_plain() {
             request.extensions_mut().insert(caller.clone());
         }
-        let response = self.dispatch(request).await;
-        let response = match slot {
-            Some(slot) => response.map(|body| slot.attach_to(body)),
-            None => response,
-        };
-        caller.guard_response(response, access::trailers)
-    }
-
-    fn admit<B>(&self, access: Access, request: &Request<B>) -> Result<Caller, Status> {
-        // The permission to change the cluster is that on the default log, whatever the call names.
-        let is_for_records = matches!(access, Access::Needs(Action::Produce | Action::Consume));
-        let name = request.headers().get(LOG_NAME).filter(|_| is_for_records);
-        let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));
-        self.admission.admit(access, name.as_deref(), request).map_err(|denial| match denial {
-            Denial::Refused(refusal) => access::status(&refusal),
-            Denial::BadName(error) => status(&error),
-        })
-    }
-
-    async fn dispatch<B>(&self, request: Request<B>) -> Response
-    where
-        B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + 'static,
-    {
-        // No service returns an error.
-        if request.uri().path().starts_with(LOG) {
-            let Ok(response) = self.methods.clone().call(request).await;
-            response.map(Body::new)
+        let responding = if request.uri().path().starts_with(LOG) {
+            self.methods.clone().call(request)
         } else if request.uri().path().starts_with(LOGS) {
-            let Ok(response) = self.named_methods.clone().call(request).await;
-            response.map(Body::new)
+            self.named_methods.clone().call(request)
         } else {
-            let Ok(response) = self.others.clone().call(request).await;
-            response
-        }
+            self.others
+                .clone()
+                .call(request)
+                .map_ok(|response| response.map(tonic::body::Body::new))
+                .boxed()
+        };
+        let caller = caller.has_identity().then(|| Box::new(caller));
+        (responding, Admitted { deadline, caller, slot, _memory: Some(memory) })
     }
+
+    /// The error is the response.
+    fn admit<B>(
+        &self,
+        request: &Request<B>,
+        client: &Client,
+    ) -> Result<(Deadline, Access, Caller), Box<Response<tonic::body::Body>>> {
+        let (headers, reject) = (request.headers(), |status: Status| Box::new(status.into_http()));
+        let deadline = Deadline::of(headers).map_err(reject)?;
+        if !is_grpc(headers) {
+            let mut response = Box::<Response<_>>::default();
+            *response.status_mut() = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+            return Err(response);
+        }
+        let access = access::access(request.uri().path());
+        // The permission to change the cluster is that on the default log, whatever the call names.
+        let is_for_records =
+            matches!(access, Some(Access::Needs(Action::Produce | Action::Consume)));
+        let name =
+            headers.get(const { HeaderName::from_static(LOG_NAME) }).filter(|_| is_for_records);
+        let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));
+        // Only callers with valid credentials learn which methods don't exist.
+        let (needed, certificate) = (access.unwrap_or(Access::Known), client.certificate.as_ref());
+        let caller = self.admission.admit(needed, name.as_deref(), certificate, headers);
+        let caller = caller.map_err(|denial| match denial {
+            Denial::Refused(refusal) => reject(access::status(&refusal)),
+            Denial::BadName(error) => reject(status(&error)),
+        })?;
+        let unknown = || {
+            reject(Status::unimplemented("there is no such method; reflection lists all methods"))
+        };
+        let access = access.ok_or_else(unknown)?;
+        if access.uses_log() {
+            self.logs.default_log().map_err(|starting| reject(status(&starting)))?;
+        }
+        Ok((deadline, access, caller))
+    }
+}
+
+impl Admitted {
+    /// Subjects the body of a response to the call's memory, permission and deadline.
+    fn guard(self, mut response: Response) -> Response {
+        if let Some(slot) = self.slot {
+            response = response.map(|body| slot.attach_to(body));
+        }
+        if let Some(caller) = self.caller {
+            response = caller.guard_response(response, access::trailers);
+        }
+        self.deadline.bound(response)
+    }
+}
+
+fn panicked<B: Default>() -> Response<B> {
+    Status::internal("internal error in the server; please report it").into_http()
 }
 
 /// Whether a request is a gRPC call. Requiring the content type prevents cross-site requests: browsers send a CORS

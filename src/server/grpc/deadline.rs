@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
 use hyper::body::Frame;
-use hyper::header::HeaderMap;
+use hyper::header::{HeaderMap, HeaderName};
 use tokio::time::{Sleep, sleep};
 use tonic::{Code, Status};
 
@@ -21,7 +21,7 @@ const TIMEOUT: &str = "grpc-timeout";
 const MAX_DIGITS: usize = 8;
 
 /// The deadline of a call, if it has one.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Deadline(Option<Pin<Box<Sleep>>>);
 
 impl Deadline {
@@ -30,7 +30,9 @@ impl Deadline {
     /// # Errors
     /// The header is malformed.
     pub(super) fn of(headers: &HeaderMap) -> Result<Deadline, Status> {
-        let Some(timeout) = headers.get(TIMEOUT) else { return Ok(Deadline(None)) };
+        let Some(timeout) = headers.get(const { HeaderName::from_static(TIMEOUT) }) else {
+            return Ok(Deadline(None));
+        };
         let time = timeout.to_str().ok().and_then(parse).ok_or_else(|| {
             let message = format!("the header `{TIMEOUT}` is not a valid time: {timeout:?}");
             invalid(
@@ -42,26 +44,19 @@ impl Deadline {
         Ok(Deadline(Some(Box::pin(sleep(time)))))
     }
 
-    /// Waits for the response, and ends it when the deadline passes.
-    pub(super) async fn bound(mut self, responding: impl Future<Output = Response>) -> Response {
-        let response = tokio::select! {
-            biased;
-            response = responding => response,
-            () = self.over() => return exceeded().into_http(),
-        };
-        match self.0 {
-            Some(deadline) => {
-                response.map(|body| Body::new(DeadlineBody { body, deadline, is_over: false }))
-            }
-            None => response,
-        }
+    /// Ends the body of a response when the deadline passes.
+    pub(super) fn bound(self, response: Response) -> Response {
+        let Some(deadline) = self.0 else { return response };
+        response.map(|body| Body::new(DeadlineBody { body, deadline, is_over: false }))
     }
 
-    async fn over(&mut self) {
+    /// Waits until the deadline has passed.
+    pub(super) async fn exceeded(&mut self) -> Status {
         match &mut self.0 {
             Some(deadline) => deadline.await,
             None => pending().await,
         }
+        exceeded()
     }
 }
 
@@ -145,15 +140,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_pending_response_ends_at_the_deadline() {
-        let response = in_seconds(1).bound(pending()).await;
-        assert_eq!(response.headers()["grpc-status"], "4");
+        assert_eq!(in_seconds(1).exceeded().await.code(), Code::DeadlineExceeded);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stream_ends_at_the_deadline() {
         let endless = futures_util::stream::pending::<Result<Bytes, axum::Error>>();
-        let endless = async { Response::new(Body::from_stream(endless)) };
-        let mut body = in_seconds(1).bound(endless).await.into_body();
+        let endless = Response::new(Body::from_stream(endless));
+        let mut body = in_seconds(1).bound(endless).into_body();
         let trailers = body.frame().await.expect("an end").expect("in order").into_trailers();
         assert_eq!(trailers.expect("trailers")["grpc-status"], "4");
         assert!(body.frame().await.is_none());

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use axum::body::{Bytes, HttpBody};
-use axum::response::Response;
 use http_body_util::BodyExt;
 use hyper::Request;
 use tokio::time::timeout;
@@ -14,7 +13,7 @@ const MAX_WAIT: Duration = Duration::from_millis(100);
 
 /// Drains the request's message, then returns `response`. If the response comes before the request is complete, HTTP/2
 /// resets the stream, and some clients, such as curl 7.88, then show no response at all.
-pub(super) async fn respond_early<B>(request: Request<B>, response: Response) -> Response
+pub(super) async fn respond_early<B, R>(request: Request<B>, response: R) -> R
 where
     B: HttpBody<Data = Bytes> + Unpin,
 {

@@ -240,10 +240,11 @@ pub(super) struct ResponseSummary {
 }
 
 fn with_summary<T: Message>(offset: Option<Offset>, message: T) -> Response<T> {
-    let summary =
-        ResponseSummary { offset: offset.map(|offset| offset.0), bytes: message.encoded_len() };
     let mut response = Response::new(message);
-    response.extensions_mut().insert(summary);
+    if tracing::enabled!(tracing::Level::INFO) {
+        let (offset, bytes) = (offset.map(|offset| offset.0), response.get_ref().encoded_len());
+        response.extensions_mut().insert(ResponseSummary { offset, bytes });
+    }
     response
 }
 

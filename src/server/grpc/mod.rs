@@ -31,6 +31,6 @@ mod services;
 mod status;
 mod target;
 
-pub(super) use self::call::Calls;
+pub(super) use self::call::{Calls, Client};
 pub(super) use self::long_calls::{LongCalls, N_SHORT_CALLS};
 pub(super) use self::services::calls;

@@ -1,5 +1,6 @@
 //! Reads the bodies of requests, with limits on the length, the time, and the memory for all bodies together.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use bytes::{Bytes, BytesMut};
+use futures_util::FutureExt;
 use http_body_util::BodyExt;
 use hyper::header::EXPECT;
 use tokio::sync::Semaphore;
@@ -24,6 +26,21 @@ pub(super) struct BodyLimits {
     budget: ByteBudget,
     /// One permit for each processor.
     pub(super) decompressors: Arc<Semaphore>,
+}
+
+/// What is left of a request when its head has been read.
+pub(super) struct UnreadBody {
+    body: Body,
+    expects_continue: bool,
+}
+
+impl From<Request> for UnreadBody {
+    fn from(request: Request) -> UnreadBody {
+        UnreadBody {
+            expects_continue: request.headers().contains_key(EXPECT),
+            body: request.into_body(),
+        }
+    }
 }
 
 /// A whole body and the memory that it has reserved.
@@ -44,20 +61,22 @@ impl BodyLimits {
     }
 
     /// Reads the whole body of a request.
-    pub(super) async fn read(&self, request: Request) -> Result<RequestBody, RequestError> {
-        let expects_continue = request.headers().contains_key(EXPECT);
-        let body = request.into_body();
-        let read = async {
-            if body.size_hint().lower() <= self.max_bytes {
-                return self.collect(body).await;
-            }
-            // A client that sends `Expect: 100-continue` gets the response at once, and sends no body.
-            if !expects_continue {
-                discard(body, self.max_bytes).await;
-            }
-            Err(RequestError::BodyTooLarge { max: self.max_bytes })
-        };
-        timeout(self.time, read).await.unwrap_or(Err(RequestError::BodyTooSlow))
+    pub(super) async fn read(
+        &self,
+        body: impl Into<UnreadBody>,
+    ) -> Result<RequestBody, RequestError> {
+        let body = body.into();
+        if body.body.size_hint().lower() > self.max_bytes {
+            let is_in_time = self.drain(body).await;
+            let too_large = RequestError::BodyTooLarge { max: self.max_bytes };
+            return Err(if is_in_time { too_large } else { RequestError::BodyTooSlow });
+        }
+        // Most bodies have arrived with their head, and need no timer.
+        let mut collected = pin!(self.collect(body.body));
+        if let Some(collected) = collected.as_mut().now_or_never() {
+            return collected;
+        }
+        Box::pin(timeout(self.time, collected)).await.unwrap_or(Err(RequestError::BodyTooSlow))
     }
 
     /// The longest body, compressed or not.
@@ -66,12 +85,16 @@ impl BodyLimits {
     }
 
     /// Drains the body of a rejected request, then returns `error`.
-    pub(super) async fn reject<E>(&self, request: Request, error: E) -> E {
-        if !request.headers().contains_key(EXPECT) {
-            let discarded = discard(request.into_body(), self.max_bytes);
-            let _ = timeout(self.time, discarded).await;
-        }
+    pub(super) async fn reject<E>(&self, body: impl Into<UnreadBody>, error: E) -> E {
+        self.drain(body.into()).await;
         error
+    }
+
+    /// Returns whether that ended in time. A client that sends `Expect: 100-continue` gets the response at once, and
+    /// sends no body.
+    async fn drain(&self, UnreadBody { body, expects_continue }: UnreadBody) -> bool {
+        expects_continue
+            || Box::pin(timeout(self.time, discard(body, self.max_bytes))).await.is_ok()
     }
 
     async fn collect(&self, mut body: Body) -> Result<RequestBody, RequestError> {

@@ -3,46 +3,20 @@
 use std::io::{self, Read};
 use std::sync::Arc;
 
-use axum::extract::Request;
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
 use hyper::HeaderMap;
 use hyper::header::CONTENT_ENCODING;
 use tokio::task::spawn_blocking;
 
-use super::body::{BodyLimits, RequestBody};
+use super::body::{BodyLimits, RequestBody, UnreadBody};
 use super::inflate::Inflate;
 use super::request_error::RequestError;
 use crate::zstd::Zstd;
 
-/// Reads a request's whole body, decompressed if its `Content-Encoding` names a compression.
-pub(super) async fn read_body(
-    limits: &BodyLimits,
-    request: Request,
-) -> Result<RequestBody, RequestError> {
-    let coding = match Coding::of(request.headers()) {
-        Ok(coding) => coding,
-        Err(error) => return Err(limits.reject(request, error).await),
-    };
-    let body = limits.read(request).await?;
-    if coding == Coding::Identity || body.bytes.is_empty() {
-        return Ok(body);
-    }
-    // A small body can take long to decompress, and blocks its thread meanwhile. The task owns the permit, since it
-    // keeps running after the client has disconnected.
-    let permit = Arc::clone(&limits.decompressors).acquire_owned().await;
-    let limits = limits.clone();
-    let decompressed = spawn_blocking(move || {
-        let _permit = permit;
-        coding.decompress(body, &limits)
-    });
-    // An error means that the decoder panicked. Another attempt would fail, too.
-    decompressed.await.unwrap_or(Err(RequestError::Panicked))
-}
-
 /// How a body is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Coding {
+pub(super) enum Coding {
     Identity,
     Gzip,
     Deflate,
@@ -56,7 +30,7 @@ const STEP_BYTES: usize = 64 << 10;
 
 impl Coding {
     /// Reads the headers. An empty value counts as no header.
-    fn of(headers: &HeaderMap) -> Result<Coding, RequestError> {
+    pub(super) fn of(headers: &HeaderMap) -> Result<Coding, RequestError> {
         let mut found = Coding::Identity;
         for field in headers.get_all(CONTENT_ENCODING) {
             for name in String::from_utf8_lossy(field.as_bytes()).split(',') {
@@ -72,6 +46,28 @@ impl Coding {
             }
         }
         Ok(found)
+    }
+
+    /// Reads a whole body, and decompresses it.
+    pub(super) async fn read_body(
+        self,
+        limits: &BodyLimits,
+        body: UnreadBody,
+    ) -> Result<RequestBody, RequestError> {
+        let body = limits.read(body).await?;
+        if self == Coding::Identity || body.bytes.is_empty() {
+            return Ok(body);
+        }
+        // A small body can take long to decompress, and blocks its thread meanwhile. The task owns the permit, since it
+        // keeps running after the client has disconnected.
+        let permit = Arc::clone(&limits.decompressors).acquire_owned().await;
+        let limits = limits.clone();
+        let decompressed = spawn_blocking(move || {
+            let _permit = permit;
+            self.decompress(body, &limits)
+        });
+        // An error means that the decoder panicked. Another attempt would fail, too.
+        decompressed.await.unwrap_or(Err(RequestError::Panicked))
     }
 
     fn named(name: &str) -> Result<Coding, RequestError> {

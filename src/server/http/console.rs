@@ -1,19 +1,12 @@
 //! The console: static files for a browser, which use only the public API. They hold no data, so they need no
 //! credentials.
 
-use std::future::ready;
-use std::sync::Arc;
-
-use axum::Router;
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
 use hyper::header::{
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
 
-use super::app::App;
-use super::guarded_handler::GuardedHandler;
-use crate::server::admission::Access;
+use super::resource::Resource;
 
 /// Only these files run, and they can't turn a string into markup or code.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -29,8 +22,7 @@ macro_rules! files {
     };
 }
 
-/// Adds the routes of the console.
-pub(super) fn add_to(router: Router<Arc<App>>) -> Router<Arc<App>> {
+pub(super) fn resources() -> Vec<Resource> {
     let files = files![
         "api.js",
         "charts.js",
@@ -47,12 +39,10 @@ pub(super) fn add_to(router: Router<Arc<App>>) -> Router<Arc<App>> {
         "records.js"
     ];
     // Relative, like all addresses in the files, so that a proxy's prefix is kept.
-    let handler = |_, _| ready(Redirect::temporary("../console"));
-    let router = router.route("/console/", get(GuardedHandler { handler, access: Access::Open }));
-    files.into_iter().fold(router, |router, (path, content)| {
-        let handler = move |_, _| ready(file(path, content));
-        router.route(path, get(GuardedHandler { handler, access: Access::Open }))
-    })
+    let redirect =
+        Resource::page("/console/", || Redirect::temporary("../console").into_response());
+    let pages = files.map(|(path, content)| Resource::page(path, move || file(path, content)));
+    pages.into_iter().chain([redirect]).collect()
 }
 
 fn file(path: &str, content: &'static str) -> Response {

@@ -4,14 +4,17 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use axum::extract::Request;
+use axum::response::Response;
 use percent_encoding::percent_decode_str;
+use tracing::Level;
 
 use super::app::App;
 use super::query::{LOG_ID, NAMED_PREFIX};
 use super::request_error::RequestError;
 use crate::log::{LogId, LogName};
 use crate::server::admission::Caller;
-use crate::service::{LogHandle, ServiceError};
+use crate::server::connection::peer::Peer;
+use crate::service::{LogHandle, Offset, ServiceError};
 
 /// An admitted request.
 #[derive(Clone, Debug)]
@@ -20,6 +23,8 @@ pub(super) struct Context {
     pub(super) caller: Caller,
     /// The id that the log has to have.
     pub(super) log_id: Option<LogId>,
+    /// For a read that waits: the client, if its end can be seen.
+    pub(super) peer: Option<Peer>,
 }
 
 impl Context {
@@ -30,6 +35,13 @@ impl Context {
     /// The log that the request is for. A handler calls this once.
     pub(super) async fn log(&self) -> Result<LogHandle, ServiceError> {
         self.app.logs.get(self.name(), self.log_id).await
+    }
+}
+
+/// Attaches the offset for the log line of a request, if that is written: an extension takes three allocations.
+pub(super) fn note_offset(response: &mut Response, offset: Offset) {
+    if tracing::enabled!(Level::INFO) {
+        response.extensions_mut().insert(offset);
     }
 }
 

@@ -3,18 +3,15 @@
 //!
 //! [`Origins`] decides which pages are allowed; this file writes the headers.
 
-use std::sync::Arc;
-
 use axum::body::Body;
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::extract::Request;
 use axum::response::Response;
 use hyper::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
     ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE,
     ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, HeaderName, HeaderValue, VARY,
 };
-use hyper::{Method, StatusCode};
+use hyper::{HeaderMap, Method, StatusCode};
 
 use super::origin::Origins;
 
@@ -38,15 +35,8 @@ const REQUEST_PRIVATE_NETWORK: HeaderName =
 const ALLOW_PRIVATE_NETWORK: HeaderName =
     HeaderName::from_static("access-control-allow-private-network");
 
-/// Allows the pages that may send requests to read the responses, errors included.
-pub(super) async fn allow_pages(
-    State(origins): State<Arc<Origins>>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let page = origins.page(&request).cloned();
-    let mut response = next.run(request).await;
-    let headers = response.headers_mut();
+/// Lets the page that has sent a request read its response, even an error.
+pub(super) fn allow_page(page: Option<HeaderValue>, headers: &mut HeaderMap) {
     // Needed even if no page asks: a cache might otherwise give this response to a page later.
     headers.append(VARY, HeaderValue::from_static("Origin"));
     if let Some(page) = page {
@@ -54,7 +44,6 @@ pub(super) async fn allow_pages(
         headers.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
         headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
     }
-    response
 }
 
 /// Responds to a preflight request from an allowed origin. Browsers send no credentials with it, so this has to come

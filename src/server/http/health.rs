@@ -66,11 +66,10 @@ mod tests {
 
     use axum::body::Body;
     use http_body_util::BodyExt;
-    use tower::Service;
 
     use crate::log::{Log, LogConfig};
     use crate::server::addresses::Addresses;
-    use crate::server::http::{Parts, router};
+    use crate::server::http::{Client, Parts, router};
     use crate::server::{ServerConfig, Shutdown, shutdown};
     use crate::service::{LocalLog, LocalLogConfig, LogRegistry};
 
@@ -90,9 +89,9 @@ mod tests {
             metrics: &Arc::default(),
             shutdown: shutdown.clone(),
         };
-        let mut router = router(parts, Addresses::default(), true);
+        let router = router(parts, Addresses::default(), true);
         let request = Request::get(path).body(Body::empty()).expect("a request");
-        let Ok(response) = router.call(request).await;
+        let response = router.respond(request, &Client::default()).await;
         let status = response.status().as_u16();
         let body = response.into_body().collect().await.expect("a body").to_bytes();
         (status, String::from_utf8(body.to_vec()).expect("text"))

@@ -1,7 +1,7 @@
 //! The HTTP interface: its routes, and what every request has in common.
 //!
 //! - `routes`, `resource`, `app`, `context`: routing and shared state
-//! - `guarded_handler`, `origin`, `cors`, `request_log`, `path`: middleware
+//! - `router`, `origin`, `cors`, `path`: what every request passes
 //! - `query`, `accept`, `producer`, `body`, `coding`, `inflate`: parse a request
 //! - `request_error`, `problem`, `document`: errors and JSON responses
 //! - `v1`, `original`, `health`, `metrics`, `welcome`, `console`: the handlers
@@ -15,7 +15,6 @@ mod console;
 mod context;
 mod cors;
 mod document;
-mod guarded_handler;
 mod health;
 mod inflate;
 mod metrics;
@@ -27,11 +26,12 @@ mod problem;
 mod producer;
 mod query;
 mod request_error;
-mod request_log;
 mod resource;
+mod router;
 mod routes;
 mod schemas;
 mod v1;
 mod welcome;
 
+pub(super) use self::router::{Client, Router};
 pub(super) use self::routes::{Parts, probe_router, router};

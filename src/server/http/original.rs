@@ -22,7 +22,7 @@ use base64::Engine;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use utoipa::ToSchema;
 
-use super::context::Context;
+use super::context::{Context, note_offset};
 use super::problem::Problem;
 use super::request_error::RequestError;
 use super::{producer, welcome};
@@ -109,7 +109,7 @@ fn record_json(record: &Record) -> String {
 fn json(offset: Offset, document: impl Into<Body>) -> Response {
     let mut response = Response::new(document.into());
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response.extensions_mut().insert(offset);
+    note_offset(&mut response, offset);
     response
 }
 

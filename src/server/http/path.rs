@@ -4,16 +4,12 @@
 //! A GET of such a path is redirected to the normal one, as by the router of the Go original. Clients would repeat a
 //! POST as a GET without its body, so any other request is served at once, as if it had the normal path.
 
-use std::convert::Infallible;
-
-use axum::Router;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{HeaderValue, LOCATION};
 use hyper::http::uri::{PathAndQuery, Uri};
 use hyper::{Method, StatusCode};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode};
-use tower::{Service, service_fn};
 
 use super::context::Context;
 use super::problem::Problem;
@@ -36,17 +32,13 @@ const ENCODED: &AsciiSet = &CONTROLS
     .add(b'|')
     .add(b'}');
 
-/// Extends `routes` by unusual ways to write their paths.
-pub(super) fn with_unusual_paths(routes: Router) -> Router {
-    let normal_routes = routes.clone();
-    routes.fallback_service(service_fn(move |mut request: Request| {
-        let is_redirected = matches!(*request.method(), Method::GET | Method::HEAD);
-        if !is_redirected && let Some(uri) = normalized(request.uri()) {
-            *request.uri_mut() = uri;
-        }
-        let mut routes = normal_routes.clone();
-        async move { routes.call(request).await as Result<Response, Infallible> }
-    }))
+/// Gives a request its normal path, unless it is one to redirect.
+pub(super) fn normalize_unless_redirected(request: &mut Request) -> &Request {
+    let is_redirected = matches!(*request.method(), Method::GET | Method::HEAD);
+    if !is_redirected && let Some(uri) = normalized(request.uri()) {
+        *request.uri_mut() = uri;
+    }
+    request
 }
 
 /// Handles a request that matches no route: redirects it to the normalized path, or responds with 404.

@@ -156,6 +156,12 @@ impl From<Denial> for Problem {
     }
 }
 
+impl IntoResponse for Box<Problem> {
+    fn into_response(self) -> Response {
+        (*self).into_response()
+    }
+}
+
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let mut document = serde_json::to_vec(&self).unwrap_or_default();

@@ -1,57 +1,108 @@
 //! One path of the interface. Its handlers and their documentation come from the same declaration, so neither can be
 //! missing.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::routing::{MethodFilter, MethodRouter};
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use hyper::Method;
 use utoipa::PartialSchema;
 use utoipa::openapi::path::{
-    HttpMethod, Operation, Parameter, ParameterBuilder, ParameterIn, Paths,
+    self as openapi, HttpMethod, Parameter, ParameterBuilder, ParameterIn, Paths,
 };
 use utoipa::openapi::{Content, Ref, RefOr, Required, ResponseBuilder};
-use utoipa_axum::PathItemExt;
-use utoipa_axum::router::UtoipaMethodRouter;
 
-use super::app::App;
-use super::guarded_handler::{GuardedHandler, Handler};
+use super::context::Context;
 use super::problem::Problem;
 use super::query::{LOG_ID, NAMED_PREFIX};
 use super::request_error::RequestError;
 use crate::server::admission::Access;
+use crate::telemetry::{MethodMetrics, Metrics};
+
+/// The methods that have a label of their own in metrics. The last stands for all others, which bounds the cardinality.
+const METHODS: [&str; 8] = ["POST", "GET", "HEAD", "PUT", "DELETE", "PATCH", "OPTIONS", "other"];
+
+/// Responds to an admitted request.
+pub(super) type Handler =
+    Arc<dyn Fn(Context, Request) -> BoxFuture<'static, Response> + Send + Sync>;
+
+pub(super) fn boxed<F>(handler: impl Fn(Context, Request) -> F + Send + Sync + 'static) -> Handler
+where
+    F: Future<Output: IntoResponse> + Send + 'static,
+{
+    Arc::new(move |context, request| {
+        handler(context, request).map(IntoResponse::into_response).boxed()
+    })
+}
+
+/// A handler, who may call it, and what counts its requests.
+pub(super) struct Operation {
+    pub(super) handler: Handler,
+    pub(super) access: Access,
+    pub(super) label: String,
+    pub(super) metrics: MethodMetrics,
+}
+
+impl Operation {
+    /// `label` is its method and its route, or `""` and a name.
+    pub(super) fn new(
+        label: (&'static str, &'static str),
+        (handler, access): (Handler, Access),
+        metrics: &Metrics,
+    ) -> Operation {
+        let usual = if label.0 == "POST" && label.1.ends_with("/records") { "201" } else { "200" };
+        let metrics = metrics.requests.of_route(label, usual);
+        Operation { handler, access, label: metrics.label().into_owned(), metrics }
+    }
+}
+
+/// The operations of a path, in the order of [`METHODS`].
+pub(super) struct Operations([Operation; METHODS.len()]);
+
+impl Operations {
+    pub(super) fn of(&self, method: &Method) -> &Operation {
+        &self.0[METHODS.iter().position(|known| known == method).unwrap_or(METHODS.len() - 1)]
+    }
+}
 
 /// Builds the route of one path, operation by operation.
 pub(super) struct Resource {
-    /// Replaces the path in the handlers' documentation.
-    path: Option<&'static str>,
-    documented: Paths,
-    methods: MethodRouter<Arc<App>>,
-    allowed: Vec<&'static str>,
+    pub(super) path: &'static str,
+    pub(super) documented: Paths,
+    handlers: Vec<(&'static str, (Handler, Access))>,
 }
 
 impl Resource {
-    pub(super) fn new() -> Resource {
-        let (documented, methods) = (Paths::new(), MethodRouter::new());
-        Resource { path: None, documented, methods, allowed: Vec::new() }
+    /// Its handlers may be documented for another path: that of the default log.
+    pub(super) fn at(path: &'static str) -> Resource {
+        Resource { path, documented: Paths::new(), handlers: Vec::new() }
     }
 
-    /// A resource of a named log, at `path`, whose handlers may be documented for the default log.
-    pub(super) fn at(path: &'static str) -> Resource {
-        Resource { path: Some(path), ..Resource::new() }
+    /// Something for browsers, which everybody may get. It isn't part of the API.
+    pub(super) fn page(
+        path: &'static str,
+        respond: impl Fn() -> Response + Send + Sync + 'static,
+    ) -> Resource {
+        let handler = (boxed(move |_, _| ready(respond())), Access::Open);
+        Resource {
+            handlers: vec![("GET", handler.clone()), ("HEAD", handler)],
+            ..Resource::at(path)
+        }
     }
 
     /// Adds a handler for the methods that `_documented` lists.
-    pub(super) fn with<P: utoipa::Path>(
+    pub(super) fn with<P: utoipa::Path, F: Future<Output: IntoResponse> + Send + 'static>(
         mut self,
         _documented: P,
-        handler: impl Handler,
+        handler: impl Fn(Context, Request) -> F + Send + Sync + 'static,
         access: Access,
     ) -> Resource {
-        let handler = GuardedHandler { handler, access };
-        let path = self.path.map_or_else(P::path, str::to_owned);
+        let (path, handler) = (self.path, boxed(handler));
         for method in P::methods() {
-            self.allowed.push(name(&method));
-            self.methods = self.methods.on(method.to_method_filter(), handler.clone());
+            self.handlers.push((name(&method), (Arc::clone(&handler), access)));
             let mut operation = complete(P::operation(), &method);
             if path != P::path() {
                 operation.operation_id = operation.operation_id.map(|id| format!("{id}_named"));
@@ -62,28 +113,29 @@ impl Resource {
                     .get_or_insert_default()
                     .splice(..0, log_parameters().map(Into::into));
             }
-            self.documented.add_path_operation(&path, vec![method], operation);
+            self.documented.add_path_operation(path, vec![method], operation);
         }
         self
     }
 
-    /// Builds the route, with a 405 for all other methods that lists the supported ones. By default, axum would serve a
-    /// HEAD with the handler of GET, and reject others with an empty body.
-    pub(super) fn routes(mut self) -> UtoipaMethodRouter<Arc<App>> {
-        self.allowed.sort_unstable();
-        let allow = self.allowed.join(", ");
-        let serves_head = self.allowed.contains(&"HEAD");
-        let reject = move |_, request: Request| {
-            let path = request.uri().path().to_owned();
-            let method = request.method().to_string();
-            let error = RequestError::MethodNotAllowed { method, path, allow: allow.clone() };
-            std::future::ready(Problem::from(error))
-        };
-        let reject = GuardedHandler { handler: reject, access: Access::Known };
-        if !serves_head {
-            self.methods = self.methods.on(MethodFilter::HEAD, reject.clone());
-        }
-        (Vec::new(), self.documented, self.methods.fallback(reject))
+    /// All other methods get a 405 that lists the supported ones.
+    pub(super) fn operations(&self, metrics: &Metrics) -> Operations {
+        let mut allowed = Vec::from_iter(self.handlers.iter().map(|(method, _)| *method));
+        allowed.sort_unstable();
+        let allow = allowed.join(", ");
+        let reject = boxed(move |_, request: Request| {
+            let (method, path) = (request.method().to_string(), request.uri().path().to_owned());
+            ready(Problem::from(RequestError::MethodNotAllowed {
+                method,
+                path,
+                allow: allow.clone(),
+            }))
+        });
+        Operations(METHODS.map(|method| {
+            let own = self.handlers.iter().find(|(known, _)| *known == method);
+            let handler = own.map_or((Arc::clone(&reject), Access::Known), |(_, own)| own.clone());
+            Operation::new((method, self.path), handler, metrics)
+        }))
     }
 }
 
@@ -106,7 +158,7 @@ fn log_parameters() -> [Parameter; 2] {
 
 /// Adds to an operation that its errors are problem documents. An operation of HEAD gets an id of its own, since GET
 /// has the same.
-fn complete(mut operation: Operation, method: &HttpMethod) -> Operation {
+fn complete(mut operation: openapi::Operation, method: &HttpMethod) -> openapi::Operation {
     if matches!(method, HttpMethod::Head) {
         operation.operation_id = operation.operation_id.map(|id| format!("{id}_head"));
     }

@@ -1,22 +1,21 @@
-//! All routes of the HTTP interface, and what surrounds them: the log of requests, CORS, and unusual paths.
+//! All routes of the HTTP interface.
 
+use std::future::ready;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::{Router, middleware};
 use bytes::Bytes;
 use utoipa::OpenApi;
-use utoipa_axum::router::OpenApiRouter;
 
 use super::app::App;
 use super::body::BodyLimits;
-use super::guarded_handler::GuardedHandler;
 use super::origin::Origins;
 use super::problem::Problem;
 use super::request_error::RequestError;
-use super::resource::Resource;
-use super::{console, cors, health, metrics, openapi, original, path, request_log, v1};
+use super::resource::{Handler, Operation, Resource, boxed};
+use super::router::Router;
+use super::{console, health, metrics, openapi, original, path, v1};
 use crate::server::addresses::Addresses;
 use crate::server::admission::{Access, Action, Admission};
 use crate::server::limits::response_budget::ResponseBudget;
@@ -37,46 +36,47 @@ pub(in crate::server) struct Parts<'a> {
     pub(in crate::server) shutdown: Shutdown,
 }
 
-/// Creates all routes, for a server that clients reach at `addresses`. Those of the API come from a [`Resource`],
-/// so each is in the OpenAPI document.
+/// Creates all routes, for a server that clients reach at `addresses`.
 pub(in crate::server) fn router(
     parts: Parts<'_>,
     addresses: Addresses,
     has_console: bool,
 ) -> Router {
-    let (routes, api) = v1::add_to(common()).split_for_parts();
-    let routes = if has_console { console::add_to(routes) } else { routes };
-    let logging =
-        middleware::from_fn_with_state(Arc::clone(parts.metrics), request_log::respond_and_log);
+    let mut resources = Vec::from_iter(common().into_iter().chain(probes()).chain(v1::resources()));
+    resources.extend(has_console.then(console::resources).unwrap_or_default());
+    let mut api = openapi::Document::openapi();
+    resources.iter().for_each(|resource| api.paths.merge(resource.documented.clone()));
+    let metrics = parts.metrics;
     let app = App { addresses, has_console, openapi: openapi::document(&api), ..app(parts) };
-    let cors_origins = app.origins.has_pages().then(|| Arc::new(app.origins.clone()));
-    let routes = routes
-        .fallback(GuardedHandler { handler: path::redirect_or_reject, access: Access::Known })
-        .layer(logging)
-        .with_state(Arc::new(app));
-    let routes = match cors_origins {
-        Some(origins) => routes.layer(middleware::from_fn_with_state(origins, cors::allow_pages)),
-        None => routes,
-    };
-    path::with_unusual_paths(routes)
+    assemble(app, &resources, (boxed(path::redirect_or_reject), Access::Known), metrics)
 }
 
 /// Creates the routes for probes alone. Their requests aren't counted. The configuration must not have a guard, since
 /// probes have no credentials.
 pub(in crate::server) fn probe_router(parts: Parts<'_>) -> Router {
-    let (routes, _) = add_probes(OpenApiRouter::new()).split_for_parts();
     let app = App { has_brief_health: true, ..app(parts) };
+    let reject = boxed(|_, request: Request| {
+        ready(Problem::from(RequestError::NotForProbes { path: request.uri().path().to_owned() }))
+    });
     // This registry is never scraped.
-    let uncounted: Arc<Metrics> = Arc::default();
-    let logging = middleware::from_fn_with_state(uncounted, request_log::respond_and_log);
-    let reject = |_, request: Request| {
-        let path = request.uri().path().to_owned();
-        std::future::ready(Problem::from(RequestError::NotForProbes { path }))
-    };
-    routes
-        .fallback(GuardedHandler { handler: reject, access: Access::Open })
-        .layer(logging)
-        .with_state(Arc::new(app))
+    assemble(app, &probes(), (reject, Access::Open), &Metrics::default())
+}
+
+fn assemble(
+    app: App,
+    resources: &[Resource],
+    fallback: (Handler, Access),
+    metrics: &Metrics,
+) -> Router {
+    let mut paths = matchit::Router::new();
+    for resource in resources {
+        paths.insert(resource.path, resource.operations(metrics)).expect("no two routes overlap");
+    }
+    Router {
+        app: Arc::new(app),
+        paths,
+        fallback: Operation::new(("", "unknown"), fallback, metrics),
+    }
 }
 
 /// The state of the handlers, without addresses and document.
@@ -104,30 +104,26 @@ fn app(parts: Parts<'_>) -> App {
 }
 
 /// The routes that belong to no version of the interface.
-fn common() -> OpenApiRouter<Arc<App>> {
-    let original = Resource::new()
-        .with(original::__path_produce, original::produce, Access::Needs(Action::Produce))
-        .with(original::__path_consume, original::consume, Access::Needs(Action::Consume));
-    let routes =
-        OpenApiRouter::with_openapi(openapi::Document::openapi()).routes(original.routes());
-    add_probes(routes).routes(
-        Resource::new().with(openapi::__path_openapi, openapi::openapi, Access::Known).routes(),
-    )
+fn common() -> [Resource; 2] {
+    [
+        Resource::at("/")
+            .with(original::__path_produce, original::produce, Access::Needs(Action::Produce))
+            .with(original::__path_consume, original::consume, Access::Needs(Action::Consume)),
+        Resource::at("/openapi.json").with(
+            openapi::__path_openapi,
+            openapi::openapi,
+            Access::Known,
+        ),
+    ]
 }
 
-/// Adds the routes of health checks and metrics.
-fn add_probes(router: OpenApiRouter<Arc<App>>) -> OpenApiRouter<Arc<App>> {
-    let livez = Resource::new().with(health::__path_livez, health::livez, Access::Open);
-    let startupz = Resource::new().with(health::__path_startupz, health::startupz, Access::Open);
-    let readyz = Resource::new().with(health::__path_readyz, health::readyz, Access::Open);
-    let metrics = Resource::new().with(
-        metrics::__path_metrics,
-        metrics::metrics,
-        Access::Needs(Action::Metrics),
-    );
-    router
-        .routes(livez.routes())
-        .routes(startupz.routes())
-        .routes(readyz.routes())
-        .routes(metrics.routes())
+/// The routes of health checks and metrics.
+fn probes() -> [Resource; 4] {
+    let of_metrics = Access::Needs(Action::Metrics);
+    [
+        Resource::at("/livez").with(health::__path_livez, health::livez, Access::Open),
+        Resource::at("/startupz").with(health::__path_startupz, health::startupz, Access::Open),
+        Resource::at("/readyz").with(health::__path_readyz, health::readyz, Access::Open),
+        Resource::at("/metrics").with(metrics::__path_metrics, metrics::metrics, of_metrics),
+    ]
 }

@@ -9,8 +9,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufWriter};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -123,13 +124,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let (slots, mut shutdown) = (self.slots, self.shutdown.clone());
         let idle_timeout = self.broker.config.idle_timeout.saturating_mul(IDLE_FACTOR);
         let mut expired = pin!(sleep_until(self.login.deadline));
-        let mut ending = pin!(async {
+        // With a waker of its own, this isn't polled for each request.
+        let mut ending = FuturesUnordered::from_iter([async {
             tokio::select! {
                 () = shutdown.requested() => {}
                 () = slots.requests.idle_for(idle_timeout) => {}
                 () = slots.http_end() => {}
             }
-        });
+        }]);
         loop {
             let max_bytes = match self.login.caller {
                 Some(_) => self.broker.config.max_body_bytes as usize,
@@ -147,7 +149,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                     Ok(None) => Err(End::Quiet),
                     Err(error) => Err(error.into()),
                 },
-                () = &mut ending => Err(End::Quiet),
+                _ = ending.next() => Err(End::Quiet),
                 () = &mut expired => Err(End::Quiet),
             };
             if let Err(end) = step {

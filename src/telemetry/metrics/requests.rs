@@ -182,6 +182,15 @@ impl RequestMetrics {
         self.of_named(protocol.as_str(), method, usual)
     }
 
+    /// Like [`RequestMetrics::of`], for a verb and a route of HTTP.
+    pub(crate) fn of_route(
+        &self,
+        (verb, route): (&'static str, &'static str),
+        usual: &'static str,
+    ) -> MethodMetrics {
+        MethodMetrics { verb, ..self.of(Protocol::Http, route, usual) }
+    }
+
     /// Like [`RequestMetrics::of`], by the name of the protocol.
     pub(crate) fn of_named(
         &self,
@@ -193,6 +202,7 @@ impl RequestMetrics {
         let (own_durations, usual_responses) = (OnceLock::new(), OnceLock::new());
         MethodMetrics {
             protocol,
+            verb: "",
             method,
             usual,
             requests,
@@ -218,6 +228,8 @@ impl RequestMetrics {
 #[derive(Debug)]
 pub struct MethodMetrics {
     protocol: &'static str,
+    /// Empty unless the method is a route of HTTP.
+    verb: &'static str,
     method: &'static str,
     usual: &'static str,
     requests: Family<RequestLabels, Counter>,
@@ -237,6 +249,19 @@ impl MethodMetrics {
 
     /// Counts a request and its outcome.
     pub fn answered(&self, code: &'static str) {
+        self.responded(code);
+    }
+
+    /// The value of the label `method`.
+    pub(crate) fn label(&self) -> Cow<'static, str> {
+        if self.verb.is_empty() {
+            self.method.into()
+        } else {
+            format!("{} {}", self.verb, self.method).into()
+        }
+    }
+
+    pub(crate) fn responded(&self, code: &str) {
         if code == self.usual {
             self.usual_responses.get_or_init(|| self.counter(code)).inc();
         } else {
@@ -246,17 +271,17 @@ impl MethodMetrics {
 
     /// Records the time until a response began.
     pub fn took(&self, duration: Duration) {
-        let labels = || MethodLabels { protocol: self.protocol, method: self.method.into() };
+        let labels = || MethodLabels { protocol: self.protocol, method: self.label() };
         self.own_durations
             .get_or_init(|| self.durations.get_or_create_owned(&labels()))
             .observe(duration.as_secs_f64());
     }
 
-    fn counter(&self, code: &'static str) -> Counter {
+    fn counter(&self, code: &str) -> Counter {
         let labels = RequestLabels {
             protocol: self.protocol,
-            method: self.method.into(),
-            code: code.into(),
+            method: self.label(),
+            code: code.to_owned().into(),
         };
         self.requests.get_or_create_owned(&labels)
     }

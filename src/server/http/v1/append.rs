@@ -11,10 +11,9 @@ use hyper::StatusCode;
 use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, TRANSFER_ENCODING};
 use utoipa::ToSchema;
 
-use super::super::app::App;
-use super::super::body::{BodyLimits, RequestBody};
-use super::super::coding;
-use super::super::context::Context;
+use super::super::body::{BodyLimits, RequestBody, UnreadBody};
+use super::super::coding::Coding;
+use super::super::context::{Context, note_offset};
 use super::super::problem::Problem;
 use super::super::producer;
 use super::super::query::{Query, number};
@@ -24,7 +23,7 @@ use super::labels::Labels;
 use super::split::Split;
 use super::{batch, charset};
 use crate::server::limits::record_check::check_records;
-use crate::service::{self, Batch, Header, LogHandle, NewRecord, Offset, Producer, Receipt};
+use crate::service::{self, Batch, Header, NewRecord, Offset, Producer, Receipt};
 
 const KNOWN: &[&str] = &["expect_offset", "split"];
 
@@ -85,41 +84,49 @@ pub(in crate::server::http) struct Appended {
         (status = 507, description = "The disk is full or nearly full"),
     ),
 )]
-pub(super) async fn append(context: Context, request: Request) -> Result<Response, Problem> {
-    let app = &context.app;
-    let (options, log) = match (AppendOptions::of(&request, &context), context.log().await) {
-        (Ok(options), Ok(log)) => (options, log),
-        (Err(problem), _) => return Err(*app.bodies.reject(request, problem).await),
-        (_, Err(error)) => return Err(app.bodies.reject(request, error).await.into()),
-    };
-    // Clients that use `split` are log shippers, and most of those retry only after status 503.
-    let is_from_shipper = options.split.is_some();
-    let appended = append_body(app, &log, options, request).await;
-    appended.map_err(|problem| if is_from_shipper { problem.retryable() } else { problem })
+pub(super) fn append(
+    context: Context,
+    request: Request,
+) -> impl Future<Output = Result<Response, Box<Problem>>> {
+    // The head stays out of the future, which is copied and boxed.
+    let (options, body) = (AppendOptions::of(&request, &context), UnreadBody::from(request));
+    async move {
+        let app = &*context.app;
+        let (options, log) = match (options, context.log().await.map_err(problem)) {
+            (Ok(options), Ok(log)) => (options, log),
+            (Err(problem), _) | (_, Err(problem)) => {
+                return Err(app.bodies.reject(body, problem).await);
+            }
+        };
+        // Clients that use `split` are log shippers, and most of those retry only after status 503.
+        let is_from_shipper = options.split.is_some();
+        let fail = |problem: Problem| {
+            Box::new(if is_from_shipper { problem.retryable() } else { problem })
+        };
+        let (expected_offset, producer) = (options.expected_offset, options.producer);
+        let mut body = options
+            .coding
+            .read_body(&app.bodies, body)
+            .await
+            .map_err(|error| fail(error.into()))?;
+        let records =
+            options.records(&mut body, &app.bodies).map_err(|error| fail(error.into()))?;
+        check_records(&records, log.info().max_record_bytes, app.timestamps)
+            .map_err(|invalid| fail(Problem::of_record(invalid, records.len())))?;
+        let appended = producer::append(&log, Batch { records, expected_offset }, producer).await;
+        Ok(created(&appended.map_err(|error| fail(error.into()))?))
+    }
 }
 
-async fn append_body(
-    app: &App,
-    log: &LogHandle,
-    options: AppendOptions,
-    request: Request,
-) -> Result<Response, Problem> {
-    let mut body = coding::read_body(&app.bodies, request).await?;
-    let (expected_offset, producer) = (options.expected_offset, options.producer);
-    let records = options.records(&mut body, &app.bodies)?;
-    let checked = check_records(&records, log.info().max_record_bytes, app.timestamps);
-    checked.map_err(|invalid| Problem::of_record(invalid, records.len()))?;
-    let receipt = producer::append(log, Batch { records, expected_offset }, producer).await?;
-    drop(body);
-    let mut response = created(&receipt);
-    response.extensions_mut().insert(receipt.appended.first_offset);
-    Ok(response)
+fn problem(error: impl Into<Problem>) -> Box<Problem> {
+    Box::new(error.into())
 }
 
 /// What the query and the headers of an append say.
 struct AppendOptions {
     expected_offset: Option<Offset>,
     producer: Option<Producer>,
+    coding: Coding,
     body_type: BodyType,
     split: Option<Split>,
     labels: Labels,
@@ -129,7 +136,7 @@ struct AppendOptions {
 
 impl AppendOptions {
     fn of(request: &Request, context: &Context) -> Result<AppendOptions, Box<Problem>> {
-        let options = AppendOptions::of_records(request).map_err(Problem::from)?;
+        let options = AppendOptions::of_records(request).map_err(problem)?;
         Ok(AppendOptions { producer: producer::of(request.headers(), &context.caller)?, ..options })
     }
 
@@ -151,6 +158,7 @@ impl AppendOptions {
         Ok(AppendOptions {
             expected_offset,
             producer: None,
+            coding: Coding::of(headers)?,
             body_type,
             split,
             labels,
@@ -223,6 +231,9 @@ fn created(receipt: &Receipt) -> Response {
     );
     let mut response = Response::new(Body::from(document));
     *response.status_mut() = StatusCode::CREATED;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, const { HeaderValue::from_static("application/json") });
+    note_offset(&mut response, first_offset);
     response
 }

@@ -1,5 +1,7 @@
 //! Decides by the Content-Type how a body is read: as records in lines, as records in a document, or as one raw record.
 
+use std::borrow::Cow;
+
 use hyper::HeaderMap;
 use hyper::header::CONTENT_TYPE;
 
@@ -32,7 +34,10 @@ impl BodyType {
         };
         let content_type = String::from_utf8_lossy(content_type);
         let (essence, parameters) = content_type.split_once(';').unwrap_or((&content_type, ""));
-        let essence = essence.trim().to_ascii_lowercase();
+        let mut essence = Cow::from(essence.trim());
+        if essence.bytes().any(|byte| byte.is_ascii_uppercase()) {
+            essence.to_mut().make_ascii_lowercase();
+        }
         if !is_media_type(&essence) {
             return Err(unsupported("the Content-Type is not a type/subtype", EXPECTED));
         }

@@ -5,7 +5,7 @@ use axum::extract::Request;
 use bytes::Bytes;
 use serde::Deserialize;
 
-use super::super::coding;
+use super::super::coding::Coding;
 use super::super::context::Context;
 use super::super::query::Query;
 use super::super::request_error::RequestError;
@@ -24,13 +24,13 @@ pub(super) async fn read(
     let needs_type = request.method() == hyper::Method::POST || !request.body().is_end_stream();
     let checked = Query::of(&request, known).and_then(|query| {
         needs_type.then(|| BodyType::expect_document(request.headers())).transpose()?;
-        Ok(query)
+        Ok((query, Coding::of(request.headers())?))
     });
-    let query = match checked {
-        Ok(query) => query,
+    let (query, coding) = match checked {
+        Ok(checked) => checked,
         Err(error) => return Err(bodies.reject(request, error).await),
     };
-    let body = coding::read_body(bodies, request).await?;
+    let body = coding.read_body(bodies, request.into()).await?;
     Ok((charset::without_byte_order_mark(&body.bytes)?, query))
 }
 

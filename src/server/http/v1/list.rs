@@ -60,9 +60,8 @@ const TEXT: &str = "text/plain; charset=utf-8";
 )]
 pub(super) async fn list(context: Context, request: Request) -> Result<Response, Problem> {
     let query = ListQuery::of(&request)?;
-    let peer = request.extensions().get::<Peer>();
     if query.media_type == EVENTS {
-        return events::respond(context, query, peer.cloned()).await;
+        return events::respond(context, query).await;
     }
     let (app, log) = (&context.app, &context.log().await?);
     if let Some(replaced) = query.replaced(log).await? {
@@ -70,7 +69,7 @@ pub(super) async fn list(context: Context, request: Request) -> Result<Response,
     }
     let mut limits = query.resolve(log).await?;
     if let Some(wait) = query.wait {
-        wait_for_a_record(app, log, &mut limits, wait, peer).await?;
+        wait_for_a_record(app, log, &mut limits, wait, context.peer.as_ref()).await?;
     }
     // Records that are appended from now on are left to the next request.
     let next = log.info().next.max(limits.from);

@@ -46,7 +46,7 @@ pub(super) use self::about::{About, Refusal};
 pub(super) use self::append::Appended;
 pub(super) use self::cursors::{CursorDocument, Cursors, SetCursor};
 pub(super) use self::logs::{ListedLog, Logs};
-pub(super) use self::routes::add_to;
+pub(super) use self::routes::resources;
 pub(super) use self::servers::{LogServer, NodeStatus, Servers};
 pub(super) use self::settings::Settings;
 pub(super) use self::truncate::{Truncate, Truncated};

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 
 use super::super::accept::{self, BYTES, JSON};
-use super::super::context::Context;
+use super::super::context::{Context, note_offset};
 use super::super::problem::Problem;
 use super::super::query::{Query, number, truth};
 use super::super::request_error::RequestError;
@@ -55,7 +55,7 @@ pub(super) async fn single(context: Context, request: Request) -> Result<Respons
     let (bytes, timestamp_us) = context.app.read(&context.log().await?, offset, write).await?;
     let entity = Entity { media_type, bytes, timestamp_us: timestamp_us.unwrap_or_default() };
     let mut response = entity.respond(request.method(), request.headers())?;
-    response.extensions_mut().insert(offset);
+    note_offset(&mut response, offset);
     Ok(response)
 }
 

@@ -1,0 +1,186 @@
+//! The one step around every handler: finds it, admits the request, and logs and counts the response.
+//!
+//! All that comes before the handler is plain code, so the request is moved into a future only once. A stack of
+//! middleware would box a future and copy the request in each layer.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::body::{Body, HttpBody};
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, ready};
+use hyper::Method;
+use hyper::header::{CACHE_CONTROL, CONTENT_LENGTH, HeaderValue};
+use tracing::{Instrument, Level};
+
+use super::accept::{self, EVENTS};
+use super::app::App;
+use super::context::{self, Context};
+use super::problem::Problem;
+use super::request_error::RequestError;
+use super::resource::{Operation, Operations};
+use super::{cors, path, welcome};
+use crate::server::admission::{Access, Action, Caller, Certificate, subject_of};
+use crate::server::connection::peer::Peer;
+use crate::server::rejection_log::ClientAddress;
+use crate::service::Offset;
+use crate::telemetry::{Protocol, continue_from, note_answer, request_span};
+
+/// What a connection tells about its client.
+#[derive(Debug, Default)]
+pub(in crate::server) struct Client {
+    pub(in crate::server) address: Option<ClientAddress>,
+    pub(in crate::server) certificate: Option<Certificate>,
+    /// `None` over TLS: there the socket can't tell whether the client has disconnected, since its `close_notify` looks
+    /// like any other data.
+    pub(in crate::server) peer: Option<Peer>,
+}
+
+/// The routes of a listener.
+pub(in crate::server) struct Router {
+    pub(super) app: Arc<App>,
+    pub(super) paths: matchit::Router<Operations>,
+    /// Serves all other paths.
+    pub(super) fallback: Operation,
+}
+
+/// A response that is being made, and its caller if that has credentials.
+type Begun = (BoxFuture<'static, Response>, Option<Caller>);
+
+impl Router {
+    /// Responds to a request, with status 500 if that panics. No shared state is left half-changed then: the log is
+    /// changed on other threads.
+    pub(in crate::server) fn respond<'a>(
+        &'a self,
+        mut request: Request,
+        client: &'a Client,
+    ) -> impl Future<Output = Response> + Send + use<'a> {
+        let (started, operation) = (Instant::now(), self.find(&mut request));
+        let span = request_span(Protocol::Http, &operation.label);
+        continue_from(&span, request.headers());
+        let (method, origins) = (request.method().clone(), &self.app.origins);
+        let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
+        let page = origins.has_pages().then(|| Box::new(origins.page(&request).cloned()));
+        let panicked = |_| Problem::from(RequestError::Panicked).into_response();
+        let begin = AssertUnwindSafe(|| self.begin(operation, request, client));
+        let (responding, caller) =
+            catch_unwind(begin).unwrap_or_else(|panic| (ready(panicked(panic)).boxed(), None));
+        let responding = AssertUnwindSafe(responding).catch_unwind().instrument(span.clone());
+        responding.map(move |outcome| {
+            let mut response = outcome.unwrap_or_else(panicked);
+            if let Some(caller) = caller {
+                response = caller.guard_response(response, |_| None);
+            }
+            if operation.access == Access::Needs(Action::Produce)
+                && let Some(rejection) = response.extensions().get()
+            {
+                self.app.rejections.warn(client.address, subject_of(&response), rejection);
+            }
+            let (took, status) = (started.elapsed(), response.status());
+            note_answer(&span, status.as_str(), status.is_server_error());
+            operation.metrics.responded(status.as_str());
+            operation.metrics.took(took);
+            tracing::info!(
+                %method,
+                path,
+                status = status.as_u16(),
+                subject = subject_of(&response),
+                offset = response.extensions().get::<Offset>().map(|offset| offset.0),
+                bytes = response.body().size_hint().exact(),
+                duration_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
+                "request"
+            );
+            if let Some(page) = page {
+                cors::allow_page(*page, response.headers_mut());
+            }
+            complete(&mut response, &method);
+            response
+        })
+    }
+
+    fn find(&self, request: &mut Request) -> &Operation {
+        let at = |request: &Request| Some(self.paths.at(request.uri().path()).ok()?.value);
+        let found = at(request).or_else(|| at(path::normalize_unless_redirected(request)));
+        found.map_or(&self.fallback, |operations| operations.of(request.method()))
+    }
+
+    fn begin(&self, operation: &Operation, request: Request, client: &Client) -> Begun {
+        if let Some(preflight) = cors::preflight(&self.app.origins, &request)
+            && self.app.origins.check(&request).is_ok()
+        {
+            return (ready(preflight).boxed(), None);
+        }
+        match admit(&self.app, operation.access, &request, client) {
+            Ok(context) => {
+                let caller = context.caller.has_identity().then(|| context.caller.clone());
+                ((operation.handler)(context, request), caller)
+            }
+            Err(problem) => {
+                let app = Arc::clone(&self.app);
+                (
+                    async move { app.bodies.reject(request, problem).await.into_response() }
+                        .boxed(),
+                    None,
+                )
+            }
+        }
+    }
+}
+
+/// Checks the origin of a request, its caller's permission on its log, and whether the logs are open.
+fn admit(
+    app: &Arc<App>,
+    access: Access,
+    request: &Request,
+    client: &Client,
+) -> Result<Context, Box<Problem>> {
+    app.origins.check(request).map_err(Problem::from)?;
+    // That page has no data, and leads to the console's login.
+    let access = if app.has_console && welcome::is_visit(request) { Access::Open } else { access };
+    let name = context::log_name(request).filter(|_| access.uses_log());
+    let caller = app.admission.admit(
+        access,
+        name.as_deref(),
+        client.certificate.as_ref(),
+        request.headers(),
+    );
+    let (caller, log_id) =
+        (caller.map_err(Problem::from)?, context::log_id(request).map_err(Problem::from)?);
+    if access.uses_log()
+        && let Err(starting) = app.logs.default_log()
+        && !works_while_starting(request)
+    {
+        return Err(Problem::from(starting).into());
+    }
+    // Only reads may wait for long, and have to detect that their client has disconnected.
+    let peer = client.peer.as_ref().filter(|_| request.method() == Method::GET).cloned();
+    Ok(Context { app: Arc::clone(app), caller, log_id, peer })
+}
+
+/// Event streams start even if the log isn't open yet, since browsers stop reconnecting after the first error status.
+fn works_while_starting(request: &Request) -> bool {
+    let is_for_events = request.method() == Method::GET
+        && request.uri().path().ends_with("/records")
+        && accept::choose(request.headers(), accept::LISTS)
+            .is_ok_and(|media_type| media_type == EVENTS);
+    is_for_events || welcome::is_visit(request)
+}
+
+/// Adds what every response has, and leaves out the body of one to HEAD.
+fn complete(response: &mut Response, method: &Method) {
+    // Without this header, some caches keep a response for minutes, even one that says that there is no such record
+    // yet.
+    response
+        .headers_mut()
+        .entry(CACHE_CONTROL)
+        .or_insert(const { HeaderValue::from_static("no-store") });
+    if method == Method::HEAD
+        && let Some(n_bytes) =
+            std::mem::replace(response.body_mut(), Body::empty()).size_hint().exact()
+    {
+        response.headers_mut().entry(CONTENT_LENGTH).or_insert(n_bytes.into());
+    }
+}
