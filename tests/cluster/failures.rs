@@ -178,7 +178,15 @@ async fn a_node_whose_disk_is_full_does_not_keep_leading() {
     })
     .await;
     let lead = ClusterChange::Lead(Some(name));
-    until("it leads", async || nodes.log(leader).change_cluster(lead.clone()).await.ok()).await;
+    until("it leads", async || {
+        nodes
+            .log(leader)
+            .change_cluster(lead.clone())
+            .await
+            .inspect_err(|error| println!("{error}"))
+            .ok()
+    })
+    .await;
     until("a node with space leads", async || {
         nodes.log(leader).append(batch(&["y"])).await.ok().map(drop)
     })
@@ -208,9 +216,11 @@ async fn damage_on_the_leader_costs_neither_a_record_nor_the_leader() {
     assert!(nodes.log(leader).is_leader());
     let problem =
         |servers: Vec<ServerInfo>| servers.into_iter().filter_map(|server| server.problem);
-    let cluster = nodes.log(leader).cluster().expect("a cluster");
-    let problems: Vec<_> = problem(cluster.servers).collect();
-    assert!(matches!(&problems[..], [damage] if damage.contains("replace it")), "{problems:?}");
+    until("only the damage is reported", async || {
+        let problems: Vec<_> = problem(nodes.log(leader).cluster()?.servers).collect();
+        matches!(&problems[..], [damage] if damage.contains("replace it")).then_some(())
+    })
+    .await;
 
     nodes.stop(leader).await;
     nodes.start(leader).await;

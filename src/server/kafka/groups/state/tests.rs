@@ -59,7 +59,7 @@ impl World {
 
     fn join(&mut self, client: usize, subscription: u8) {
         let MemberId { id, instance } = self.clients[client].member.clone();
-        let (is_new, confirms_id) = (id.is_empty(), client % 2 == 0);
+        let (is_new, confirms_id) = (id.is_empty(), client.is_multiple_of(2));
         let id = if is_new { format!("m{}", self.n_requests) } else { id };
         let names = if client == 0 { &["sticky", "range"][..] } else { &["range"] };
         let protocols = names.iter().map(|name| ((*name).to_owned(), vec![subscription])).collect();
