@@ -203,7 +203,7 @@ def check_a_busy_server_also_on_a_phone() -> None:
     with server():
         orders()
         run(f"for log in audit payments sensors.eu-west; do proglog logs create $log {TO}; done")
-        lines = "while sleep 0.05; do seq $((RANDOM % 400)); done"
+        lines = "while seq $((1 + RANDOM % 400)); do sleep 0.05; done"
         with background(f"proglog -q --log sensors.eu-west append {TO} >appended < <({lines})"):
             for name, options in ("busy", {}), ("phone", PHONE):
                 with visit(CONSOLE, **options) as page:

@@ -58,6 +58,7 @@ def check_offsets_are_cursors() -> None:
 
 
 def check_a_group_survives_a_restart_without_redelivery() -> None:
+    run("proglog -d data logs create orders")
     assignments = []
     with consumer("mailer", enable_auto_commit=False) as member:
         member.subscribe(["orders"], on_assign=lambda _, partitions: assignments.append(partitions))

@@ -90,7 +90,15 @@ impl Work {
         }
         let mut contenders = contenders.into_iter().map(|(contender, _)| contender);
         let ours = contenders.next().expect("proglog");
-        Row { name: name.to_owned(), record_bytes, floor, peers: contenders.collect(), ours }
+        Row {
+            name: name.to_owned(),
+            record_bytes,
+            floor,
+            echo: Vec::new(),
+            file: Vec::new(),
+            peers: contenders.collect(),
+            ours,
+        }
     }
 
     /// How many calls append, or how many records there are to read.

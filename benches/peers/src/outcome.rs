@@ -11,13 +11,15 @@ pub(crate) struct Outcome {
     pub(crate) rate: f64,
     n_records: u64,
     latencies: Vec<Duration>,
+    /// Seconds that a server spends in user mode for each record.
+    pub(crate) user_time: f64,
     pub(crate) profile: Option<Profile>,
 }
 
 impl Outcome {
     pub(crate) fn of_records(n_records: u64, elapsed: Duration) -> Outcome {
         let rate = n_records as f64 / elapsed.as_secs_f64();
-        Outcome { rate, n_records, latencies: Vec::new(), profile: None }
+        Outcome { rate, n_records, latencies: Vec::new(), user_time: 0.0, profile: None }
     }
 
     /// The outcome of calls that took so long each, and `elapsed` together.
@@ -33,6 +35,10 @@ impl Outcome {
 
     pub(crate) fn without_latencies(self) -> Outcome {
         Outcome { latencies: Vec::new(), ..self }
+    }
+
+    pub(crate) fn with_user_time(self, time: Duration) -> Outcome {
+        Outcome { user_time: time.as_secs_f64() / self.n_records as f64, ..self }
     }
 
     /// Ends the recording of this run, if there is one, and adds its profile.

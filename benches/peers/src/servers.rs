@@ -4,12 +4,20 @@ mod batches;
 pub(crate) mod echo;
 mod etcd;
 mod grpc;
+mod kafka;
 mod nats;
 mod process;
 mod proglog;
 mod redis;
 mod responses;
 
+#[allow(dead_code, unreachable_pub, clippy::all, reason = "generated")]
+mod v1 {
+    tonic::include_proto!("log.v1");
+}
+
+use std::fs::File;
+use std::io::Write;
 use std::iter;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -86,6 +94,9 @@ enum Kind {
     ProglogGrpc,
     ProduceBatch,
     ConsumeBatch,
+    Kafka,
+    KafkaProducer,
+    KafkaConsumer,
     Redis,
     Nats,
     Etcd,
@@ -94,12 +105,12 @@ enum Kind {
 impl Kind {
     fn name(self) -> &'static str {
         match self {
-            Kind::ProglogHttp | Kind::ProglogGrpc | Kind::ProduceBatch | Kind::ConsumeBatch => {
-                "proglog"
-            }
+            Kind::ProduceBatch => "ProduceBatch",
+            Kind::ConsumeBatch => "ConsumeBatch",
             Kind::Redis => "Redis",
             Kind::Nats => "NATS",
             Kind::Etcd => "etcd",
+            _ => "proglog",
         }
     }
 
@@ -112,7 +123,13 @@ impl Kind {
         ];
         match self {
             // HTTP/1.1 has no stream.
-            Kind::ProglogHttp => &ALL[..2],
+            Kind::ProglogHttp | Kind::Kafka => &ALL[..2],
+            Kind::KafkaProducer | Kind::KafkaConsumer
+                if std::env::var_os("PROGLOG_RDKAFKA").is_none() =>
+            {
+                &[]
+            }
+            Kind::KafkaProducer | Kind::KafkaConsumer => &[(Load::Stream, "librdkafka")],
             Kind::ProduceBatch | Kind::ConsumeBatch => &[(Load::Stream, "1,000 a message")],
             _ => ALL,
         }
@@ -121,10 +138,12 @@ impl Kind {
     /// Starts so many servers that hold the same records. `None` if the program isn't installed.
     async fn start(self, dir: &Path, n_servers: usize, is_durable: bool) -> Option<Servers> {
         match self {
-            Kind::ProglogHttp | Kind::ProglogGrpc | Kind::ProduceBatch => {
-                proglog::start(dir, n_servers, is_durable).await
-            }
-            Kind::ConsumeBatch => {
+            Kind::ProglogHttp
+            | Kind::ProglogGrpc
+            | Kind::ProduceBatch
+            | Kind::Kafka
+            | Kind::KafkaProducer => proglog::start(dir, n_servers, is_durable).await,
+            Kind::ConsumeBatch | Kind::KafkaConsumer => {
                 let servers = proglog::start(dir, n_servers, is_durable).await?;
                 batches::fill(servers.ports[0].clients).await;
                 Some(servers)
@@ -136,8 +155,13 @@ impl Kind {
     }
 
     async fn run(self, servers: &Servers, load: Load) -> Outcome {
-        let ports = &servers.ports;
-        match self {
+        let (ports, user_time) = (&servers.ports, servers.user_time());
+        let outcome = match self {
+            Kind::Kafka => {
+                load.run(async |_| kafka::Connection::connect(ports[0].peers).await).await
+            }
+            Kind::KafkaProducer => kafka::librdkafka(ports[0].peers, &["-P", "-a", "-1"]),
+            Kind::KafkaConsumer => kafka::librdkafka(ports[0].peers, &["-C", "-o", "beginning"]),
             Kind::ProglogHttp => {
                 load.run(async |number| proglog::Http::connect(ports, number).await).await
             }
@@ -156,7 +180,8 @@ impl Kind {
             Kind::Etcd => {
                 load.run(async |number| etcd::Connection::connect(ports, number).await).await
             }
-        }
+        };
+        outcome.with_user_time(servers.user_time() - user_time)
     }
 }
 
@@ -182,6 +207,9 @@ pub(crate) fn measure(options: &Options, scratch: &Path, tally: &mut Tally) {
         alone("ProduceBatch, durable", ProduceBatch, true, &[]),
         alone("ProduceBatch, no sync", ProduceBatch, false, &[]),
         alone("ConsumeBatch", ConsumeBatch, false, &[]),
+        alone("Kafka, durable", Kind::Kafka, true, &[Redis]),
+        alone("Kafka, durable batches", Kind::KafkaProducer, true, &[ProduceBatch]),
+        alone("Kafka, fetch", Kind::KafkaConsumer, false, &[ConsumeBatch]),
         Match { n_servers: 3, ..alone("three servers, durable", ProglogGrpc, true, &[Etcd]) },
         Match { n_servers: 3, ..alone("three servers, HTTP", ProglogHttp, true, &[Etcd]) },
     ];
@@ -208,12 +236,18 @@ impl Match {
         let contender = |kind: Kind| Contender::new(kind.name());
         let mut ours = contender(self.ours);
         let mut peers: Vec<Contender> = self.peers.iter().copied().map(contender).collect();
-        let mut floor = Vec::new();
+        let (mut floor, mut file) = (Vec::new(), Vec::new());
+        let has_echo =
+            !matches!(self.ours, Kind::Kafka | Kind::KafkaProducer | Kind::KafkaConsumer);
         for is_profiled in options.rounds() {
-            if !is_profiled {
+            if !is_profiled && has_echo {
                 clear(scratch);
                 let echoes = runtime.block_on(echo::start(scratch, self.n_servers));
-                floor.push(runtime.block_on(self.ours.run(&echoes, load)).rate);
+                floor.push(runtime.block_on(self.ours.run(&echoes, load)));
+                file.extend(
+                    (self.is_durable && matches!(load, Load::Clients(1)))
+                        .then(|| sync_file(scratch)),
+                );
             }
             let contenders = iter::once(&mut ours).chain(&mut peers);
             for (kind, contender) in iter::once(&self.ours).chain(self.peers).zip(contenders) {
@@ -226,6 +260,25 @@ impl Match {
                 contender.add(outcome);
             }
         }
-        Row { name, record_bytes: VALUE_BYTES, floor, peers, ours }
+        Row {
+            name,
+            record_bytes: VALUE_BYTES,
+            floor: floor.iter().map(|echo| echo.rate).collect(),
+            echo: floor,
+            file,
+            peers,
+            ours,
+        }
     }
+}
+
+/// The floor for the latency of one client: appends to a plain file, and syncs each record.
+fn sync_file(dir: &Path) -> Outcome {
+    let (mut file, start) = (File::create(dir.join("plain")).expect("a file"), Instant::now());
+    let append = || {
+        let before = Instant::now();
+        file.write_all(&[7; VALUE_BYTES]).and_then(|()| file.sync_data()).expect("synced");
+        (before < start + RUN).then(|| before.elapsed())
+    };
+    Outcome::of_calls(iter::from_fn(append).collect(), 1, start.elapsed())
 }

@@ -32,6 +32,9 @@ pub(crate) struct Row {
     pub(crate) record_bytes: usize,
     /// The rates of a plain program, or of a server that stores nothing.
     pub(crate) floor: Vec<f64>,
+    /// The runs of that server, and those of a plain file that syncs each record.
+    pub(crate) echo: Vec<Outcome>,
+    pub(crate) file: Vec<Outcome>,
     pub(crate) peers: Vec<Contender>,
     pub(crate) ours: Contender,
 }
@@ -78,6 +81,7 @@ impl Measure {
 
     fn show(self, value: f64) -> String {
         match self {
+            _ if value.is_nan() => String::new(),
             Measure::Rate if value >= 1e6 => format!("{:.2} M/s", value / 1e6),
             Measure::Rate if value >= 1e3 => format!("{:.1} k/s", value / 1e3),
             Measure::Rate => format!("{value:.0} /s"),
@@ -103,10 +107,33 @@ impl Row {
         self.print_line([&self.name, &self.record_bytes.to_string(), &floor], Measure::Rate, tally);
         self.print_line(["  half of the calls within", "", ""], Measure::Quantile(0.5), tally);
         self.print_line(["  99 % of them within", "", ""], Measure::Quantile(0.99), tally);
+        let tail = Measure::Quantile(0.999);
+        self.print_line(
+            ["  99.9 % of them within", "", &tail.show(median(&tail.of(&self.file)))],
+            tail,
+            tally,
+        );
+        self.print_user_time();
         for contender in self.peers.iter().chain([&self.ours]) {
             if let Some(profile) = &contender.profile {
                 println!("    {}: {profile}", contender.name);
             }
+        }
+    }
+
+    /// The ratio is proglog's time to the echo's.
+    fn print_user_time(&self) {
+        let micros =
+            |outcomes: &[Outcome]| Vec::from_iter(outcomes.iter().map(|run| run.user_time * 1e6));
+        let (echo, ours) = (micros(&self.echo), micros(&self.ours.outcomes));
+        let ratios = Vec::from_iter(ours.iter().zip(&echo).map(|(ours, echo)| ours / echo));
+        if !ratios.is_empty() {
+            let [echo, ours] = [echo, ours].map(|times| format!("{:.1} µs", median(&times)));
+            let ratio = format!("{:.2}", median(&ratios));
+            println!(
+                "{}",
+                line(["  user time of the server, a record", "", &echo, "", &ours, &ratio, ""])
+            );
         }
     }
 

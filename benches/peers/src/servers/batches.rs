@@ -4,11 +4,10 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
 
 use super::grpc::connected;
-use super::{RUN, VALUE_BYTES};
+use super::v1::log_client::LogClient;
+use super::{RUN, VALUE_BYTES, v1};
 use crate::outcome::Outcome;
 
 const N_RECORDS: usize = 1000;
@@ -17,7 +16,10 @@ const N_RECORDS: usize = 1000;
 const N_PRODUCERS: usize = 4;
 
 /// Batches in the log that is read.
-const N_READ: usize = 300;
+const N_READ: usize = 1000;
+
+/// The records that [`fill`] appends.
+pub(super) const N_FILLED: usize = N_READ * N_RECORDS;
 
 /// Returns the records of one batch.
 pub(super) fn records() -> Vec<v1::Record> {
@@ -27,7 +29,7 @@ pub(super) fn records() -> Vec<v1::Record> {
 /// Appends one batch after the other as long as `more` says so, and returns the number of records.
 async fn append(address: SocketAddr, more: impl Fn(usize) -> bool) -> u64 {
     let mut client = LogClient::new(connected(address).await);
-    let request = v1::ProduceBatchRequest { records: records(), expected_offset: None };
+    let request = v1::ProduceBatchRequest { records: records(), ..Default::default() };
     let mut n_batches = 0;
     while more(n_batches) {
         client.produce_batch(request.clone()).await.expect("appended");
@@ -59,7 +61,8 @@ pub(super) async fn consume(address: SocketAddr) -> Outcome {
     };
     let (start, mut n_records) = (Instant::now(), 0);
     while start.elapsed() < RUN {
-        let mut messages = client.consume_batch(request).await.expect("a stream").into_inner();
+        let mut messages =
+            client.consume_batch(request.clone()).await.expect("a stream").into_inner();
         while start.elapsed() < RUN
             && let Some(message) = messages.message().await.expect("records")
         {

@@ -17,6 +17,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy)]
 pub(crate) struct Ports {
     pub(crate) clients: SocketAddr,
+    /// A standalone proglog has Kafka's protocol here.
     pub(crate) peers: SocketAddr,
     /// Only proglog has a port of its own for it.
     pub(crate) http: SocketAddr,
@@ -56,6 +57,15 @@ impl Servers {
     /// The ids of the processes.
     pub(crate) fn ids(&self) -> Vec<u32> {
         self.running.iter().map(Child::id).collect()
+    }
+
+    /// The processor time of all processes in user mode so far.
+    pub(crate) fn user_time(&self) -> Duration {
+        let ticks = |id: u32| -> Option<u64> {
+            let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
+            stat.rsplit_once(") ")?.1.split(' ').nth(11)?.parse().ok()
+        };
+        Duration::from_millis(10 * self.ids().into_iter().filter_map(ticks).sum::<u64>())
     }
 
     /// Waits until all take connections.

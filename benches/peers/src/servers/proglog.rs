@@ -6,8 +6,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::{StreamExt, stream};
-use proglog::wire::v1;
-use proglog::wire::v1::log_client::LogClient;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -15,7 +13,8 @@ use tonic::transport::Channel;
 
 use super::grpc::connected;
 use super::process::{Ports, Servers, patiently};
-use super::{Client, VALUE_BYTES};
+use super::v1::log_client::LogClient;
+use super::{Client, VALUE_BYTES, v1};
 
 pub(super) async fn start(dir: &Path, n_servers: usize, is_durable: bool) -> Option<Servers> {
     let mut servers = Servers::with_ports(n_servers).await;
@@ -39,6 +38,7 @@ pub(super) async fn start(dir: &Path, n_servers: usize, is_durable: bool) -> Opt
             command.args(["--node-name", &number.to_string(), "--initial-nodes", &names.join(",")]);
         } else {
             command.args(["--fsync", if is_durable { "always" } else { "never" }]);
+            command.args(["--kafka-addr", &ports.peers.to_string()]);
         }
         assert!(servers.run(&mut command, dir), "PROGLOG_BIN can't be started");
     }

@@ -7,11 +7,10 @@ use axum::routing::post;
 use axum::serve::ListenerExt;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use proglog::wire::v1;
 use tokio::net::TcpListener;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::batches;
+use super::{batches, v1};
 
 /// Reads the body of each POST, and acknowledges it.
 pub(crate) async fn http(listener: TcpListener) {
@@ -78,7 +77,7 @@ impl v1::log_server::Log for Echo {
     ) -> Result<Response<Self::ConsumeBatchStream>, Status> {
         let records = batches::records();
         let messages = stream::repeat_with(move || {
-            Ok(v1::ConsumeBatchResponse { records: records.clone(), missing: Vec::new() })
+            Ok(v1::ConsumeBatchResponse { records: records.clone(), ..Default::default() })
         });
         Ok(Response::new(Box::pin(messages)))
     }
