@@ -26,7 +26,7 @@ fn with_length(bytes: &[u8]) -> Vec<u8> {
 
 /// Produce in version 3, with `acks=all` and one record.
 fn request() -> Vec<u8> {
-    let varint = |number: usize| [(2 * number) as u8 | 0x80, (2 * number >> 7) as u8];
+    let varint = |number: usize| [(2 * number) as u8 | 0x80, ((2 * number) >> 7) as u8];
     let record = [&[0, 0, 0, 1][..], &varint(VALUE_BYTES), &[7; VALUE_BYTES], &[0]].concat();
     let mut checked = vec![0; 6];
     checked.put_bytes(0xFF, 30);
