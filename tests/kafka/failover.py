@@ -76,6 +76,6 @@ def check_failover() -> None:
             consumed.set()
         assert [each.result() for each in consumers] and seen == expected, "NOT CONSUMED ONCE"
         for log, numbers in zip(["orders", "orders~1"], expected, strict=True):
-            stored = run(f"proglog --log {log} read --server {nodes.all_grpc()}")
+            stored = run(f"proglog --log {log} read --server {nodes.all('grpc')}")
             assert list(map(int, stored.split())) == numbers, "NOT STORED ONCE"
     print(f"{N_KILLS} leaders killed, {sum(map(len, expected))} records: 0 lost, 0 wrong")

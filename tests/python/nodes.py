@@ -35,9 +35,6 @@ class Nodes:
     def all(self, protocol: str) -> str:
         return ",".join(self.address(name, protocol) for name in NAMES)
 
-    def all_grpc(self) -> str:
-        return self.all("grpc")
-
     def start(self, name: str, binary: str, *flags: str) -> None:
         """A flag may name an address of the node, as in `--kafka-addr={kafka}`."""
         flags = [flag.format_map({each: self.address(name, each) for each in PROTOCOLS}) for flag in flags]
