@@ -66,6 +66,12 @@ fn scans_and_reads() {
     let value = [7; RECORD_BYTES];
     append(&log, 300, &[NewRecord::new(&value); 100]);
 
+    // Before any scan, whose read-ahead thread may allocate at any time. The first read grows the buffer for a frame
+    // that is at least as long.
+    log.read(Offset(29_999)).expect("a record");
+    let read = || drop(log.read(Offset(12_345)).expect("a record"));
+    assert_eq!(n_allocations(read), 1, "read: the value alone");
+
     let mut scan = log.scan(Offset(0)).expect("a scan");
     let mut take = |n_records: usize| {
         for _ in 0..n_records {
@@ -78,11 +84,6 @@ fn scans_and_reads() {
     // few blocks when it first needs them. These records are in more than 300 blocks.
     let n_allocated = n_allocations(|| take(20_000));
     assert!(n_allocated < 50, "scan: {n_allocated}");
-
-    // Grows the buffer for a frame that is at least as long.
-    log.read(Offset(29_999)).expect("a record");
-    let read = || drop(log.read(Offset(12_345)).expect("a record"));
-    assert_eq!(n_allocations(read), 1, "read: the value alone");
 }
 
 #[test]
