@@ -31,6 +31,29 @@ def check_topics_grow_and_lose_old_records() -> None:
         assert groups() == []
 
 
+def check_a_creation_leaves_no_logs_and_deletes_none() -> None:
+    def create(n_partitions: int, **config: str) -> Callable[[], object]:
+        return lambda: result(admin.create_topics([NewTopic("orders", n_partitions, config=config)]))
+
+    def logs() -> list[str]:
+        return run(f"proglog logs list --server {GRPC} | grep -o '^orders[^ ]*' || true").split()
+
+    with server("--max-logs 5"):
+        admin = admin_client()
+        expect_error("POLICY_VIOLATION", create(6), "--max-logs")
+        assert logs() == []
+        # As after an interrupted request for three partitions.
+        run(f"proglog logs create orders~1 --server {GRPC} && proglog logs create orders~2 --server {GRPC}")
+        assert "Leader not available" in run(f"kcat -b {KAFKA} -L -t orders")
+        expect_error("INVALID_PARTITIONS", create(2), "orders~2")
+        expect_error("INVALID_PARTITIONS", create(3, **{"retention.ms": "86400000"}), "orders~1")
+        assert logs() == ["orders~1", "orders~2"]
+        create(3)()
+        run(f"proglog logs delete orders --yes --server {GRPC}")
+        result(admin.delete_topics(["orders"]))
+        assert logs() == []
+
+
 def check_what_is_unsupported_fails_at_once() -> None:
     def create(*arguments: object, **config: str) -> Callable[[], object]:
         return lambda: result(admin.create_topics([NewTopic(*arguments, config=config)]))

@@ -46,6 +46,8 @@ pub(crate) struct TopicDefaults {
     pub(crate) creates_on_demand: bool,
     /// Those of the server's flags.
     pub(crate) settings: LogSettings,
+    /// The most partitions of all topics together.
+    pub(crate) max_logs: u64,
 }
 
 #[derive(Debug)]

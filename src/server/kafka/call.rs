@@ -47,6 +47,12 @@ impl Call<'_> {
         }
     }
 
+    /// Like [`Call::topic_name`], if the caller has any permission on the topic.
+    pub(super) fn visible_topic(&self, topic: &str) -> Result<LogName, Failure> {
+        let name = self.topic_name(topic)?;
+        if self.caller.may_see(&name) { Ok(name) } else { self.topic(topic, Action::Consume) }
+    }
+
     /// Like [`Call::topic`], if this server leads the partitions.
     pub(super) fn led_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
         let name = self.topic(topic, action)?;

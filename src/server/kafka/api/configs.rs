@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::nodes::Nodes;
 use crate::log::{Catalog, LogSettings};
-use crate::server::admission::Action;
 use crate::server::kafka::call::Call;
 use crate::server::kafka::failure::of_controller;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
@@ -130,10 +129,7 @@ fn of_topic(
     name: &str,
     nodes: &Nodes,
 ) -> Result<Vec<Config>, Failure> {
-    let topic = call.topic_name(name)?;
-    if !call.caller.may_see(&topic) {
-        call.topic(name, Action::Consume)?;
-    }
+    let topic = call.visible_topic(name)?;
     let mut configs = of_log(
         call,
         catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings,

@@ -66,10 +66,7 @@ async fn count_or_create(
     name: &str,
     may_create: bool,
 ) -> Result<usize, ErrorCode> {
-    let topic = call.topic_name(name)?;
-    if !call.caller.may_see(&topic) {
-        call.topic(name, Action::Consume)?;
-    }
+    let topic = call.visible_topic(name)?;
     let may_create = may_create && call.broker.topics.creates_on_demand;
     match partitions(catalog, &topic).len() {
         0 if may_create && call.caller.may(&topic, Action::Produce) => {
@@ -82,19 +79,19 @@ async fn count_or_create(
 
 async fn create(call: &Call<'_>, catalog: &Catalog, topic: &LogName) -> Result<usize, ErrorCode> {
     let n_partitions = call.broker.topics.n_partitions;
-    match add_partitions(call, catalog, topic, 0..n_partitions, LogSettings::default()).await {
-        Ok(()) => Ok(n_partitions as usize),
-        Err(Failure { code: code::POLICY_VIOLATION, message }) => {
-            call.broker.rejections.warn_of_topic(
-                call.client.address,
-                topic.as_str(),
-                &message.unwrap_or_default(),
-            );
-            Err(code::POLICY_VIOLATION)
-        }
-        // The client asks again. Another one may just have created it.
-        Err(_) => Err(code::LEADER_NOT_AVAILABLE),
+    let partitions = (0..n_partitions, LogSettings::default());
+    let Err(Failure { code, message }) =
+        add_partitions(call, catalog, topic, partitions, false).await
+    else {
+        return Ok(n_partitions as usize);
+    };
+    // The response has no room for the reason.
+    if [code::POLICY_VIOLATION, code::INVALID_PARTITIONS].contains(&code) {
+        let reason = message.unwrap_or_default();
+        call.broker.rejections.warn_of_topic(call.client.address, topic.as_str(), &reason);
     }
+    // After any other failure the client asks again: another one may be creating the topic.
+    Err(if code == code::POLICY_VIOLATION { code } else { code::LEADER_NOT_AVAILABLE })
 }
 
 pub(super) fn find_coordinator(call: &Call<'_>, group: &str, is_for_group: bool, out: &mut Writer) {

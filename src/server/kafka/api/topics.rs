@@ -1,7 +1,8 @@
 //! CreateTopics, CreatePartitions, DeleteTopics and DeleteRecords.
 //!
 //! A topic has the partitions up to the first one whose log is missing. So new partitions appear at once, because the
-//! first of them is created last. A deletion begins with the last partition, so one that is interrupted can be repeated.
+//! first of them is created last. A deletion begins with the last partition. Either can be repeated if it is
+//! interrupted. Only DeleteTopics deletes a log: one that seems left over may belong to a concurrent request.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -53,11 +54,7 @@ async fn create_one(call: &Call<'_>, new: &NewTopic, only_validates: bool) -> Re
     if catalog.get(&topic).is_ok() {
         return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
     }
-    if only_validates {
-        Ok(())
-    } else {
-        add_partitions(call, &catalog, &topic, 0..n_partitions, settings).await
-    }
+    add_partitions(call, &catalog, &topic, (0..n_partitions, settings), only_validates).await
 }
 
 fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: i32) -> Result<(), Failure> {
@@ -88,11 +85,7 @@ pub(super) async fn grow(
             let settings = logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?.settings;
             check_partitions(&new, new.n_partitions, logs.len() as i32)?;
             let indexes = logs.len() as i32..new.n_partitions;
-            if only_validates {
-                Ok(())
-            } else {
-                add_partitions(call, &catalog, &topic, indexes, settings).await
-            }
+            add_partitions(call, &catalog, &topic, (indexes, settings), only_validates).await
         };
         let grown = grown.await;
         out.string(&new.name).outcome(&grown).message(&grown);
@@ -104,25 +97,35 @@ pub(super) async fn add_partitions(
     call: &Call<'_>,
     catalog: &Catalog,
     topic: &LogName,
-    indexes: Range<i32>,
-    settings: LogSettings,
+    (indexes, settings): (Range<i32>, LogSettings),
+    only_validates: bool,
 ) -> Result<(), Failure> {
+    // An interrupted or a concurrent request may have created some.
+    let existing =
+        Vec::from_iter(indexes.clone().filter_map(|index| partition_entry(catalog, topic, index)));
+    for log in &existing {
+        let handle = call.set.handle(&log.name, Some(log.id)).await.map_err(of_controller)?;
+        if log.settings != settings || handle.info().next > Offset(0) {
+            return Err(conflict(log));
+        }
+    }
+    if let Some(beyond) = partition_entry(catalog, topic, indexes.end) {
+        return Err(conflict(beyond));
+    }
+    let max = call.broker.topics.max_logs;
+    if catalog.n_named() + (indexes.len() - existing.len()) as u64 > max {
+        let message = format!("each partition is a log, and --max-logs allows {max} in all");
+        return Err(code::POLICY_VIOLATION.because(message));
+    }
+    if only_validates {
+        return Ok(());
+    }
     let create = async |index| {
         let name = topic
             .partition(index)
             .ok_or(code::INVALID_PARTITIONS.because("the default log has one partition"))?;
         call.set.create(&name, settings).await.map(drop).map_err(of_controller)
     };
-    // An interrupted or concurrent request may have created some. A log with records is never taken for such a one.
-    let beyond = (indexes.end..).map_while(|index| partition_entry(catalog, topic, index));
-    let (within, beyond) = (
-        indexes.clone().filter_map(|index| partition_entry(catalog, topic, index)),
-        Vec::from_iter(beyond),
-    );
-    for log in Vec::from_iter(within).into_iter().chain(beyond.iter().copied()) {
-        check_unused(call, log).await?;
-    }
-    delete_logs(call, beyond).await?;
     let others = stream::iter(indexes.start + 1..indexes.end).map(|index| {
         let created = create(index);
         async move {
@@ -135,22 +138,12 @@ pub(super) async fn add_partitions(
     create(indexes.start).await
 }
 
-async fn check_unused(call: &Call<'_>, log: &LogEntry) -> Result<(), Failure> {
-    let name = &log.name;
-    match call.set.handle(name, Some(log.id)).await.map_err(of_controller)?.info().next {
-        Offset(0) => Ok(()),
-        _ => Err(code::POLICY_VIOLATION.because(format!(
-            "log {name} has records, though a partition before it is missing: run `proglog logs create` for that one, or \
-             `proglog logs delete {name} --yes`"
-        ))),
-    }
-}
-
-async fn delete_logs(call: &Call<'_>, logs: Vec<&LogEntry>) -> Result<(), Failure> {
-    for log in logs.into_iter().rev() {
-        call.set.delete(&log.name, Some(log.id)).await.map_err(of_controller)?;
-    }
-    Ok(())
+/// The failure for a log that would become a partition, but isn't what the request asks for.
+fn conflict(LogEntry { name, .. }: &LogEntry) -> Failure {
+    code::INVALID_PARTITIONS.because(format!(
+        "log {name} exists, though a partition before it is missing: repeat the request that created it, delete the \
+         topic, or run `proglog logs delete {name} --yes`"
+    ))
 }
 
 /// The cursors of a log go with it, so a topic that is created again has no offsets.
@@ -158,10 +151,16 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
     out.throttle(0).count(names.len());
     for name in names {
         let deleted = async {
-            let topic = call.topic(&name, Action::Admin)?;
+            call.topic(&name, Action::Admin)?;
             let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
-            catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
-            delete_logs(call, partitions(&catalog, &topic)).await
+            let mut logs = Vec::from_iter(catalog.logs().filter(|log| log.name.topic() == name));
+            logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
+            // By index: the catalog has `~10` before `~2`.
+            logs.sort_by_key(|log| log.name.as_str().len());
+            for log in logs.into_iter().rev() {
+                call.set.delete(&log.name, Some(log.id)).await.map_err(of_controller)?;
+            }
+            Ok::<_, Failure>(())
         };
         let deleted = deleted.await;
         out.string(&name).outcome(&deleted);
