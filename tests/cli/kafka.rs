@@ -115,6 +115,27 @@ fn five_retried_batches_get_their_first_offsets_also_after_a_kill() {
 }
 
 #[test]
+fn a_batch_does_not_overtake_a_failed_one_of_a_forgotten_producer() {
+    let place = place_with_topic();
+    place.run_with("--log t append", b"a\n").success();
+    place.run("--log t truncate --before 1").success();
+    let serving = serve(&place);
+    // In one request, both are certainly in flight together.
+    let (failing, next) = (batch(0, Some(5), b""), batch(0, Some(6), &record(b'b')));
+    let mut body = b"\xFF\xFF\xFF\xFF\0\0\0\0\0\0\0\x01\0\x01t\0\0\0\x02".to_vec();
+    for batch in [&failing, &next] {
+        body.put_i32(0);
+        body.put_u32(batch.len() as u32);
+        body.put_slice(batch);
+    }
+    let mut client = Client::of(&serving);
+    let response = client.send(&request(PRODUCE, 3, &body)).response();
+    let codes = [15, 37].map(|at| (&response[at..]).get_i16());
+    assert_eq!(codes, [87, 45]);
+    assert_eq!(client.send(&produce(-1, &next)).acknowledgement(), (0, 1), "alone, it is accepted");
+}
+
+#[test]
 fn a_malformed_request_closes_only_its_connection() {
     let place = place_with_topic();
     let serving = serve(&place);

@@ -9,13 +9,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufWriter};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::api::{self, produce};
+use super::api;
+use super::api::produce::{self, Accepted};
 use super::broker::Broker;
 use super::call::{Call, Client};
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
@@ -68,7 +68,7 @@ struct Open {
 
 struct InFlight<'a> {
     open: Open,
-    response: BoxFuture<'a, Writer>,
+    request: Accepted<'a>,
     /// `acks=0` has none. Closing the connection is the only way to report an error then.
     wants_response: bool,
 }
@@ -214,13 +214,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             Request::Produce(request) => {
                 let (wants_response, call) =
                     (request.acks != 0, call(self.broker, self.client, &self.login, &self.header)?);
-                let (response, may_continue) =
-                    produce::submit(&call, self.broker, request, out).await;
-                self.in_flight.push_back(InFlight {
-                    open,
-                    response: Box::pin(response),
-                    wants_response,
-                });
+                let in_flight = self.in_flight.iter().map(|it| &it.request.sequences);
+                let in_flight = Vec::from_iter(in_flight.filter(|sequences| !sequences.is_empty()));
+                let request = produce::submit(&call, self.broker, request, &in_flight, out).await;
+                let may_continue = request.may_continue;
+                self.in_flight.push_back(InFlight { open, request, wants_response });
                 return if may_continue { Ok(()) } else { Err(End::Quiet) };
             }
             Request::Other(request) => {
@@ -301,7 +299,7 @@ fn call<'a>(
 /// Waits for the response to the oldest request; forever if there is none.
 async fn first_response(in_flight: &mut VecDeque<InFlight<'_>>) -> Writer {
     match in_flight.front_mut() {
-        Some(first) => first.response.as_mut().await,
+        Some(first) => first.request.response.as_mut().await,
         None => pending().await,
     }
 }

@@ -1,11 +1,13 @@
 //! Produce and InitProducerId. Each batch is one append, with the log's durability whatever `acks` says.
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{LogError, LogName, Offset};
+use crate::log::{LogError, LogId, LogName, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::Call;
@@ -25,8 +27,26 @@ const MAX_BATCH_BYTES: u64 = 16 << 20;
 /// A batch that takes less memory to decode needs no reservation.
 const FREE_BYTES: usize = 256 << 10;
 
-/// An append in flight, and the lowest offset of its log.
-type Submitted = Result<(PendingAppend, Offset), Failure>;
+/// An append in flight.
+struct Submitted {
+    pending: PendingAppend,
+    /// The lowest offset of its log.
+    lowest: Offset,
+    /// Whether its producer has an earlier batch in flight to that log.
+    is_pipelined: bool,
+}
+
+/// A log, and the id and the epoch of a producer.
+pub(in crate::server::kafka) type Sequence = (LogId, i64, i16);
+
+/// A request whose batches are in flight.
+pub(in crate::server::kafka) struct Accepted<'a> {
+    pub(in crate::server::kafka) response: BoxFuture<'a, Writer>,
+    /// The sequences that its batches belong to.
+    pub(in crate::server::kafka) sequences: BTreeSet<Sequence>,
+    /// False if a batch was rejected that the client will retry: those that it has sent since would overtake that one.
+    pub(in crate::server::kafka) may_continue: bool,
+}
 
 /// With any other code than this one, librdkafka keeps waiting.
 pub(super) fn no_transactions() -> Failure {
@@ -46,16 +66,18 @@ pub(super) fn init_producer_id(is_transactional: bool, out: &mut Writer) {
     };
 }
 
-/// Submits the batches in order, and returns the future of the response.
-///
-/// Also returns whether the connection may continue. It may not if the client will retry a batch: those that it has
-/// sent since would overtake that one.
+/// Submits the batches in order. `in_flight` has the sequences of the connection's earlier requests.
 pub(in crate::server::kafka) async fn submit<'a>(
     call: &Call<'_>,
     broker: &'a Broker,
     request: Produce,
+    in_flight: &[&BTreeSet<Sequence>],
     mut out: Writer,
-) -> (impl Future<Output = Writer> + Send + use<'a>, bool) {
+) -> Accepted<'a> {
+    let mut sequences = BTreeSet::new();
+    let mut is_pipelined = |sequence| {
+        !sequences.insert(sequence) || in_flight.iter().any(|earlier| earlier.contains(&sequence))
+    };
     let (mut topics, mut may_continue) = (Vec::with_capacity(request.topics.len()), true);
     for (name, batches) in request.topics {
         let topic = match request.acks {
@@ -65,7 +87,7 @@ pub(in crate::server::kafka) async fn submit<'a>(
         };
         let mut partitions = Vec::with_capacity(batches.len());
         for (index, bytes) in batches {
-            let submitted = submit_batch(call, &topic, index, &bytes).await;
+            let submitted = submit_batch(call, (&topic, index), &bytes, &mut is_pipelined).await;
             let is_retried =
                 [code::NOT_LEADER_OR_FOLLOWER, code::REQUEST_TIMED_OUT, code::KAFKA_STORAGE_ERROR];
             may_continue &=
@@ -105,27 +127,40 @@ pub(in crate::server::kafka) async fn submit<'a>(
         out.throttle(1);
         out
     };
-    (respond, may_continue)
+    Accepted { response: Box::pin(respond), sequences, may_continue }
 }
 
 /// A retry gets the offset of its first attempt.
-async fn offsets_of((pending, lowest): (PendingAppend, Offset)) -> Result<(i64, i64), Failure> {
+async fn offsets_of(
+    Submitted { pending, lowest, is_pipelined }: Submitted,
+) -> Result<(i64, i64), Failure> {
     match pending.await {
         Ok(appended) => Ok((appended.first_offset.0.cast_signed(), lowest.0.cast_signed())),
         // It may have been appended, so it isn't logged as rejected.
         Err(ServiceError::AnswerLost) => Err(code::REQUEST_TIMED_OUT.into()),
+        // After this code, clients send the batch again behind the earlier one.
+        Err(ServiceError::Failed(LogError::Producer(ProducerError::Unknown { .. })))
+            if is_pipelined =>
+        {
+            Err(code::OUT_OF_ORDER_SEQUENCE_NUMBER.because("the batch before it has failed"))
+        }
         Err(error) => Err(error.into()),
     }
 }
 
 async fn submit_batch(
     call: &Call<'_>,
-    topic: &Result<LogName, Failure>,
-    index: i32,
+    (topic, index): (&Result<LogName, Failure>, i32),
     bytes: &Bytes,
-) -> Submitted {
+    is_pipelined: impl FnOnce(Sequence) -> bool,
+) -> Result<Submitted, Failure> {
     let (log, mut batch) = (call.partition(topic, index).await?, RecordBatch::check(bytes)?);
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
+    // A log accepts any sequence number from a producer that it may have forgotten. If it doesn't know one whose
+    // earlier batch was just sent, that batch has failed, and this one must not overtake it.
+    let is_pipelined =
+        batch.producer.is_some_and(|(id, epoch, _)| is_pipelined((log.id, id, epoch)));
+    let producer = producer.map(|producer| producer.not_before(is_pipelined.then_some(Offset(0))));
     let (budget, info) = (&call.broker.decoding_budget, log.info());
     let max_bytes = MAX_BATCH_BYTES.max(info.max_record_bytes + (1 << 20)) as usize;
     // Once the log has accepted the batch, it counts in the log's own budget.
@@ -144,7 +179,11 @@ async fn submit_batch(
     let timestamps = TimestampLimit::new(&call.broker.config);
     check_records(&batch.records, info.max_record_bytes, timestamps)
         .map_err(|invalid| invalid.error)?;
-    Ok((log.submit_by(batch, producer).await?, info.lowest))
+    Ok(Submitted {
+        pending: log.submit_by(batch, producer).await?,
+        lowest: info.lowest,
+        is_pipelined,
+    })
 }
 
 fn producer_of(
