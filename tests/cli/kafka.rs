@@ -160,6 +160,20 @@ fn a_malformed_request_closes_only_its_connection() {
 }
 
 #[test]
+fn a_length_without_its_request_takes_no_memory_from_others() {
+    let place = place_with_topic();
+    let serving = serve(&place);
+    let mut stalled = [(); 3].map(|()| Client::of(&serving));
+    for client in &mut stalled {
+        client
+            .send(&[&request(API_VERSIONS, 0, b"")[..], &(31_u32 << 20).to_be_bytes()].concat())
+            .response();
+    }
+    let long = produce(1, &batch(0, None, &vec![0; 4 << 20]));
+    assert_eq!(Client::of(&serving).send(&long).acknowledgement(), (87, -1));
+}
+
+#[test]
 fn a_bad_batch_is_rejected_in_bounded_memory() {
     let place = place_with_topic();
     let serving = serve(&place);

@@ -190,7 +190,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if is_sent { self.stream.write_all(response.finish()).await } else { Ok(()) }
     }
 
-    async fn serve(&mut self, (bytes, reservation): Frame) -> Result<(), End> {
+    async fn serve(&mut self, (bytes, mut reservation): Frame) -> Result<(), End> {
         let started = Instant::now();
         if self.shutdown.is_requested() || started >= self.login.deadline {
             return Err(End::Quiet);
@@ -199,6 +199,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             return self.authenticate_bare(&bytes).await;
         }
         let (api, request) = self.decode(bytes)?;
+        // These wait for a whole rebalance, and what they keep counts in their group's memory.
+        if matches!(api, ApiKey::JoinGroup | ApiKey::SyncGroup) {
+            reservation = Reservation::default();
+        }
         let open = Open { api, started, _held: (self.slots.requests.begin(), reservation) };
         let mut out = Writer::response(self.header.correlation_id, self.header.version);
         if api != ApiKey::Produce {

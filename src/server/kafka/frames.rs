@@ -68,6 +68,8 @@ impl<'a> FrameReader<'a> {
         stream: &mut (impl AsyncRead + Unpin),
         end: usize,
     ) -> io::Result<usize> {
+        // A length alone reserves nothing: it may be the first bytes of another protocol.
+        let end = if self.buffer.len() < BUFFER_BYTES { end.min(BUFFER_BYTES) } else { end };
         if end > BUFFER_BYTES && self.reservation.is_none() {
             self.reservation = Some(self.budget.reserve(end).await);
         }

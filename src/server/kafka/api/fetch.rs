@@ -37,6 +37,8 @@ struct Attempt {
     n_bytes: usize,
     /// Whether waiting can't improve it: it has an error, or a limit has left records out.
     is_final: bool,
+    /// Whether a partition's records haven't fitted. Later partitions aren't read then.
+    is_full: bool,
     /// The offsets that would add to it.
     awaited: Vec<(LogHandle, Offset)>,
 }
@@ -99,7 +101,8 @@ async fn read_all(
     max_bytes: i32,
     out: Writer,
 ) -> Attempt {
-    let mut attempt = Attempt { out, n_bytes: 0, is_final: false, awaited: Vec::new() };
+    let mut attempt =
+        Attempt { out, n_bytes: 0, is_final: false, is_full: false, awaited: Vec::new() };
     let max_bytes = (max_bytes.max(0) as usize).min(MAX_BYTES);
     attempt
         .out
@@ -150,8 +153,7 @@ impl Attempt {
         let room = max_bytes.saturating_sub(self.n_bytes);
         let chunk = if from == log.info().next {
             Chunk { next: from, ..Chunk::default() }
-        } else if room == 0 && self.n_bytes > 0 {
-            self.is_final = true;
+        } else if self.is_full {
             return Ok(Vec::new());
         } else {
             // In a cluster, an offset out of range is confirmed by a read index.
@@ -164,7 +166,7 @@ impl Attempt {
         };
         let n_bytes: usize = chunk.records.iter().map(Record::memory_bytes).sum();
         if self.n_bytes > 0 && n_bytes > room {
-            self.is_final = true;
+            (self.is_final, self.is_full) = (true, true);
             return Ok(Vec::new());
         }
         self.is_final |= n_bytes > 0 && chunk.next < log.info().next;
