@@ -43,7 +43,7 @@ pub(crate) struct Endpoint {
 pub(crate) struct TopicDefaults {
     pub(crate) n_partitions: i32,
     /// Whether a topic is created when a client that may produce asks for it.
-    pub(crate) creates_on_demand: bool,
+    pub(crate) auto_create: bool,
     /// Those of the server's flags.
     pub(crate) settings: LogSettings,
     /// The most partitions of all topics together.

@@ -79,8 +79,8 @@ impl KafkaArgs {
         settings: LogSettings,
         max_logs: u64,
     ) -> Option<KafkaConfig> {
-        let (n_partitions, creates_on_demand) = (self.kafka_partitions, !self.no_kafka_auto_create);
-        let topics = TopicDefaults { n_partitions, creates_on_demand, settings, max_logs };
+        let (n_partitions, auto_create) = (self.kafka_partitions, !self.no_kafka_auto_create);
+        let topics = TopicDefaults { n_partitions, auto_create, settings, max_logs };
         (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics })
     }
 }

@@ -144,7 +144,7 @@ fn of_broker(call: &Call<'_>, nodes: &Nodes) -> Vec<Config> {
     let (mut configs, topics) = (of_log(call, LogSettings::default(), 1), call.broker.topics);
     configs.extend([
         ("num.partitions", topics.n_partitions.to_string(), DEFAULT),
-        ("auto.create.topics.enable", topics.creates_on_demand.to_string(), DEFAULT),
+        ("auto.create.topics.enable", topics.auto_create.to_string(), DEFAULT),
         ("default.replication.factor", nodes.voters.len().to_string(), DEFAULT),
         (MIN_IN_SYNC, quorum(nodes).to_string(), DEFAULT),
     ]);

@@ -58,11 +58,11 @@ pub(in crate::server::kafka) async fn respond(
         Other::DescribeGroups(groups) => group_admin::describe(call, groups, out).await,
         Other::ListGroups => group_admin::list(call, out).await,
         Other::DeleteGroups(groups) => group_admin::delete(call, groups, out).await,
-        Other::CreateTopics { topics, only_validates } => {
-            topics::create(call, topics, only_validates, out).await
+        Other::CreateTopics { topics, validate_only } => {
+            topics::create(call, topics, validate_only, out).await
         }
-        Other::CreatePartitions { topics, only_validates } => {
-            topics::grow(call, topics, only_validates, out).await
+        Other::CreatePartitions { topics, validate_only } => {
+            topics::grow(call, topics, validate_only, out).await
         }
         Other::DeleteTopics(names) => topics::delete(call, names, out).await,
         Other::DeleteRecords(topics) => topics::delete_records(call, topics, out).await,

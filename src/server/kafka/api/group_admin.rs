@@ -46,8 +46,8 @@ fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, has_cursors: b
     let (state, protocol_type, protocol) = match group.phase {
         _ if group.members.is_empty() && has_cursors => ("Empty", CONSUMER, None),
         _ if group.members.is_empty() => ("Dead", "", None),
-        Phase::Joining(_) => ("PreparingRebalance", &*group.protocol_type, None),
-        Phase::Syncing(_) => ("CompletingRebalance", &*group.protocol_type, None),
+        Phase::PreparingRebalance(_) => ("PreparingRebalance", &*group.protocol_type, None),
+        Phase::CompletingRebalance(_) => ("CompletingRebalance", &*group.protocol_type, None),
         Phase::Stable => ("Stable", &*group.protocol_type, Some(&*group.protocol)),
     };
     out.error(code::NONE)
@@ -56,10 +56,12 @@ fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, has_cursors: b
         .string(protocol_type)
         .string(protocol.unwrap_or_default());
     out.array(&group.members, |out, (id, member)| {
-        let profile = &member.profile;
-        out.string(id).since(4, |out| out.nullable_string(profile.instance.as_deref()));
-        out.string(&profile.client_id).string(&profile.host);
-        out.bytes(protocol.and_then(|protocol| profile.subscription(protocol)).unwrap_or_default());
+        let metadata = &member.metadata;
+        out.string(id).since(4, |out| out.nullable_string(metadata.instance.as_deref()));
+        out.string(&metadata.client_id).string(&metadata.host);
+        out.bytes(
+            protocol.and_then(|protocol| metadata.subscription(protocol)).unwrap_or_default(),
+        );
         out.bytes(protocol.map_or(&[], |_| &member.assignment))
     });
 }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::server::kafka::call::Call;
 use crate::server::kafka::groups::coordinator::Waiter;
-use crate::server::kafka::groups::member::Profile;
+use crate::server::kafka::groups::member::MemberMetadata;
 use crate::server::kafka::groups::state::{Group, Joined, Joiner, Reply};
 use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
 use crate::server::kafka::protocol::request::{Join, MemberId, Membership};
@@ -42,15 +42,15 @@ async fn ask(
 pub(super) async fn join(call: &Call<'_>, group: &str, request: Join, out: &mut Writer) {
     let is_new = request.member.id.is_empty();
     let id = if is_new { new_member_id(call.client_id) } else { request.member.id.clone() };
-    let reply = match profile(call, &request) {
-        Ok(profile) => {
-            let (n_bytes, protocol_type) = (profile.memory_bytes(), request.protocol_type);
+    let reply = match metadata(call, &request) {
+        Ok(metadata) => {
+            let (n_bytes, protocol_type) = (metadata.memory_bytes(), request.protocol_type);
             let joiner = Joiner {
                 id: id.clone(),
                 is_new,
-                confirms_id: out.version >= 4,
+                requires_known_id: out.version >= 4,
                 protocol_type,
-                profile,
+                metadata,
             };
             ask(call, group, n_bytes, |group, waiter| group.join(joiner, waiter, Instant::now()))
                 .await
@@ -92,7 +92,7 @@ fn new_member_id(client_id: &str) -> String {
     )
 }
 
-fn profile(call: &Call<'_>, request: &Join) -> Result<Profile, ErrorCode> {
+fn metadata(call: &Call<'_>, request: &Join) -> Result<MemberMetadata, ErrorCode> {
     if !SESSION_TIMEOUTS_MS.contains(&request.session_timeout_ms) {
         return Err(code::INVALID_SESSION_TIMEOUT);
     }
@@ -100,7 +100,7 @@ fn profile(call: &Call<'_>, request: &Join) -> Result<Profile, ErrorCode> {
         return Err(code::INCONSISTENT_GROUP_PROTOCOL);
     }
     let duration = |ms: i32| Duration::from_millis(ms.max(*SESSION_TIMEOUTS_MS.start()) as u64);
-    Ok(Profile {
+    Ok(MemberMetadata {
         instance: request.member.instance.clone(),
         client_id: call.client_id.to_owned(),
         host: format!("/{}", call.client.address.ip().to_canonical()),

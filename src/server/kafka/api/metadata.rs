@@ -67,7 +67,7 @@ async fn count_or_create(
     may_create: bool,
 ) -> Result<usize, ErrorCode> {
     let topic = call.visible_topic(name)?;
-    let may_create = may_create && call.broker.topics.creates_on_demand;
+    let may_create = may_create && call.broker.topics.auto_create;
     match partitions(catalog, &topic).len() {
         0 if may_create && call.caller.may(&topic, Action::Produce) => {
             create(call, catalog, &topic).await

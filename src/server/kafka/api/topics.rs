@@ -27,17 +27,17 @@ const CONCURRENT_CREATES: usize = 32;
 pub(super) async fn create(
     call: &Call<'_>,
     topics: Vec<NewTopic>,
-    only_validates: bool,
+    validate_only: bool,
     out: &mut Writer,
 ) {
     out.throttle(0).count(topics.len());
     for topic in topics {
-        let created = create_one(call, &topic, only_validates).await;
+        let created = create_one(call, &topic, validate_only).await;
         out.string(&topic.name).outcome(&created).message(&created);
     }
 }
 
-async fn create_one(call: &Call<'_>, new: &NewTopic, only_validates: bool) -> Result<(), Failure> {
+async fn create_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
     let (topic, nodes) = (call.topic(&new.name, Action::Admin)?, Nodes::of(call));
     let n_partitions =
         if new.n_partitions == -1 { call.broker.topics.n_partitions } else { new.n_partitions };
@@ -54,7 +54,7 @@ async fn create_one(call: &Call<'_>, new: &NewTopic, only_validates: bool) -> Re
     if catalog.get(&topic).is_ok() {
         return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
     }
-    add_partitions(call, &catalog, &topic, (0..n_partitions, settings), only_validates).await
+    add_partitions(call, &catalog, &topic, (0..n_partitions, settings), validate_only).await
 }
 
 fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: i32) -> Result<(), Failure> {
@@ -73,7 +73,7 @@ fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: i32) -> Resul
 pub(super) async fn grow(
     call: &Call<'_>,
     topics: Vec<NewTopic>,
-    only_validates: bool,
+    validate_only: bool,
     out: &mut Writer,
 ) {
     out.throttle(0).count(topics.len());
@@ -85,7 +85,7 @@ pub(super) async fn grow(
             let settings = logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?.settings;
             check_partitions(&new, new.n_partitions, logs.len() as i32)?;
             let indexes = logs.len() as i32..new.n_partitions;
-            add_partitions(call, &catalog, &topic, (indexes, settings), only_validates).await
+            add_partitions(call, &catalog, &topic, (indexes, settings), validate_only).await
         };
         let grown = grown.await;
         out.string(&new.name).outcome(&grown).message(&grown);
@@ -98,7 +98,7 @@ pub(super) async fn add_partitions(
     catalog: &Catalog,
     topic: &LogName,
     (indexes, settings): (Range<i32>, LogSettings),
-    only_validates: bool,
+    validate_only: bool,
 ) -> Result<(), Failure> {
     // An interrupted or a concurrent request may have created some.
     let existing =
@@ -117,7 +117,7 @@ pub(super) async fn add_partitions(
         let message = format!("each partition is a log, and --max-logs allows {max} in all");
         return Err(code::POLICY_VIOLATION.because(message));
     }
-    if only_validates {
+    if validate_only {
         return Ok(());
     }
     let create = async |index| {

@@ -9,7 +9,7 @@ pub(super) const OVERHEAD_BYTES: usize = 256;
 
 /// What a member says about itself when it joins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::server::kafka) struct Profile {
+pub(in crate::server::kafka) struct MemberMetadata {
     /// The id of a static member, which keeps its assignment when it is restarted.
     pub(in crate::server::kafka) instance: Option<String>,
     pub(in crate::server::kafka) client_id: String,
@@ -23,7 +23,7 @@ pub(in crate::server::kafka) struct Profile {
 /// `T` stands for a request that waits for its response.
 #[derive(Debug)]
 pub(in crate::server::kafka) struct Member<T> {
-    pub(in crate::server::kafka) profile: Profile,
+    pub(in crate::server::kafka) metadata: MemberMetadata,
     pub(in crate::server::kafka) assignment: Vec<u8>,
     /// The end of its session. It doesn't count while the member waits.
     pub(super) expires_at: Instant,
@@ -31,7 +31,7 @@ pub(in crate::server::kafka) struct Member<T> {
     pub(super) waiting: Option<T>,
 }
 
-impl Profile {
+impl MemberMetadata {
     pub(in crate::server::kafka) fn subscription(&self, protocol: &str) -> Option<&[u8]> {
         self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| &**bytes)
     }
@@ -45,16 +45,16 @@ impl Profile {
 }
 
 impl<T> Member<T> {
-    pub(super) fn new(profile: Profile, now: Instant) -> Member<T> {
+    pub(super) fn new(metadata: MemberMetadata, now: Instant) -> Member<T> {
         Member {
-            expires_at: now + profile.session_timeout,
-            profile,
+            expires_at: now + metadata.session_timeout,
+            metadata,
             assignment: Vec::new(),
             waiting: None,
         }
     }
 
     pub(super) fn renew_session(&mut self, now: Instant) {
-        self.expires_at = now + self.profile.session_timeout;
+        self.expires_at = now + self.metadata.session_timeout;
     }
 }

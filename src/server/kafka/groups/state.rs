@@ -1,7 +1,7 @@
 //! The state machine of one consumer group.
 //!
-//! A rebalance has two phases. In `Joining` all members send JoinGroup, and get the next generation. In `Syncing` their
-//! leader sends the assignments, and each member gets its own.
+//! A rebalance has two phases. In `PreparingRebalance` all members send JoinGroup, and get the next generation. In
+//! `CompletingRebalance` their leader sends the assignments, and each member gets its own.
 //!
 //! Invariants
 //! - Each request that waits gets exactly one reply, at the latest after the rebalance timeout.
@@ -13,7 +13,7 @@ use std::mem;
 
 use tokio::time::Instant;
 
-use super::member::{Member, OVERHEAD_BYTES, Profile};
+use super::member::{Member, MemberMetadata, OVERHEAD_BYTES};
 use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
 use crate::server::kafka::protocol::request::MemberId;
 
@@ -22,8 +22,8 @@ pub(in crate::server::kafka) enum Phase {
     /// Also that of a group without members.
     Stable,
     /// With the time at which members that haven't taken part are removed.
-    Joining(Instant),
-    Syncing(Instant),
+    PreparingRebalance(Instant),
+    CompletingRebalance(Instant),
 }
 
 /// The response to a request that has waited.
@@ -50,9 +50,9 @@ pub(in crate::server::kafka) struct Joiner {
     /// Whether the id was drawn for this request, which had none.
     pub(in crate::server::kafka) is_new: bool,
     /// Whether a new member repeats the request with its id. A client that retries then doesn't join twice.
-    pub(in crate::server::kafka) confirms_id: bool,
+    pub(in crate::server::kafka) requires_known_id: bool,
     pub(in crate::server::kafka) protocol_type: String,
-    pub(in crate::server::kafka) profile: Profile,
+    pub(in crate::server::kafka) metadata: MemberMetadata,
 }
 
 /// `T` stands for a request that waits for its reply.
@@ -65,7 +65,7 @@ pub(in crate::server::kafka) struct Group<T> {
     pub(in crate::server::kafka) phase: Phase,
     pub(in crate::server::kafka) members: BTreeMap<String, Member<T>>,
     /// The ids that were handed out and haven't been confirmed, and when they expire.
-    unconfirmed: BTreeMap<String, Instant>,
+    pending_members: BTreeMap<String, Instant>,
     /// The state to store next; empty if the group has no members any more.
     unstored: Option<Vec<u8>>,
     replies: Vec<(T, Reply)>,
@@ -73,7 +73,8 @@ pub(in crate::server::kafka) struct Group<T> {
 
 impl<T> Default for Group<T> {
     fn default() -> Group<T> {
-        let (protocol_type, protocol, leader, members, unconfirmed, replies) = Default::default();
+        let (protocol_type, protocol, leader, members, pending_members, replies) =
+            Default::default();
         let (generation, phase, unstored) = (0, Phase::Stable, None);
         Group {
             generation,
@@ -82,7 +83,7 @@ impl<T> Default for Group<T> {
             leader,
             phase,
             members,
-            unconfirmed,
+            pending_members,
             unstored,
             replies,
         }
@@ -91,26 +92,26 @@ impl<T> Default for Group<T> {
 
 impl<T> Group<T> {
     pub(in crate::server::kafka) fn join(&mut self, joiner: Joiner, request: T, now: Instant) {
-        let Joiner { id, is_new, confirms_id, protocol_type, profile } = joiner;
+        let Joiner { id, is_new, requires_known_id, protocol_type, metadata } = joiner;
         let replaced =
-            profile.instance.as_deref().filter(|_| is_new).and_then(|it| self.id_of(it)).cloned();
-        let known = MemberId { id: id.clone(), instance: profile.instance.clone() };
-        let checked = if is_new || self.unconfirmed.contains_key(&id) {
+            metadata.instance.as_deref().filter(|_| is_new).and_then(|it| self.id_of(it)).cloned();
+        let known = MemberId { id: id.clone(), instance: metadata.instance.clone() };
+        let checked = if is_new || self.pending_members.contains_key(&id) {
             Ok(())
         } else {
             self.check_member(&known)
         };
         let checked = checked.and_then(|()| {
-            self.check_protocols(replaced.as_ref().unwrap_or(&id), &protocol_type, &profile)
+            self.check_protocols(replaced.as_ref().unwrap_or(&id), &protocol_type, &metadata)
         });
         if let Err(error) = checked {
             return self.replies.push((request, Reply::Rejected(error)));
         }
-        if is_new && confirms_id && profile.instance.is_none() {
-            self.unconfirmed.insert(id, now + profile.session_timeout);
+        if is_new && requires_known_id && metadata.instance.is_none() {
+            self.pending_members.insert(id, now + metadata.session_timeout);
             return self.replies.push((request, Reply::Rejected(code::MEMBER_ID_REQUIRED)));
         }
-        self.unconfirmed.remove(&id);
+        self.pending_members.remove(&id);
         self.protocol_type = protocol_type;
         let old = self.remove(
             replaced.as_ref().unwrap_or(&id),
@@ -120,14 +121,16 @@ impl<T> Group<T> {
             },
         );
         let keeps_generation = old.as_ref().is_some_and(|old| match self.phase {
-            Phase::Stable if replaced.is_some() => profile.subscription(&self.protocol).is_some(),
+            Phase::Stable if replaced.is_some() => metadata.subscription(&self.protocol).is_some(),
             // The leader joins again to have partitions assigned anew.
-            Phase::Stable => old.profile.protocols == profile.protocols && id != self.leader,
-            Phase::Syncing(_) => old.profile.protocols == profile.protocols && replaced.is_none(),
-            Phase::Joining(_) => false,
+            Phase::Stable => old.metadata.protocols == metadata.protocols && id != self.leader,
+            Phase::CompletingRebalance(_) => {
+                old.metadata.protocols == metadata.protocols && replaced.is_none()
+            }
+            Phase::PreparingRebalance(_) => false,
         });
         let assignment = old.map(|old| old.assignment).unwrap_or_default();
-        self.members.insert(id.clone(), Member { assignment, ..Member::new(profile, now) });
+        self.members.insert(id.clone(), Member { assignment, ..Member::new(metadata, now) });
         if keeps_generation {
             // A restarted leader is told of its old id, so that it computes no assignments.
             self.replies.push((request, Reply::Joined(self.joined(&id))));
@@ -177,7 +180,7 @@ impl<T> Group<T> {
         now: Instant,
     ) -> Result<(), ErrorCode> {
         self.renew_session(member, generation, now)?;
-        if matches!(self.phase, Phase::Joining(_)) {
+        if matches!(self.phase, Phase::PreparingRebalance(_)) {
             Err(code::REBALANCE_IN_PROGRESS)
         } else {
             Ok(())
@@ -195,7 +198,7 @@ impl<T> Group<T> {
             return Ok(());
         }
         self.renew_session(member, generation, now)?;
-        if matches!(self.phase, Phase::Syncing(_)) {
+        if matches!(self.phase, Phase::CompletingRebalance(_)) {
             Err(code::REBALANCE_IN_PROGRESS)
         } else {
             Ok(())
@@ -208,7 +211,7 @@ impl<T> Group<T> {
         member: &MemberId,
         now: Instant,
     ) -> Result<(), ErrorCode> {
-        if self.unconfirmed.remove(&member.id).is_none() {
+        if self.pending_members.remove(&member.id).is_none() {
             let of_instance = member
                 .instance
                 .as_deref()
@@ -226,8 +229,8 @@ impl<T> Group<T> {
 
     /// Removes the members whose session has ended, or that hold up a rebalance for too long.
     pub(super) fn expire(&mut self, now: Instant) {
-        let is_late = matches!(self.phase, Phase::Joining(end) | Phase::Syncing(end) if end <= now);
-        self.unconfirmed.retain(|_, expires_at| *expires_at > now && !is_late);
+        let is_late = matches!(self.phase, Phase::PreparingRebalance(end) | Phase::CompletingRebalance(end) if end <= now);
+        self.pending_members.retain(|_, expires_at| *expires_at > now && !is_late);
         let n_members = self.members.len();
         self.members
             .retain(|_, member| member.waiting.is_some() || (member.expires_at > now && !is_late));
@@ -241,12 +244,12 @@ impl<T> Group<T> {
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let sessions = self.members.values().filter(|member| member.waiting.is_none());
         let of_phase = match self.phase {
-            Phase::Joining(end) | Phase::Syncing(end) => Some(end),
+            Phase::PreparingRebalance(end) | Phase::CompletingRebalance(end) => Some(end),
             Phase::Stable => None,
         };
         sessions
             .map(|member| member.expires_at)
-            .chain(self.unconfirmed.values().copied())
+            .chain(self.pending_members.values().copied())
             .chain(of_phase)
             .min()
     }
@@ -274,16 +277,16 @@ impl<T> Group<T> {
         let members = self
             .members
             .values()
-            .map(|member| member.profile.memory_bytes() + member.assignment.len());
+            .map(|member| member.metadata.memory_bytes() + member.assignment.len());
         members.sum::<usize>()
-            + 2 * OVERHEAD_BYTES * self.unconfirmed.len()
+            + 2 * OVERHEAD_BYTES * self.pending_members.len()
             + self.protocol_type.len()
     }
 
     fn id_of(&self, instance: &str) -> Option<&String> {
         let mut members = self.members.iter();
         members
-            .find(|(_, member)| member.profile.instance.as_deref() == Some(instance))
+            .find(|(_, member)| member.metadata.instance.as_deref() == Some(instance))
             .map(|(id, _)| id)
     }
 
@@ -300,15 +303,15 @@ impl<T> Group<T> {
         &self,
         id: &str,
         protocol_type: &str,
-        profile: &Profile,
+        metadata: &MemberMetadata,
     ) -> Result<(), ErrorCode> {
         let others =
             || self.members.iter().filter(|(other, _)| *other != id).map(|(_, member)| member);
         let is_shared =
-            |name: &str| others().all(|other| other.profile.subscription(name).is_some());
+            |name: &str| others().all(|other| other.metadata.subscription(name).is_some());
         let is_consistent = !protocol_type.is_empty()
             && (others().next().is_none() || protocol_type == self.protocol_type)
-            && profile.protocols.iter().any(|(name, _)| is_shared(name));
+            && metadata.protocols.iter().any(|(name, _)| is_shared(name));
         if is_consistent { Ok(()) } else { Err(code::INCONSISTENT_GROUP_PROTOCOL) }
     }
 
@@ -349,25 +352,25 @@ impl<T> Group<T> {
         now + self
             .members
             .values()
-            .map(|member| member.profile.rebalance_timeout)
+            .map(|member| member.metadata.rebalance_timeout)
             .max()
             .unwrap_or_default()
     }
 
     /// Begins the first phase, unless the group is in it.
     fn rebalance(&mut self, now: Instant) {
-        if !matches!(self.phase, Phase::Joining(_)) {
+        if !matches!(self.phase, Phase::PreparingRebalance(_)) {
             self.reply_to_all(now, |_, _| Reply::Rejected(code::REBALANCE_IN_PROGRESS));
-            self.phase = Phase::Joining(self.rebalance_deadline(now));
+            self.phase = Phase::PreparingRebalance(self.rebalance_deadline(now));
         }
     }
 
     /// Begins the next generation, if all members have joined.
     fn finish_joining(&mut self, now: Instant) {
         let has_joined =
-            |member: &Member<T>| member.waiting.is_some() && self.unconfirmed.is_empty();
+            |member: &Member<T>| member.waiting.is_some() && self.pending_members.is_empty();
         let have_joined = self.members.values().all(has_joined);
-        if !matches!(self.phase, Phase::Joining(_)) || !have_joined {
+        if !matches!(self.phase, Phase::PreparingRebalance(_)) || !have_joined {
             return;
         }
         self.generation = self.generation.checked_add(1).unwrap_or(1);
@@ -379,21 +382,21 @@ impl<T> Group<T> {
             self.leader.clone_from(first);
         }
         (self.protocol, self.phase) =
-            (self.elect_protocol(), Phase::Syncing(self.rebalance_deadline(now)));
+            (self.elect_protocol(), Phase::CompletingRebalance(self.rebalance_deadline(now)));
         self.reply_to_all(now, |group, id| Reply::Joined(group.joined(id)));
     }
 
     /// Each member votes for the first of its protocols that all support.
     fn elect_protocol(&self) -> String {
-        let profiles = || self.members.values().map(|member| &member.profile);
+        let profiles = || self.members.values().map(|member| &member.metadata);
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
         for (name, _) in profiles().take(1).flat_map(|first| &first.protocols) {
             votes.extend(
                 profiles().all(|it| it.subscription(name).is_some()).then_some((&**name, 0)),
             );
         }
-        for profile in profiles() {
-            let choice = profile.protocols.iter().find(|(name, _)| votes.contains_key(&**name));
+        for metadata in profiles() {
+            let choice = metadata.protocols.iter().find(|(name, _)| votes.contains_key(&**name));
             choice
                 .and_then(|(name, _)| votes.get_mut(&**name))
                 .into_iter()
@@ -408,10 +411,10 @@ impl<T> Group<T> {
 
     fn joined(&self, id: &str) -> Joined {
         let members = self.members.iter().filter(|_| id == self.leader).map(
-            |(id, Member { profile, .. })| {
+            |(id, Member { metadata, .. })| {
                 let subscription =
-                    profile.subscription(&self.protocol).unwrap_or_default().to_vec();
-                (MemberId { id: id.clone(), instance: profile.instance.clone() }, subscription)
+                    metadata.subscription(&self.protocol).unwrap_or_default().to_vec();
+                (MemberId { id: id.clone(), instance: metadata.instance.clone() }, subscription)
             },
         );
         let (protocol, leader) = (self.protocol.clone(), self.leader.clone());

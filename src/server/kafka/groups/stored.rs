@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::member::{Member, Profile};
+use super::member::{Member, MemberMetadata};
 use crate::server::kafka::protocol::reader::{Decoded, Malformed, Reader};
 use crate::server::kafka::protocol::writer::Writer;
 
@@ -20,12 +20,12 @@ type Members<T> = BTreeMap<String, Member<T>>;
 pub(super) fn encode<T>((generation, names): Head<&String>, members: &Members<T>) -> Vec<u8> {
     let (mut out, [protocol_type, protocol, leader]) = (Writer::bare(), names);
     out.i8(FORMAT).i32(generation).string(protocol_type).string(protocol).string(leader);
-    out.array(members, |out, (id, Member { profile, assignment, .. })| {
-        out.string(id).nullable_string(profile.instance.as_deref());
-        out.string(&profile.client_id).string(&profile.host);
-        out.i32(profile.session_timeout.as_millis() as i32)
-            .i32(profile.rebalance_timeout.as_millis() as i32);
-        out.array(&profile.protocols, |out, (name, bytes)| out.string(name).bytes(bytes))
+    out.array(members, |out, (id, Member { metadata, assignment, .. })| {
+        out.string(id).nullable_string(metadata.instance.as_deref());
+        out.string(&metadata.client_id).string(&metadata.host);
+        out.i32(metadata.session_timeout.as_millis() as i32)
+            .i32(metadata.rebalance_timeout.as_millis() as i32);
+        out.array(&metadata.protocols, |out, (name, bytes)| out.string(name).bytes(bytes))
             .bytes(assignment)
     });
     out.bytes
@@ -40,7 +40,7 @@ pub(super) fn decode<T>(bytes: &[u8], now: Instant) -> Decoded<(Head<String>, Me
     let duration = |r: &mut Reader| Ok(Duration::from_millis(r.i32()?.unsigned_abs().into()));
     let members = r.array(|r| {
         let id = r.string()?;
-        let profile = Profile {
+        let metadata = MemberMetadata {
             instance: r.nullable_string()?,
             client_id: r.string()?,
             host: r.string()?,
@@ -48,7 +48,7 @@ pub(super) fn decode<T>(bytes: &[u8], now: Instant) -> Decoded<(Head<String>, Me
             rebalance_timeout: duration(r)?,
             protocols: r.array(|r| Ok((r.string()?, r.bytes()?.to_vec())))?,
         };
-        Ok((id, Member { assignment: r.bytes()?.to_vec(), ..Member::new(profile, now) }))
+        Ok((id, Member { assignment: r.bytes()?.to_vec(), ..Member::new(metadata, now) }))
     })?;
     Ok((head, members.into_iter().collect()))
 }

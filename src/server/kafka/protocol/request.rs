@@ -57,11 +57,11 @@ pub(crate) enum Other {
     DeleteGroups(BTreeSet<String>),
     CreateTopics {
         topics: Vec<NewTopic>,
-        only_validates: bool,
+        validate_only: bool,
     },
     CreatePartitions {
         topics: Vec<NewTopic>,
-        only_validates: bool,
+        validate_only: bool,
     },
     DeleteTopics(BTreeSet<String>),
     /// Partitions, each with an offset.
@@ -189,11 +189,11 @@ impl Request {
             ApiKey::DeleteGroups => Other::DeleteGroups(names(r)?),
             ApiKey::CreateTopics => Other::CreateTopics {
                 topics: r.array(new_topic)?,
-                only_validates: only_validates(r)?,
+                validate_only: validate_only(r)?,
             },
             ApiKey::CreatePartitions => Other::CreatePartitions {
                 topics: r.array(new_partitions)?,
-                only_validates: only_validates(r)?,
+                validate_only: validate_only(r)?,
             },
             ApiKey::DeleteTopics => Other::DeleteTopics(names(r)?),
             ApiKey::DeleteRecords => Other::DeleteRecords(r.topics(|r| Ok((r.i32()?, r.i64()?)))?),
@@ -294,7 +294,7 @@ fn new_partitions(r: &mut Reader) -> Decoded<NewTopic> {
     Ok(NewTopic { name, n_partitions, has_assignments, ..NewTopic::default() })
 }
 
-fn only_validates(r: &mut Reader) -> Decoded<bool> {
+fn validate_only(r: &mut Reader) -> Decoded<bool> {
     let _timeout_ms = r.i32()?;
     r.bool()
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Group, Joined, Joiner, Phase, Reply};
-use crate::server::kafka::groups::member::Profile;
+use crate::server::kafka::groups::member::MemberMetadata;
 use crate::server::kafka::protocol::error_code as code;
 use crate::server::kafka::protocol::request::MemberId;
 
@@ -59,20 +59,20 @@ impl World {
 
     fn join(&mut self, client: usize, subscription: u8) {
         let MemberId { id, instance } = self.clients[client].member.clone();
-        let (is_new, confirms_id) = (id.is_empty(), client.is_multiple_of(2));
+        let (is_new, requires_known_id) = (id.is_empty(), client.is_multiple_of(2));
         let id = if is_new { format!("m{}", self.n_requests) } else { id };
         let names = if client == 0 { &["sticky", "range"][..] } else { &["range"] };
         let protocols = names.iter().map(|name| ((*name).to_owned(), vec![subscription])).collect();
-        let profile = Profile {
+        let metadata = MemberMetadata {
             instance,
             session_timeout: SESSION,
             rebalance_timeout: REBALANCE,
             protocols,
-            ..Profile::default()
+            ..MemberMetadata::default()
         };
         let request = self.request(client, id.clone());
         self.group.join(
-            Joiner { id, is_new, confirms_id, protocol_type: "consumer".into(), profile },
+            Joiner { id, is_new, requires_known_id, protocol_type: "consumer".into(), metadata },
             request,
             self.now,
         );
