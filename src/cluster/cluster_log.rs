@@ -79,20 +79,24 @@ impl ClusterLog {
         Frontend::blocking(move || replica.with_log(&log, |log| work(&log.committed()))).await
     }
 
-    /// Fetches the record at `offset` from a peer, if `error` means that the local copy is unreadable.
-    async fn copy_of(&self, offset: Offset, error: &ServiceError) -> Option<Record> {
-        let member = &self.frontend.member;
+    /// Reports damage if `error` means that the local copy is unreadable, and returns whether it does.
+    fn note_damage(&self, error: &ServiceError) -> bool {
+        let damage = &self.frontend.member.links.damage;
         match error {
-            ServiceError::Corrupt(damage) => {
-                member.links.damage.note(&LogError::Corrupt(damage.clone()))
+            ServiceError::Corrupt(corruption) => {
+                damage.note(&LogError::Corrupt(corruption.clone()))
             }
             ServiceError::Io(error)
-            | ServiceError::Failed(error @ LogError::NodeDamaged { .. }) => {
-                member.links.damage.note(error);
-            }
-            _ => return None,
+            | ServiceError::Failed(error @ LogError::NodeDamaged { .. }) => damage.note(error),
+            _ => return false,
         }
-        peer_copy::read_from_peer(member, self.log.id, offset).await
+        true
+    }
+
+    /// Fetches the record at `offset` from a peer, if `error` means that the local copy is unreadable.
+    async fn copy_of(&self, offset: Offset, error: &ServiceError) -> Option<Record> {
+        self.note_damage(error).then_some(())?;
+        peer_copy::read_from_peer(&self.frontend.member, self.log.id, offset).await
     }
 
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
@@ -181,7 +185,8 @@ impl CommitLog for ClusterLog {
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
         self.wait_unless_local(range.start).await?;
-        self.blocking(move |log| log.frames(range)).await
+        let frames = self.blocking(move |log| log.frames(range)).await;
+        frames.inspect_err(|error| _ = self.note_damage(error))
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {

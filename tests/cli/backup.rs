@@ -255,9 +255,23 @@ fn an_empty_source_does_not_prune_the_backup() {
         fs::remove_dir_all(source.place.log()).expect("removed");
         source.run("append");
         source.assert_rejected(" --prune", 5, "no log or record in common");
-        source.back_up(" --prune --accept-loss").success();
-        assert!(!source.in_copy("logs list").contains("orders"));
+        source.assert_rejected(
+            " --prune --accept-loss",
+            5,
+            "proglog -d copy logs delete orders --yes",
+        );
+        source.in_copy("logs delete orders --yes");
+        source.back_up(" --prune").success();
     });
+}
+
+#[test]
+fn the_directory_of_a_node_does_not_prune_the_backup() {
+    let place = Place::new();
+    place.run("append").success();
+    place.run("cluster init --node-name a").success();
+    assert_fails(place.run("backup copy --prune"), 2, "--server");
+    place.run("backup copy").success();
 }
 
 #[test]

@@ -80,8 +80,9 @@ pub(crate) fn run(
 ) -> anyhow::Result<Exit> {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     let stop = Stop::watch()?;
+    let is_signal = |failure: &Failure| failure.code == "interrupted";
     match back_up(args, context, &stop, out) {
-        Err(_) if args.follow && stop.check().is_err() => Ok(Exit::Done),
+        Err(error) if args.follow && error.downcast_ref().is_some_and(is_signal) => Ok(Exit::Done),
         result => result.map(|()| Exit::Done),
     }
 }
@@ -139,7 +140,7 @@ fn open_source(
             Ok(Box::new(server::ServerSource::new(server, stop.clone())))
         }
         _ => {
-            let source = DirectorySource::open(context)?;
+            let source = DirectorySource::open(context, args.prune)?;
             check_apart(&context.root, destination)?;
             Ok(Box::new(source))
         }

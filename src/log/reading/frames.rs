@@ -44,6 +44,10 @@ impl Frames {
                 // The next call begins with the next segment, or reports the error.
                 _ => break,
             };
+            if is_first {
+                let n_expected = range.end.since(range.start).saturating_mul(n_bytes);
+                frames.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
+            }
             frames.bytes.extend_from_slice(scan.last_frame(n_bytes));
             frames.next = frames.next.next();
             if frames.bytes.len() >= READ_BYTES * if has_more { 4 } else { 1 } {

@@ -22,9 +22,13 @@ pub(super) struct DirectorySource {
 }
 
 impl DirectorySource {
-    pub(super) fn open(context: &Context) -> Result<DirectorySource, Failure> {
+    pub(super) fn open(context: &Context, prunes: bool) -> Result<DirectorySource, Failure> {
         let catalog = CatalogReader::open(&context.root).map_err(failure)?;
         if catalog.check_standalone().is_err() {
+            if prunes {
+                let message = "--prune would take logs for deleted that this node of a cluster hasn't stored yet";
+                return Err(Failure::usage(message).hint("back up the cluster with --server"));
+            }
             context.note(
                 "this is a node of a cluster: its directory may lack the newest records, logs and cursors, \
                  which --server gets",

@@ -79,12 +79,14 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
 }
 
 /// Pruning would delete logs for a source that may be another directory, such as a new disk.
-pub(super) fn nothing_in_common(first: &LogName) -> Failure {
+pub(super) fn nothing_in_common(first: &LogName, backup: &Path) -> Failure {
     let message = format!(
         "--prune would delete {first}, but the source has no log or record in common with the backup"
     );
-    Failure::new(Exit::Precondition, "backup_mismatch", message)
-        .hint("check that this is the right source; if it is, add --accept-loss")
+    let dir = quoted(backup.as_os_str());
+    Failure::new(Exit::Precondition, "backup_mismatch", message).hint(format!(
+        "check that this is the right source; if it is, run `proglog -d {dir} logs delete {first} --yes`"
+    ))
 }
 
 /// A failure of the backup's own files. The usual hints are about the source.

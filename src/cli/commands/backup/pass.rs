@@ -216,9 +216,9 @@ impl Pass<'_> {
         let unlisted = catalog.logs().filter(|own| listed.iter().all(|log| log.id != own.id));
         let deleted = unlisted.filter(|own| self.source.has_deleted(own));
         let deleted = Vec::from_iter(deleted.map(|own| own.name.clone()));
-        let is_trusted = self.options.accepts_loss || checked.iter().any(|log| log.is_recognized);
+        let is_trusted = checked.iter().any(|log| log.is_recognized);
         match deleted.first() {
-            Some(first) if !is_trusted => Err(mismatch::nothing_in_common(first)),
+            Some(first) if !is_trusted => Err(mismatch::nothing_in_common(first, self.path)),
             _ => Ok(deleted),
         }
     }
