@@ -188,10 +188,12 @@ fn a_request_scans_a_bounded_amount_and_says_how_far() {
     place.run_with("append --fsync never", (line.repeat(260) + "needle\n").as_bytes()).success();
     let serving = place.serve();
     let page = call(serving.http, "GET /v1/records?grep=needle", &[], "", 200);
-    assert_eq!(page, json!({"records": [], "next_offset": 256, "more": true}));
+    // A page also ends after a second.
+    let next = page["next_offset"].as_u64().filter(|next| (1..=256).contains(next));
+    assert_eq!(page, json!({"records": [], "next_offset": next, "more": true, "end_offset": 261}));
     assert_eq!(
         get(&serving, "grep=needle", "Accept: */*"),
-        "{\"next_offset\":256,\"more\":true}\n"
+        "{\"next_offset\":256,\"more\":true,\"end_offset\":261}\n"
     );
     let resumed =
         get(&serving, "grep=needle&offset=:261", "Accept: text/event-stream\r\nLast-Event-ID: 257");

@@ -78,6 +78,8 @@ pub(super) struct Page {
     next_offset: u64,
     /// With a filter: whether the range has records that this request hasn't scanned.
     more: Option<bool>,
+    /// If it has: the offset before which the range ends.
+    end_offset: Option<u64>,
 }
 
 /// Records that can't be read any more.

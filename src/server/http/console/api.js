@@ -15,7 +15,9 @@ import { problem } from "./dom.js";
  *   headers?: (Bytes & {name: string})[]}} LogRecord
  */
 /** @typedef {{first_offset: number, end_offset: number, reason: string}} Missing */
-/** @typedef {{records: LogRecord[], missing?: Missing[], next_offset: number, more?: boolean}} Page */
+/**
+ * @typedef {{records: LogRecord[], missing?: Missing[], next_offset: number, more?: boolean, end_offset?: number}} Page
+ */
 /** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
 
 const TOKEN = "proglog-token";

@@ -71,7 +71,9 @@ export function createLog() {
 export function configureLog({ name, log_id, settings }) {
   const warning = element("p", {}, "A shorter retention removes old records at once, and for good.");
   ask(`Configure ${name}`, [...settingFields(settings), warning], ["Save", "primary"], async (values) => {
-    await request(`v1/${logPath(name)}`, { method: "PATCH", query: { log_id }, body: settingsOf(values) });
+    // Somebody else may have changed the others meanwhile.
+    const changed = Object.entries(settingsOf(values)).filter(([key]) => values[key] !== `${settings[key] ?? ""}`);
+    await request(`v1/${logPath(name)}`, { method: "PATCH", query: { log_id }, body: Object.fromEntries(changed) });
     return logLink(name, { tab: "settings" });
   });
 }

@@ -97,7 +97,6 @@ export class RecordsView {
   async #browse(start) {
     const { lowest_offset: lowest, next_offset: end } = this.log;
     let offset = start.trim() ? offsetOf(start.trim()) : this.isSearch ? "start" : `-${PAGE_RECORDS}`;
-    const rangeEnd = offset.match(/^\d*(:\d+)$/)?.[1] ?? "";
     /** @type {number[]} */
     const offsets = [];
     let page;
@@ -105,7 +104,7 @@ export class RecordsView {
       page = await this.#read({ offset, limit: PAGE_RECORDS - offsets.length, max_bytes: 4 << 20 });
       this.#list.append(...pageItems(this.log.name, page));
       offsets.push(...page.records.map((record) => record.offset));
-      offset = `${page.next_offset}${rangeEnd}`;
+      offset = `${page.next_offset}:${page.end_offset ?? ""}`;
       show(this.#status, `Searching: at offset ${page.next_offset} of ${end}…`);
     } while (page.more && page.next_offset < end && offsets.length < PAGE_RECORDS);
     const hasMore = page.next_offset < end;
@@ -126,7 +125,7 @@ export class RecordsView {
       this.#paging,
       hasOlder && this.#link("Oldest", "start"),
       hasOlder && this.#link("Older", Math.max(lowest, first - PAGE_RECORDS)),
-      hasMore && this.#link(this.isSearch ? "Search on" : "Newer", page.next_offset),
+      hasMore && this.#link(this.isSearch ? "Search on" : "Newer", page.more ? offset : page.next_offset),
       hasMore && !this.isSearch && this.#link("Newest", ""),
     );
   }
@@ -150,7 +149,11 @@ export class RecordsView {
         if (page.next_offset !== position.offset) {
           position = { offset: page.next_offset, previous: last?.offset === page.next_offset - 1 && last.tag };
         }
-        if (page.records.length === LIVE_RECORDS) position = { offset: await this.#skipTo(page.next_offset) };
+        // A page may also be full by its bytes. A search that finds little keeps up anyway.
+        if (page.records.length >= (this.isSearch ? LIVE_RECORDS : 1)) {
+          const offset = await this.#skipTo(page.next_offset);
+          if (offset !== page.next_offset) position = { offset };
+        }
         this.#notify(list.hasChildNodes() ? undefined : empty("Waiting for records…"));
         show(this.#status, `Live, at offset ${position.offset}`);
         wait = "25s";

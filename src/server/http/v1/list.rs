@@ -25,6 +25,7 @@ const TEXT: &str = "text/plain; charset=utf-8";
 /// wants a page has to send `Accept: application/json`.
 ///
 /// With a filter, a request scans at most 256 MiB. A page, and a last line of NDJSON, has `next_offset` and `more`.
+/// While `more` is true, it has the `end_offset` of the range, too.
 #[utoipa::path(
     method(get, head),
     path = "/v1/records",

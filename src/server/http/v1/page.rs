@@ -1,5 +1,7 @@
 //! Responds with a page of records: one JSON document, which is sent only if it is complete.
 
+use std::time::{Duration, Instant};
+
 use axum::body::Body;
 use axum::response::Response;
 
@@ -23,6 +25,9 @@ const MAX_BYTES: u64 = 4 << 20;
 /// records, and another server has to accept it as one batch.
 const MAX_JSON_BYTES: usize = 8 << 20;
 
+/// When a search ends its page. Few responses are read at a time, so a long search would hold up other readers.
+const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);
+
 /// Applies defaults and limits to the size that a client asks for: records and bytes.
 pub(super) fn size(limit: Option<u64>, max_bytes: Option<u64>) -> (u64, u64) {
     let max_records = limit.unwrap_or(DEFAULT_RECORDS).min(MAX_RECORDS);
@@ -42,6 +47,7 @@ pub(super) async fn respond(
 }
 
 async fn read(log: &LogHandle, limits: ReadLimits) -> Result<Vec<u8>, ServiceError> {
+    let deadline = limits.filter.as_ref().map(|_| Instant::now() + MAX_SEARCH_TIME);
     let (has_tags, mut reader) = (limits.has_tags, RangeReader::new(log, limits));
     let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
@@ -54,6 +60,9 @@ async fn read(log: &LogHandle, limits: ReadLimits) -> Result<Vec<u8>, ServiceErr
         if let Some(next) = left_out {
             missing.retain(|missing| missing.offsets.start < next);
             break next;
+        }
+        if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            break reader.at();
         }
     };
     page.extend_from_slice(b"],");

@@ -84,10 +84,12 @@ impl RangeReader {
         self.is_full || is_spent || end.is_some_and(|end| from >= end)
     }
 
-    /// The fields that end the response to a search: where to continue, and whether the range has more to scan.
+    /// The fields that end the response to a search: where to continue, and what is left of its range.
     pub(super) fn end_of_search(&self, next: Offset) -> Option<String> {
-        let has_more = self.left.end.is_some_and(|end| next < end);
-        self.left.filter.as_ref().map(|_| format!(r#""next_offset":{next},"more":{has_more}"#))
+        self.left.filter.as_ref().map(|_| match self.left.end.filter(|end| next < *end) {
+            Some(end) => format!(r#""next_offset":{next},"more":true,"end_offset":{end}"#),
+            None => format!(r#""next_offset":{next},"more":false"#),
+        })
     }
 
     /// If a search has moved on since the last call: the last offset that it has scanned, and its tag if tags are wanted.
