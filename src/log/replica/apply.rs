@@ -18,8 +18,8 @@ use crate::log::writing::writer::WriteBuffer;
 const MAX_HISTORY: usize = 1 << 16;
 
 impl Replica {
-    /// Applies the next entry, and calls `changed` for each log that grows or goes. `entry` is `None` for a blank entry
-    /// or a membership. Returns `false` if it is a round that was skipped, since another one came between.
+    /// Applies the next entry, and calls `changed` for each log that comes, grows or goes. `entry` is `None` for a blank
+    /// entry or a membership. Returns `false` if it is a round that was skipped, since another one came between.
     ///
     /// After a full disk, the same call continues where it has stopped. Any other failure is final.
     pub(crate) fn apply(
@@ -41,7 +41,7 @@ impl Replica {
             executed
                 .map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
             applier.n_executed += 1;
-            if matches!(command, Command::Append(_) | Command::Delete) {
+            if matches!(command, Command::Create(..) | Command::Append(_) | Command::Delete) {
                 changed(*log);
             }
         }

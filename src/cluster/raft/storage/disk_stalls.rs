@@ -21,6 +21,11 @@ impl DiskStalls {
 
     /// Runs a call that may wait for the disk.
     pub(crate) fn during<T>(&self, call: impl FnOnce() -> T) -> T {
+        self.during_steps(|_| call())
+    }
+
+    /// Runs a call of many steps. It calls its argument after each, so that only a single step can be a stall.
+    pub(crate) fn during_steps<T>(&self, call: impl FnOnce(&dyn Fn()) -> T) -> T {
         let number = {
             let mut waits = self.waits();
             waits.n_begun += 1;
@@ -29,7 +34,11 @@ impl DiskStalls {
             number
         };
         let _end = End { waits: self, number };
-        call()
+        call(&|| {
+            if let Some((_, begun)) = self.waits().calls.iter_mut().find(|call| call.0 == number) {
+                *begun = Instant::now();
+            }
+        })
     }
 
     /// How long the oldest operation has taken so far.
@@ -64,5 +73,15 @@ mod tests {
         });
         assert!(longest.is_some());
         assert_eq!(waits.longest(), None);
+    }
+
+    #[test]
+    fn only_the_current_step_counts() {
+        let waits = DiskStalls::default();
+        waits.during_steps(|note_step| {
+            let before = Instant::now();
+            note_step();
+            assert!(waits.waits().calls[0].1 >= before);
+        });
     }
 }

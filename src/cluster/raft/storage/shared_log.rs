@@ -117,17 +117,20 @@ impl SharedLog {
         let log = self.clone();
         let applied = blocking(&self.replica, move |replica| {
             let (mut executed, mut changed) = (Vec::with_capacity(entries.len()), Vec::new());
-            let apply_rest = |wal: &MemberLog| {
+            let mut apply_rest = |wal: &MemberLog, note_step: &dyn Fn()| {
                 entries.last().map_or(Ok(()), |last| wal.commit(last.log_id.index))?;
                 entries[executed.len()..].iter().try_for_each(|entry| {
                     let (id, entry) = (entry_id(entry.log_id), wal_entry(entry)?);
-                    let is_executed = replica.apply(id, entry, &mut |log| changed.push(log));
+                    let is_executed = replica.apply(id, entry, &mut |log| {
+                        changed.push(log);
+                        note_step();
+                    });
                     // A reader may wait for what was applied before.
                     executed.push(is_executed.inspect_err(|_| log.publish(None))?);
                     Ok(())
                 })
             };
-            log.waits.during(|| log.write(apply_rest))?;
+            log.waits.during_steps(|note_step| log.write(|wal| apply_rest(wal, note_step)))?;
             Ok((executed, changed))
         });
         let (executed, changed) = applied.await?;
