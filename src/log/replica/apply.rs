@@ -37,6 +37,10 @@ impl Replica {
         let round = round.filter(|_| !is_skipped);
         let commands = round.as_ref().map_or(&[][..], |round| &round.commands);
         while let Some((log, command)) = commands.get(applier.n_executed) {
+            if let n_set @ 1.. = self.set_cursors(&commands[applier.n_executed..]) {
+                applier.n_executed += n_set;
+                continue;
+            }
             let executed = self.execute(id, *log, command, &mut applier.buffer);
             executed
                 .map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
@@ -63,7 +67,23 @@ impl Replica {
         }
     }
 
-    /// Executes a command, or nothing of it.
+    /// Executes the leading commands that set cursors, and returns their number. A reader sees all of them or none.
+    fn set_cursors(&self, commands: &[(LogId, Command<'_>)]) -> usize {
+        let cursors = Vec::from_iter(commands.iter().map_while(|(id, command)| match command {
+            Command::SetCursor(cursor) => Some((self.log(*id)?, cursor)),
+            _ => None,
+        }));
+        if !cursors.is_empty() {
+            self.state().change(|catalog| {
+                cursors
+                    .iter()
+                    .for_each(|(log, cursor)| catalog.put_cursor(&log.name, (*cursor).clone()));
+            });
+        }
+        cursors.len()
+    }
+
+    /// Executes any other command, or nothing of it.
     fn execute(
         &self,
         entry: EntryId,
@@ -101,16 +121,13 @@ impl Replica {
                 state.deleted.push(Arc::clone(&log));
                 state.reshaped_before = entry.index + 1;
             }
-            Command::SetCursor(cursor) => {
-                self.state().change(|catalog| catalog.put_cursor(name, cursor.clone()));
-            }
             Command::DeleteCursor(cursor) => {
                 self.state().change(|catalog| catalog.remove_cursor(name, cursor));
             }
             Command::SetGroup(group, state) => {
                 self.state().change(|catalog| catalog.put_group(group, state.clone()));
             }
-            Command::Create(..) => {}
+            Command::Create(..) | Command::SetCursor(_) => {}
         }
         Ok(())
     }

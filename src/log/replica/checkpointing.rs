@@ -78,8 +78,9 @@ impl Replica {
         self.check_working()?;
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
-        logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))?;
-        deleted.iter().try_for_each(|log| self.remove_deleted(log))
+        // These go first, since that needs no free space.
+        deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
+        logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))
     }
 
     pub(super) fn save(&self, checkpoint: Checkpoint) -> Result<(), LogError> {
