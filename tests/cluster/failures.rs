@@ -166,29 +166,11 @@ async fn a_quorum_of_full_disks_stops_appends_and_still_removes_old_records() {
 async fn a_node_whose_disk_is_full_does_not_keep_leading() {
     let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
-    let full = (leader + 1) % 3;
     nodes.append(leader, &["x"]).await;
-    // It leads until the next look at its disk.
-    let watch = DiskWatch { pause: Duration::from_secs(1), ..disk(99) };
-    nodes.log(full).watch_disk(watch).expect("a thread");
-    let name = nodes.peers[full].name.clone();
-    until("the leader knows of the disk", async || {
-        let servers = nodes.log(leader).cluster()?.servers;
-        servers.iter().any(|server| server.name == name && server.problem.is_some()).then_some(())
-    })
-    .await;
-    let lead = ClusterChange::Lead(Some(name));
-    until("it leads", async || {
-        nodes
-            .log(leader)
-            .change_cluster(lead.clone())
-            .await
-            .inspect_err(|error| println!("{error}"))
-            .ok()
-    })
-    .await;
-    until("a node with space leads", async || {
-        nodes.log(leader).append(batch(&["y"])).await.ok().map(drop)
+    nodes.log(leader).watch_disk(disk(99)).expect("a thread");
+    until("a node with space leads and appends", async || {
+        let other = (0..3).find(|number| *number != leader && nodes.log(*number).is_leader())?;
+        nodes.log(other).append(batch(&["y"])).await.ok().map(drop)
     })
     .await;
 }
