@@ -17,21 +17,13 @@ async fn expect(servers: &Servers, number: usize, line: &str, body: &str, status
     response.1
 }
 
-async fn ready(flags: &[&str]) -> Servers {
-    let servers = Servers::start_with(flags).await;
-    for number in 0..3 {
-        servers.wait_for_status(number, "/readyz", 200).await;
-    }
-    servers
-}
-
 fn n_log_dirs(dir: &Path) -> usize {
     fs::read_dir(dir.join("logs")).map_or(0, Iterator::count)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_change_is_seen_at_once_through_every_other_node() {
-    let servers = ready(&[]).await;
+    let servers = Servers::start().await;
     for (one, other, third) in [(0, 1, 2), (1, 2, 0), (2, 0, 1)] {
         expect(&servers, one, "PUT /v1/logs/orders", "", 201).await;
         expect(&servers, other, "PUT /v1/logs/orders", "", 409).await;
@@ -57,7 +49,7 @@ async fn each_change_is_seen_at_once_through_every_other_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_missed_a_deletion_serves_the_log_only_by_its_id() {
-    let mut servers = ready(&[]).await;
+    let mut servers = Servers::start().await;
     let created = expect(&servers, 0, "PUT /v1/logs/orders", "", 201).await;
     let created: serde_json::Value = serde_json::from_str(&created).expect("JSON");
     let by_id =
@@ -79,7 +71,7 @@ async fn a_node_that_missed_a_deletion_serves_the_log_only_by_its_id() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_log_has_its_own_retention_and_holds() {
-    let servers = ready(&[]).await;
+    let servers = Servers::start().await;
     for log in ["brief", "held", "kept"] {
         expect(&servers, 0, &format!("PUT /v1/logs/{log}"), "", 201).await;
         expect(&servers, 1, &format!("POST /v1/logs/{log}/records"), "a record", 201).await;
@@ -99,7 +91,7 @@ async fn each_log_has_its_own_retention_and_holds() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replaced_node_copies_all_logs_whatever_its_own_limits_are() {
-    let mut servers = ready(&["--wal-bytes=1MiB", "--vote"]).await;
+    let mut servers = Servers::start_with(&["--wal-bytes=1MiB", "--vote"]).await;
     let value = "x".repeat(200 << 10);
     for log in ["a", "b", "c"] {
         expect(&servers, 0, &format!("PUT /v1/logs/{log}"), "", 201).await;
@@ -131,7 +123,7 @@ async fn a_replaced_node_copies_all_logs_whatever_its_own_limits_are() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_log_is_deleted_on_a_nearly_full_disk() {
-    let mut servers = ready(&[]).await;
+    let mut servers = Servers::start().await;
     expect(&servers, 0, "PUT /v1/logs/large", "", 201).await;
     for number in 0..3 {
         servers.end(number, Signal::TERM);

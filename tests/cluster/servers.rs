@@ -63,7 +63,9 @@ impl Servers {
         for number in 0..NAMES.len() {
             servers.start_one(number);
         }
-        servers.leader().await;
+        for number in 0..NAMES.len() {
+            servers.wait_for_status(number, "/readyz", 200).await;
+        }
         servers
     }
 
