@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
+use tokio::time::Instant;
 
 use super::groups::coordinator::Coordinator;
 use super::protocol::api_key::ApiKey;
@@ -63,6 +64,7 @@ pub(in crate::server) struct Broker {
     pub(super) decoding_budget: ByteBudget,
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
+    pub(super) started: Instant,
     /// In the order of [`ApiKey::ALL`].
     metrics: Vec<MethodMetrics>,
 }
@@ -85,6 +87,7 @@ impl Broker {
                 config.write_stall_timeout,
             ),
             rejections: RejectionLog::new(PROTOCOL),
+            started: Instant::now(),
             metrics: ApiKey::ALL.iter().map(of_api).collect(),
             config,
             logs,

@@ -22,6 +22,9 @@ const MAX_BYTES: usize = 4 << 20;
 
 const MAX_WAIT: Duration = Duration::from_secs(30);
 
+/// How much earlier than its `max_wait_ms` a fetch may expire.
+const MAX_SLACK: Duration = Duration::from_millis(100);
+
 /// The pause before a response that is still below `min_bytes` is read again.
 const ACCUMULATION: Duration = Duration::from_millis(25);
 
@@ -49,8 +52,8 @@ pub(super) async fn fetch(
     request: &Fetch,
     out: &mut Writer,
 ) -> Option<Reservation> {
-    let deadline =
-        Instant::now() + Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
+    let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
+    let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
     let (mut topics, mut may_wait) = (Vec::with_capacity(request.topics.len()), true);
     for (name, requests) in &request.topics {
         let (topic, mut partitions) =
@@ -80,6 +83,13 @@ pub(super) async fn fetch(
         }
         may_wait = matches!(waited, Ok(Ok(()))) && Instant::now() < deadline;
     }
+}
+
+/// Timer coalescing: rounds the end of a wait down, by at most a fifth of it. Idle consumers then expire together, which
+/// costs much less than a wake-up for each.
+fn coalesce(now: Duration, wait: Duration) -> Duration {
+    let (end, slack) = (now + wait, (wait / 5).min(MAX_SLACK));
+    end - Duration::from_nanos(end.as_nanos().checked_rem(slack.as_nanos()).unwrap_or(0) as u64)
 }
 
 async fn wait_for_any(
@@ -173,5 +183,20 @@ impl Attempt {
         self.n_bytes += n_bytes;
         self.awaited.push((log.clone(), chunk.next));
         Ok(chunk.records)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waits_end_together_and_never_late() {
+        let ms = Duration::from_millis;
+        for (now, wait, end) in
+            [(1001, 500, 1500), (1099, 500, 1500), (1099, 5000, 6000), (7, 10, 16), (7, 0, 7)]
+        {
+            assert_eq!(coalesce(ms(now), ms(wait)), ms(end));
+        }
     }
 }
