@@ -4,6 +4,7 @@
 //! doesn't offer HTTP/2: without TLS, its clients never ask for it.
 
 use std::convert::Infallible;
+use std::future::pending;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -105,11 +106,12 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         .max_header_size(config.max_header_bytes.max(MIN_HEADER_BYTES))
         .half_close(half_closes)
         .serve_connection(stream, service);
-    let idle = || slots.requests.idle_for(config.idle_timeout);
     let end = async {
-        tokio::select! { () = idle() => {} () = slots.http_end() => {} }
+        tokio::select! { () = slots.requests.idle_for(config.idle_timeout) => {} () = slots.http_end() => {} }
     };
-    serve(connection, end, idle(), shutdown).await;
+    // A request ends when its response is buffered, so an idle connection may still be sending. The write timeout
+    // bounds that.
+    serve(connection, end, pending(), shutdown).await;
 }
 
 /// Fails a write that makes no progress within `limit`. hyper would wait forever for a client that doesn't read.

@@ -47,6 +47,27 @@ fn a_connection_without_a_request_is_closed() {
     let mut idle = server.connect();
     assert_eq!(idle.send("GET", "/livez", "").status, 200);
     assert!(idle.until_closed().is_empty());
+    // After a body, the start of a header isn't recognized as one.
+    let mut slow = server.connect();
+    slow.write([&request("POST", "/v1/records", b"a")[..], b"GET /li"].concat());
+    assert_eq!(slow.response("POST").status, 201);
+    assert!(slow.until_closed().is_empty());
+    server.stop();
+}
+
+#[test]
+fn a_response_is_completed_although_it_takes_longer_than_the_idle_timeout() {
+    let (_dir, server) = server_with(ServerConfig { idle_timeout: SOON, ..defaults() });
+    // In JSON that is more than the socket buffers hold.
+    assert_eq!(server.send("POST", "/v1/records", "\"".repeat(4_000_000)).status, 201);
+    let mut slow = std::net::TcpStream::connect(server.address).expect("connected");
+    let head = b"GET /v1/records HTTP/1.1\r\nHost: localhost\r\nAccept: application/json\r\n\r\n";
+    slow.write_all(head).and_then(|()| slow.read_exact(&mut [0])).expect("a response");
+    // Each of these lasts for the idle timeout.
+    (0..2).for_each(|_| drop(server.connect().until_closed()));
+    let mut response = Vec::new();
+    slow.read_to_end(&mut response).expect("the rest");
+    assert!(response.ends_with(b"\"next_offset\":1}\n"), "cut off after {} bytes", response.len());
     server.stop();
 }
 
