@@ -84,6 +84,8 @@ struct Connection<'a, S> {
     shutdown: Shutdown,
     /// That of the last request.
     header: Header,
+    /// Whether the client will retry a batch. Those that it has sent since would overtake it, so no more are read.
+    is_ending: bool,
 }
 
 /// Serves until the client closes the connection, a timeout expires, or the server stops. Appends in flight are
@@ -105,6 +107,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
             broker.config.header_read_timeout,
         ),
         header: Header::default(),
+        is_ending: false,
         broker,
         client,
         slots,
@@ -132,7 +135,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 () = slots.http_end() => {}
             }
         }]);
-        loop {
+        while !self.is_ending {
             let max_bytes = match self.login.caller {
                 Some(_) => self.broker.config.max_body_bytes as usize,
                 None => BUFFER_BYTES - 4,
@@ -156,6 +159,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 return end;
             }
         }
+        End::Quiet
     }
 
     /// Sends the response to the oldest produce request, and to all after it that are done.
@@ -165,6 +169,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             next.and_then(|response| Some((response, self.in_flight.pop_front()?)))
         {
             let has_failed = response.first_error != NONE;
+            self.is_ending |= produce::is_retried(response.first_error);
             self.finish(open, response, wants_response).await?;
             if has_failed && !wants_response {
                 return Err(End::Quiet);
@@ -221,9 +226,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 let in_flight = self.in_flight.iter().map(|it| &it.request.sequences);
                 let in_flight = Vec::from_iter(in_flight.filter(|sequences| !sequences.is_empty()));
                 let request = produce::submit(&call, self.broker, request, &in_flight, out).await;
-                let may_continue = request.may_continue;
+                self.is_ending |= !request.may_continue;
                 self.in_flight.push_back(InFlight { open, request, wants_response });
-                return if may_continue { Ok(()) } else { Err(End::Quiet) };
+                return Ok(());
             }
             Request::Other(request) => {
                 _response_memory = Box::pin(self.respond(request, &mut out)).await?

@@ -39,10 +39,10 @@ async fn ask(
     sent.await.unwrap_or_else(Reply::Rejected)
 }
 
-pub(super) async fn join(call: &Call<'_>, group: &str, request: Join, out: &mut Writer) {
+pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &mut Writer) {
     let is_new = request.member.id.is_empty();
     let id = if is_new { new_member_id(call.client_id) } else { request.member.id.clone() };
-    let reply = match metadata(call, &request) {
+    let reply = match metadata(call, &mut request) {
         Ok(metadata) => {
             let (n_bytes, protocol_type) = (metadata.memory_bytes(), request.protocol_type);
             let joiner = Joiner {
@@ -92,7 +92,7 @@ fn new_member_id(client_id: &str) -> String {
     )
 }
 
-fn metadata(call: &Call<'_>, request: &Join) -> Result<MemberMetadata, ErrorCode> {
+fn metadata(call: &Call<'_>, request: &mut Join) -> Result<MemberMetadata, ErrorCode> {
     if !SESSION_TIMEOUTS_MS.contains(&request.session_timeout_ms) {
         return Err(code::INVALID_SESSION_TIMEOUT);
     }
@@ -106,7 +106,7 @@ fn metadata(call: &Call<'_>, request: &Join) -> Result<MemberMetadata, ErrorCode
         host: format!("/{}", call.client.address.ip().to_canonical()),
         session_timeout: duration(request.session_timeout_ms),
         rebalance_timeout: duration(request.rebalance_timeout_ms),
-        protocols: request.protocols.clone(),
+        protocols: std::mem::take(&mut request.protocols),
     })
 }
 

@@ -12,7 +12,7 @@ use crate::server::admission::Action;
 use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::Call;
 use crate::server::kafka::protocol::batch::RecordBatch;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
 use crate::server::kafka::protocol::request::Produce;
 use crate::server::kafka::protocol::writer::Writer;
 use crate::server::limits::byte_budget::Reservation;
@@ -44,7 +44,7 @@ pub(in crate::server::kafka) struct Accepted<'a> {
     pub(in crate::server::kafka) response: BoxFuture<'a, Writer>,
     /// The sequences that its batches belong to.
     pub(in crate::server::kafka) sequences: BTreeSet<Sequence>,
-    /// False if a batch was rejected that the client will retry: those that it has sent since would overtake that one.
+    /// False if a batch was rejected that the client will retry.
     pub(in crate::server::kafka) may_continue: bool,
 }
 
@@ -64,6 +64,12 @@ pub(super) fn init_producer_id(is_transactional: bool, out: &mut Writer) {
             out.error(code::NONE).i64((RandomState::new().hash_one(0) >> 1).cast_signed()).i16(0)
         }
     };
+}
+
+/// Whether a client sends a batch again after this code.
+pub(in crate::server::kafka) fn is_retried(code: ErrorCode) -> bool {
+    [code::NOT_LEADER_OR_FOLLOWER, code::REQUEST_TIMED_OUT, code::KAFKA_STORAGE_ERROR]
+        .contains(&code)
 }
 
 /// Submits the batches in order. `in_flight` has the sequences of the connection's earlier requests.
@@ -88,10 +94,7 @@ pub(in crate::server::kafka) async fn submit<'a>(
         let mut partitions = Vec::with_capacity(batches.len());
         for (index, bytes) in batches {
             let submitted = submit_batch(call, (&topic, index), &bytes, &mut is_pipelined).await;
-            let is_retried =
-                [code::NOT_LEADER_OR_FOLLOWER, code::REQUEST_TIMED_OUT, code::KAFKA_STORAGE_ERROR];
-            may_continue &=
-                !submitted.as_ref().is_err_and(|failure| is_retried.contains(&failure.code));
+            may_continue &= !submitted.as_ref().is_err_and(|failure| is_retried(failure.code));
             partitions.push((index, submitted));
         }
         topics.push((name, partitions));
@@ -158,8 +161,9 @@ async fn submit_batch(
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
     // A log accepts any sequence number from a producer that it may have forgotten. If it doesn't know one whose
     // earlier batch was just sent, that batch has failed, and this one must not overtake it.
-    let is_pipelined =
-        batch.producer.is_some_and(|(id, epoch, _)| is_pipelined((log.id, id, epoch)));
+    let is_pipelined = batch
+        .producer
+        .is_some_and(|(id, epoch, sequence)| is_pipelined((log.id, id, epoch)) && sequence > 0);
     let producer = producer.map(|producer| producer.not_before(is_pipelined.then_some(Offset(0))));
     let (budget, info) = (&call.broker.decoding_budget, log.info());
     let max_bytes = MAX_BATCH_BYTES.max(info.max_record_bytes + (1 << 20)) as usize;
