@@ -79,14 +79,24 @@ impl Checked {
 
 impl Pass<'_> {
     pub(super) fn run(&self, shows_progress: bool) -> Result<Outcome, Failure> {
-        let (catalog, mut outcome) = (self.own(self.backup.catalog())?, Outcome::default());
+        let mut outcome = Outcome::default();
+        match self.run_into(shows_progress, &mut outcome) {
+            Ok(()) => Ok(outcome),
+            // A signal is no failure of `--follow`, and must not hide damage.
+            Err(failure) if failure.code == "interrupted" => Err(outcome.damage.unwrap_or(failure)),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    fn run_into(&self, shows_progress: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+        let catalog = self.own(self.backup.catalog())?;
         let mut logs = self.source.logs(self.options.only.as_ref())?;
         // The backup's default log exists already, so retention must not get ahead of it.
         logs.sort_by_key(|log| !log.name.is_default());
         let mut checked = Vec::new();
         for log in &logs {
             self.stop.check()?;
-            checked.extend(self.tolerate(log, self.check(log, &catalog), &mut outcome)?);
+            checked.extend(self.tolerate(log, self.check(log, &catalog), outcome)?);
         }
         let deleted = self.deleted(&catalog, &logs, &checked)?;
         let n_missing = checked.iter().map(Checked::n_missing).sum();
@@ -94,7 +104,7 @@ impl Pass<'_> {
             true => progress::of_records(self.context, "backup", n_missing),
             false => ProgressBar::hidden(),
         };
-        let copied = checked.into_iter().map(|log| self.copy(log, &bar, &mut outcome));
+        let copied = checked.into_iter().map(|log| self.copy(log, &bar, outcome));
         let entries: Result<Vec<_>, _> = copied.filter_map(Result::transpose).collect();
         bar.finish_and_clear();
         self.own(self.backup.update(&entries?))?;
@@ -102,7 +112,7 @@ impl Pass<'_> {
             self.own(self.backup.delete(&name))?;
             outcome.logs.push(Copied { name, ..Copied::default() });
         }
-        Ok(outcome)
+        Ok(())
     }
 
     fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
