@@ -42,6 +42,22 @@ fn every_acknowledged_entry_survives_a_crash_and_a_second_one() {
     }
 }
 
+#[test]
+fn a_deleted_log_stays_until_a_checkpoint_covers_its_deletion() {
+    let (gone, mut history) = (LogId(1), History::empty());
+    history.push(vec![history::create(gone, "gone"), history::append(gone, 0, 2)]);
+    history.push(vec![(gone, Command::Delete)]);
+    let work = |disk: &MemoryDisk, n_calls| {
+        let replica = node::create(disk);
+        follow(&replica, &history, 1, &mut 0).and_then(|()| replica.checkpoint()).unwrap();
+        receive(&replica, &history).and_then(|()| apply_all(&replica)).unwrap();
+        disk.end_after(n_calls);
+        assert!(replica.checkpoint().is_ok() || disk.has_ended());
+        replica
+    };
+    for_each_end(1, work, |disk, _, _| drop(restart(disk, &history, 1)));
+}
+
 /// Runs a closure within the next sync.
 #[derive(Default)]
 struct DuringSync(Mutex<Option<Box<dyn FnOnce() + Send>>>);
