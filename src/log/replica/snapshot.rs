@@ -16,12 +16,18 @@ use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::writing::writer::WriteBuffer;
 
+/// A copy is synced in the background after this many bytes. The disk is hardly faster than the peer, so it has to
+/// begin at once, or the final sync would take long.
+const BYTES_PER_SYNC: usize = 16 << 20;
+
 /// The records of one log that are being copied.
 #[derive(Debug)]
 pub(crate) struct LogCopy {
     log: Log,
     end: Offset,
     buffer: WriteBuffer,
+    /// The bytes since a sync was last requested.
+    n_unsynced: usize,
 }
 
 impl LogCopy {
@@ -31,6 +37,11 @@ impl LogCopy {
     }
 
     pub(crate) fn append(&mut self, frames: &[u8]) -> Result<(), LogError> {
+        self.n_unsynced += frames.len();
+        if self.n_unsynced >= BYTES_PER_SYNC {
+            self.n_unsynced = 0;
+            self.log.writer().request_early_sync();
+        }
         self.log.append_frames(frames, None, &mut self.buffer)
     }
 
@@ -81,7 +92,7 @@ impl Replica {
             self.folder.remove_tree(&dir.path)?;
             log = open()?;
         }
-        Ok(LogCopy { log, end: missing.end, buffer: WriteBuffer::default() })
+        Ok(LogCopy { log, end: missing.end, buffer: WriteBuffer::default(), n_unsynced: 0 })
     }
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records were copied. Any failure is final.

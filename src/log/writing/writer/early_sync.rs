@@ -32,6 +32,11 @@ impl EarlySync {
         EarlySync { due, thread: None }
     }
 
+    /// Makes the next early sync due, however little was written.
+    pub(super) const fn make_due(&mut self) {
+        self.due = 0;
+    }
+
     /// Whether an early sync has to start, now that the store has content up to `position`.
     pub(super) fn is_due(&self, position: u64) -> bool {
         position >= self.due && self.thread.is_none()
