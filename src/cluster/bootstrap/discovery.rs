@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 use super::plan::{Plan, SeedResponse, check_name, plan};
@@ -61,7 +61,10 @@ impl NodeState {
                     continue;
                 }
             }
-            sleep(pause).await;
+            match self.member() {
+                Some(member) => drop(timeout(pause, member.consensus.wait_until_listed()).await),
+                None => sleep(pause).await,
+            }
             pause = (pause * 2).min(MAX_BACKOFF);
         }
     }

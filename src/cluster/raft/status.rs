@@ -178,6 +178,14 @@ impl Consensus {
         }
     }
 
+    /// Returns once the membership lists this node.
+    pub(crate) async fn wait_until_listed(&self) {
+        let mut changes = self.changes();
+        while self.peer(self.id()).is_none() {
+            changes.next().await;
+        }
+    }
+
     /// A node's name and address according to the membership.
     pub(crate) fn peer(&self, id: u64) -> Option<Peer> {
         let metrics = self.raft.metrics();
