@@ -46,7 +46,7 @@ impl Node {
         config: NodeConfig,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
-        Node::start_on(listener, config, NodeLimits::default(), metrics).await
+        Node::start_with_limits(listener, config, NodeLimits::default(), metrics).await
     }
 
     /// Like [`Node::start`], with other limits than the default ones.
@@ -59,20 +59,21 @@ impl Node {
         limits: NodeLimits,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
-        Node::start_on(listener, config, limits, metrics).await
+        Node::start_on(listener, config, limits, KafkaAddresses::default(), metrics).await
     }
 
-    /// Like [`Node::start`], also in a simulation.
-    pub(super) async fn start_on(
+    /// Like [`Node::start`], also in a simulation. Its peers learn `kafka` before it can lead.
+    pub(crate) async fn start_on(
         listener: impl Listener,
         mut config: NodeConfig,
         limits: NodeLimits,
+        kafka: KafkaAddresses,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
         config.log.max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
         let thread = TaskThread::start("proglog-raft");
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
-        let state = Arc::new(NodeState::new(config, limits, thread));
+        let state = Arc::new(NodeState::new(config, limits, kafka, thread));
         state.peer_table.load(&state.peer_table_file());
         // The peer port is served only afterwards, or peers would take this node for an empty one.
         if let Some(replica) = state.open_replica().await? {
@@ -97,11 +98,6 @@ impl Node {
         let frontend = Arc::new(Frontend::start(state, member, metrics.as_ref()));
         let log = Arc::new(ClusterLog::new(&frontend, default));
         Ok(Node { log, logs: ClusterLogSet(frontend), _tasks: tasks })
-    }
-
-    /// Tells the other nodes where Kafka's clients reach this one.
-    pub(crate) fn advertise_kafka(&self, addresses: KafkaAddresses) {
-        let _ = self.logs.0.state.kafka.set(addresses);
     }
 
     /// The named logs and the cursors of the cluster.

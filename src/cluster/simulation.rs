@@ -9,6 +9,7 @@ use super::node::Node;
 use super::runtime::machine::Listener;
 pub use super::runtime::simulated_machine::Machine;
 use crate::log::LogError;
+use crate::service::KafkaAddresses;
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
 /// checkpoints and snapshots, and logs are often closed.
@@ -18,7 +19,7 @@ use crate::log::LogError;
 pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Node, LogError> {
     let limits =
         NodeLimits { wal_bytes: Some(32 << 10), max_open_logs: 8, ..NodeLimits::default() };
-    Node::start_on(listener, config, limits, None).await
+    Node::start_on(listener, config, limits, KafkaAddresses::default(), None).await
 }
 
 impl Listener for TcpListener {

@@ -20,10 +20,15 @@ def check_one_server() -> None:
 def check_three_nodes() -> None:
     with cluster("proglog", "--kafka-addr={kafka}") as nodes:
         follower = next(name for name in nodes.processes if name != nodes.leader())
-        address = nodes.address(follower, "kafka")
-        # A new node learns the others' addresses by gossip, a moment after it is ready.
-        wait_until("it knows all brokers", lambda: " 3 brokers:" in run(f"kcat -b {address} -L 2>&1 || true"))
-        print(run(f"python {SHARED}/kafka/clients.py {address}").splitlines()[-1])
+        print(run(f"python {SHARED}/kafka/clients.py {nodes.address(follower, 'kafka')}").splitlines()[-1])
+
+
+def check_a_ready_node_names_the_controller() -> None:
+    for _ in range(3):
+        with cluster("proglog", "--kafka-addr={kafka}") as nodes:
+            for name in nodes.processes:
+                metadata = run(f"kcat -b {nodes.address(name, 'kafka')} -L")
+                assert "(controller)" in metadata, metadata
 
 
 def check_external_addresses() -> None:

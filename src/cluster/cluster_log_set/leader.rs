@@ -49,7 +49,7 @@ impl Leadership for ClusterLogSet {
         };
         let broker = |peers::Member { id, name, is_voter, .. }| {
             let (is_own, is_leader) = (id == member.id(), status.leader == Some(id));
-            let addresses = if is_own { state.kafka.get().cloned() } else { gossiped(id) };
+            let addresses = if is_own { Some(state.kafka.clone()) } else { gossiped(id) };
             let is_available =
                 is_own || is_leader || state.peer_table.is_available(id, GOSSIP_MAX_AGE);
             BrokerInfo {

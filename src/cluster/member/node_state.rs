@@ -45,14 +45,19 @@ pub(crate) struct NodeState {
     removed: AtomicBool,
     /// The retention that this node applies as the leader, once known.
     pub(crate) retention: OnceLock<peers::Retention>,
-    /// Where Kafka's clients reach this node, once known.
-    pub(crate) kafka: OnceLock<KafkaAddresses>,
+    /// Where Kafka's clients reach this node.
+    pub(crate) kafka: KafkaAddresses,
     /// When this node last knew a leader, or was started.
     pub(crate) led_at: std::sync::Mutex<Instant>,
 }
 
 impl NodeState {
-    pub(crate) fn new(config: NodeConfig, limits: NodeLimits, thread: TaskThread) -> NodeState {
+    pub(crate) fn new(
+        config: NodeConfig,
+        limits: NodeLimits,
+        kafka: KafkaAddresses,
+        thread: TaskThread,
+    ) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
         let (member, deciding) = (OnceCell::new(), Mutex::default());
@@ -68,7 +73,7 @@ impl NodeState {
             deciding,
             removed,
             retention,
-            kafka: OnceLock::new(),
+            kafka,
             led_at,
         }
     }
@@ -168,7 +173,7 @@ impl NodeState {
 
     /// What this node gossips about itself.
     pub(crate) fn describe(&self) -> NodeInfo {
-        let (config, kafka) = (&self.config, self.kafka.get().cloned().unwrap_or_default());
+        let (config, kafka) = (&self.config, self.kafka.clone());
         let info = NodeInfo {
             kafka_address: kafka.internal.unwrap_or_default(),
             external_kafka_address: kafka.external.unwrap_or_default(),
@@ -281,7 +286,8 @@ mod tests {
             watermarks: None,
         };
         let thread = TaskThread::start("test").expect("a thread");
-        let info = NodeState::new(config, NodeLimits::default(), thread).describe();
+        let info = NodeState::new(config, NodeLimits::default(), KafkaAddresses::default(), thread)
+            .describe();
         assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 2));
     }
 }

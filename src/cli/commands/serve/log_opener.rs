@@ -73,8 +73,7 @@ impl ClusterOpener {
         self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
         let metrics = Some(Arc::clone(&self.metrics));
         let node =
-            Node::start_with_limits(self.listener, self.config, self.limits, metrics).await?;
-        node.advertise_kafka(self.kafka);
+            Node::start_on(self.listener, self.config, self.limits, self.kafka, metrics).await?;
         let watched = node.log().watch_disk(self.disk);
         watched.map_err(|error| failed("start the thread for the disk", &error))?;
         let retained = node.log().retain(self.retention);
