@@ -15,7 +15,7 @@ use crate::wire::v1;
 
 /// A batch with this many records or bytes is full.
 const MAX_BATCH_RECORDS: usize = 4096;
-const MAX_BATCH_BYTES: u64 = 1 << 20;
+const MAX_BATCH_BYTES: u64 = 2 << 20;
 
 /// What comes next in a stream of requests.
 pub(super) enum NextBatch {
