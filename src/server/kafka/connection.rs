@@ -169,7 +169,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             next.and_then(|response| Some((response, self.in_flight.pop_front()?)))
         {
             let has_failed = response.first_error != NONE;
-            self.is_ending |= produce::is_retried(response.first_error);
+            self.is_ending |= response.causes_retry;
             self.finish(open, response, wants_response).await?;
             if has_failed && !wants_response {
                 return Err(End::Quiet);

@@ -12,7 +12,7 @@ use crate::server::admission::Action;
 use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::Call;
 use crate::server::kafka::protocol::batch::RecordBatch;
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::Produce;
 use crate::server::kafka::protocol::writer::Writer;
 use crate::server::limits::byte_budget::Reservation;
@@ -66,12 +66,6 @@ pub(super) fn init_producer_id(is_transactional: bool, out: &mut Writer) {
     };
 }
 
-/// Whether a client sends a batch again after this code.
-pub(in crate::server::kafka) fn is_retried(code: ErrorCode) -> bool {
-    [code::NOT_LEADER_OR_FOLLOWER, code::REQUEST_TIMED_OUT, code::KAFKA_STORAGE_ERROR]
-        .contains(&code)
-}
-
 /// Submits the batches in order. `in_flight` has the sequences of the connection's earlier requests.
 pub(in crate::server::kafka) async fn submit<'a>(
     call: &Call<'_>,
@@ -94,7 +88,7 @@ pub(in crate::server::kafka) async fn submit<'a>(
         let mut partitions = Vec::with_capacity(batches.len());
         for (index, bytes) in batches {
             let submitted = submit_batch(call, (&topic, index), &bytes, &mut is_pipelined).await;
-            may_continue &= !submitted.as_ref().is_err_and(|failure| is_retried(failure.code));
+            may_continue &= !submitted.as_ref().is_err_and(|failure| failure.code.is_retried());
             partitions.push((index, submitted));
         }
         topics.push((name, partitions));

@@ -18,6 +18,11 @@ impl ErrorCode {
     pub(crate) fn because(self, message: impl Into<String>) -> Failure {
         Failure { code: self, message: Some(message.into()) }
     }
+
+    /// Whether a producer sends a batch again after this code.
+    pub(crate) fn is_retried(self) -> bool {
+        [NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT, KAFKA_STORAGE_ERROR].contains(&self)
+    }
 }
 
 impl From<ErrorCode> for Failure {

@@ -7,14 +7,20 @@ use super::error_code::{ErrorCode, Failure, NONE};
 pub(crate) struct Writer {
     pub(crate) bytes: Vec<u8>,
     pub(crate) version: i16,
-    /// For metrics.
     pub(crate) first_error: ErrorCode,
+    /// Whether a producer retries after any of its errors.
+    pub(crate) causes_retry: bool,
 }
 
 impl Writer {
     /// A writer without a header.
     pub(crate) fn bare() -> Writer {
-        Writer { bytes: Vec::with_capacity(128), version: 0, first_error: NONE }
+        Writer {
+            bytes: Vec::with_capacity(128),
+            version: 0,
+            first_error: NONE,
+            causes_retry: false,
+        }
     }
 
     pub(crate) fn response(correlation_id: i32, version: i16) -> Writer {
@@ -78,6 +84,7 @@ impl Writer {
         if self.first_error == NONE {
             self.first_error = code;
         }
+        self.causes_retry |= code.is_retried();
         self.i16(code.number)
     }
 
@@ -124,5 +131,18 @@ impl Writer {
         let elements = elements.into_iter();
         self.count(elements.len());
         elements.fold(self, |out, element| write(out, element))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::error_code::{REQUEST_TIMED_OUT, UNKNOWN_TOPIC_OR_PARTITION};
+    use super::*;
+
+    #[test]
+    fn a_retry_is_noticed_behind_another_error() {
+        let mut out = Writer::bare();
+        assert!(!out.error(UNKNOWN_TOPIC_OR_PARTITION).causes_retry);
+        assert!(out.error(REQUEST_TIMED_OUT).error(NONE).causes_retry);
     }
 }
