@@ -180,9 +180,12 @@ impl Consensus {
 
     /// Returns once the membership lists this node.
     pub(crate) async fn wait_until_listed(&self) {
-        let mut changes = self.changes();
+        // Not `changes`: it notifies before the metrics that `peer` reads are updated.
+        let mut metrics = self.raft.metrics();
         while self.peer(self.id()).is_none() {
-            changes.next().await;
+            if metrics.changed().await.is_err() {
+                std::future::pending::<()>().await;
+            }
         }
     }
 
