@@ -19,6 +19,12 @@ use crate::wire::peers::{self, FramesRequest};
 /// How long a peer may take to send some megabytes.
 const FRAMES_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long a peer may be silent before it counts as unavailable, and how often that is checked.
+const MAX_SILENCE: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+const PEER_UNAVAILABLE: &str = "the peer is unavailable";
+
 /// The pause after a failed copy, since the leader retries at once.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -132,8 +138,47 @@ impl Member {
     ) -> Result<peers::Frames, Status> {
         let (route, mut client) = (Some(self.links.route(peer)), self.client(peer, Lane::Entries)?);
         let request = FramesRequest { route, log: id.0, start: range.start.0, end: range.end.0 };
-        let response = timeout(FRAMES_TIMEOUT, client.get_frames(request)).await;
+        let response = tokio::select! {
+            biased;
+            // Without that peer the quorum needs this node, so the copy must not wait for the timeout.
+            () = self.wait_until_unavailable(peer) => return Err(Status::unavailable(PEER_UNAVAILABLE)),
+            response = timeout(FRAMES_TIMEOUT, client.get_frames(request)) => response,
+        };
         let late = |_| Status::deadline_exceeded(format!("no frames within {FRAMES_TIMEOUT:?}"));
         Ok(response.map_err(late)??.into_inner())
+    }
+
+    async fn wait_until_unavailable(&self, peer: u64) {
+        while self.links.peer_table.is_available(peer, MAX_SILENCE) {
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::super::local_member::tests::leaderless;
+    use super::*;
+
+    #[tokio::test]
+    async fn a_fetch_ends_when_its_peer_reports_a_stalled_disk() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let member = leaderless(dir.path()).await;
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let peer = peers::NodeInfo {
+            id: 9,
+            peer_address: silent.local_addr().expect("an address").to_string(),
+            lowest_protocol: 1,
+            highest_protocol: 2,
+            ..peers::NodeInfo::default()
+        };
+        member.links.peer_table.note_gossip(peer.clone());
+        let mut fetch = Box::pin(member.fetch(LogId::default(), Offset(0)..Offset(1), peer.id));
+        assert!((&mut fetch).now_or_never().is_none(), "it waits for an available peer");
+        let unavailable_reason = "its disk hasn't finished a write for 3 s".to_owned();
+        member.links.peer_table.note_gossip(peers::NodeInfo { unavailable_reason, ..peer });
+        assert_eq!(fetch.await.expect_err("no frames").message(), PEER_UNAVAILABLE);
     }
 }
