@@ -33,7 +33,11 @@ async fn nodes_agree_on_who_leads_and_what_is_committed() {
         let own = of_peer("last_contact_seconds", &nodes.peers[number].name);
         assert_eq!(nodes.metric(number, &own), None, "a node is no peer of itself");
         let other = of_peer("peer_lag_records", &nodes.peers[(number + 1) % 3].name);
-        assert_eq!(nodes.metric(number, &other).is_some(), number == leader, "{number}");
+        if number == leader {
+            until("it has measured the lag", async || nodes.metric(number, &other)).await;
+        } else {
+            assert_eq!(nodes.metric(number, &other), None, "{number}");
+        }
     }
     let changes = |number| nodes.metric(number, "proglog_raft_leader_changes_total");
     let before: Vec<f64> = (0..3).filter_map(changes).collect();
