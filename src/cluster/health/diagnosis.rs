@@ -8,11 +8,11 @@ use std::time::Duration;
 use bytesize::ByteSize;
 use jiff::SignedDuration;
 
-use super::voters::{MAX_SILENCE, Voters, count_voters, is_available, other_cluster};
+use super::voters::{Voters, count_voters, is_available, other_cluster};
 use crate::cluster::member::clock;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::cluster::peers::peer_table::PeerState;
+use crate::cluster::peers::peer_table::{MAX_SILENCE, PeerState};
 use crate::cluster::raft::RaftStatus;
 use crate::wire::peers::{self, NodeInfo};
 

@@ -1,13 +1,9 @@
 //! Counts the voters that are available, as this node sees them.
 
-use std::time::Duration;
-
 use crate::cluster::member::local_member::Member;
+use crate::cluster::peers::peer_table::MAX_SILENCE;
 use crate::cluster::raft::RaftStatus;
 use crate::wire::peers;
-
-/// How long a node may be silent before it counts as unavailable.
-pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Voters {

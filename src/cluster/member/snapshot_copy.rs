@@ -11,6 +11,7 @@ use tonic::Status;
 
 use super::local_member::Member;
 use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::peer_table::MAX_SILENCE;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::replica::{Checkpoint, LogCopy};
 use crate::log::{LogError, LogId, Offset};
@@ -19,8 +20,7 @@ use crate::wire::peers::{self, FramesRequest};
 /// How long a peer may take to send some megabytes.
 const FRAMES_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a peer may be silent before it counts as unavailable, and how often that is checked.
-const MAX_SILENCE: Duration = Duration::from_secs(5);
+/// How often a fetch checks that its peer is still available.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 const PEER_UNAVAILABLE: &str = "the peer is unavailable";

@@ -14,6 +14,9 @@ use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 /// How long gossip counts as proof that its sender runs. Nodes gossip each second.
 pub(crate) const GOSSIP_MAX_AGE: Duration = Duration::from_secs(3);
 
+/// How long a node may be silent before it counts as unavailable.
+pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
+
 /// How long the last messages of a stopped incarnation may be in flight. One that still sends after that runs beside a
 /// copy of its disk.
 const MAX_MESSAGE_DELAY: Duration = Duration::from_secs(60);

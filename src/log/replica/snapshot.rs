@@ -26,8 +26,7 @@ pub(crate) struct LogCopy {
     log: Log,
     end: Offset,
     buffer: WriteBuffer,
-    /// The bytes since a sync was last requested.
-    n_unsynced: usize,
+    bytes_since_sync_request: usize,
 }
 
 impl LogCopy {
@@ -37,9 +36,9 @@ impl LogCopy {
     }
 
     pub(crate) fn append(&mut self, frames: &[u8]) -> Result<(), LogError> {
-        self.n_unsynced += frames.len();
-        if self.n_unsynced >= BYTES_PER_SYNC {
-            self.n_unsynced = 0;
+        self.bytes_since_sync_request += frames.len();
+        if self.bytes_since_sync_request >= BYTES_PER_SYNC {
+            self.bytes_since_sync_request = 0;
             self.log.writer().request_early_sync();
         }
         self.log.append_frames(frames, None, &mut self.buffer)
@@ -92,7 +91,12 @@ impl Replica {
             self.folder.remove_tree(&dir.path)?;
             log = open()?;
         }
-        Ok(LogCopy { log, end: missing.end, buffer: WriteBuffer::default(), n_unsynced: 0 })
+        Ok(LogCopy {
+            log,
+            end: missing.end,
+            buffer: WriteBuffer::default(),
+            bytes_since_sync_request: 0,
+        })
     }
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records were copied. Any failure is final.
