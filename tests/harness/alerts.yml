@@ -28,6 +28,7 @@ tests:
   - name: each trouble raises its alert
     interval: 15s
     input_series:
+      - {series: 'up{job="proglog", instance="a"}', values: '1x80'}
       - {series: 'proglog_raft_is_leader{job="log", instance="a"}', values: '0x80'}
       - {series: 'proglog_raft_is_leader{job="log", instance="b"}', values: '0x80'}
       - {series: 'proglog_raft_quorum_reachable{job="log", instance="a"}', values: '0x80'}
@@ -64,3 +65,58 @@ tests:
             exp_annotations:
               summary: "Cursor dead of orders doesn't move, and lags by 4 records or more"
               description: "Check its consumer, or delete the cursor if there is none."
+  - name: pods that are gone raise an alert after five minutes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="proglog/logs/proglog", instance="a"}', values: '1x9 stale'}
+      - {series: 'up{job="other", instance="b"}', values: '1x20'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: ProglogAbsent}
+      - eval_time: 16m
+        alertname: ProglogAbsent
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "Prometheus finds no server of proglog"
+              description: "All pods are gone or pending. If they run, their job label must be `proglog` or begin with `proglog/`."
+  - name: a failed backup job raises an alert until a later one succeeds
+    interval: 1m
+    input_series:
+      # Job 1 succeeds. Job 2 fails at 3m. Job 3 starts at once, and succeeds at 6m.
+      - {series: 'kube_cronjob_created{namespace="a", cronjob="proglog-backup"}', values: '10x9'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="a", cronjob="proglog-backup"}', values: '100x5 350x3'}
+      - {series: 'kube_job_owner{namespace="a", job_name="2", owner_name="proglog-backup"}', values: '1x9'}
+      - {series: 'kube_job_status_start_time{namespace="a", job_name="2"}', values: '100x9'}
+      - {series: 'kube_job_failed{namespace="a", job_name="2", condition="true"}', values: '_x3 1x6'}
+      - {series: 'kube_job_owner{namespace="a", job_name="3", owner_name="proglog-backup"}', values: '_x3 1x6'}
+      - {series: 'kube_job_status_start_time{namespace="a", job_name="3"}', values: '_x3 180x6'}
+      # No job has ever succeeded.
+      - {series: 'kube_cronjob_created{namespace="b", cronjob="shop-proglog-backup"}', values: '10x9'}
+      - {series: 'kube_job_owner{namespace="b", job_name="1", owner_name="shop-proglog-backup"}', values: '1x9'}
+      - {series: 'kube_job_status_start_time{namespace="b", job_name="1"}', values: '20x9'}
+      - {series: 'kube_job_failed{namespace="b", job_name="1", condition="true"}', values: '1x9'}
+      # Another program's backup.
+      - {series: 'kube_cronjob_created{namespace="c", cronjob="db-backup"}', values: '10x9'}
+      - {series: 'kube_job_owner{namespace="c", job_name="1", owner_name="db-backup"}', values: '1x9'}
+      - {series: 'kube_job_status_start_time{namespace="c", job_name="1"}', values: '20x9'}
+      - {series: 'kube_job_failed{namespace="c", job_name="1", condition="true"}', values: '1x9'}
+    promql_expr_test:
+      - expr: &failed count by (namespace) (ALERTS{alertname="ProglogBackupJobFailed", alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{namespace="b"}', value: 1}]
+      - expr: *failed
+        eval_time: 4m
+        exp_samples: [{labels: '{namespace="a"}', value: 1}, {labels: '{namespace="b"}', value: 1}]
+      - expr: *failed
+        eval_time: 7m
+        exp_samples: [{labels: '{namespace="b"}', value: 1}]
+  - name: a failed backup unit raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'node_systemd_unit_state{instance="a", name="proglog-backup.service", state="failed"}', values: '1x2'}
+      - {series: 'node_systemd_unit_state{instance="b", name="proglog-backup.service", state="failed"}', values: '0x2'}
+      - {series: 'node_systemd_unit_state{instance="b", name="proglog-backup.service", state="inactive"}', values: '1x2'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="ProglogBackupUnitFailed", alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{instance="a"}', value: 1}]

@@ -15,6 +15,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} can't be scraped"
+      - alert: ProglogAbsent
+        # Service discovery drops a pod that is gone, so ProglogDown doesn't see it.
+        expr: absent(up{job=~"proglog(/.*)?"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no server of {{ or $labels.job \"proglog\" }}"
+          description: "All pods are gone or pending. If they run, their job label must be `proglog` or begin with `proglog/`."
       - alert: ProglogDiskNearlyFull
         expr: proglog_disk_free_bytes / proglog_disk_size_bytes < 0.1
         for: 5m
@@ -75,6 +83,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its requests"
+  - name: proglog-backup
+    rules:
+      - alert: ProglogBackupJobFailed
+        # From kube-state-metrics: a job has failed since the CronJob's last success, or since its creation.
+        expr: |
+          max by (namespace, cronjob) (
+            label_replace(kube_job_owner{owner_name=~".*proglog.*-backup"}, "cronjob", "$1", "owner_name", "(.*)")
+              * on (namespace, job_name) group_left () max by (namespace, job_name) (kube_job_status_start_time)
+              and on (namespace, job_name) kube_job_failed{condition="true"} == 1
+          ) >= max by (namespace, cronjob) (kube_cronjob_status_last_successful_time or on (namespace, cronjob) kube_cronjob_created)
+        labels: {severity: warning}
+        annotations:
+          summary: "The last job of {{ $labels.namespace }}/{{ $labels.cronjob }} has failed"
+          description: "`kubectl logs` of the job says why, or `kubectl describe` if it has exceeded its deadline."
+      - alert: ProglogBackupUnitFailed
+        # From the node exporter, with --collector.systemd.
+        expr: node_systemd_unit_state{name="proglog-backup.service", state="failed"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup on {{ $labels.instance }} has failed"
+          description: "`journalctl -u proglog-backup` says why."
   # Raft clusters. Each needs its own job label.
   - name: proglog-cluster
     rules:

@@ -1,4 +1,5 @@
 {{- $name := include "proglog.name" . }}
+{{- $job := printf "proglog/%s/%s" .Release.Namespace $name }}
 {{- with .Values.metrics.serviceMonitor }}
 {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1
@@ -18,7 +19,7 @@ spec:
       interval: {{ quote .interval }}
       relabelings:
         # Alerts tell clusters apart by job.
-        - {action: replace, targetLabel: job, replacement: proglog/{{ $.Release.Namespace }}/{{ $name }}}
+        - {action: replace, targetLabel: job, replacement: {{ $job }}}
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.alerts }}
@@ -32,7 +33,12 @@ metadata:
     {{- include "proglog.labels" $ | nindent 4 }}
     {{- with .labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
-  {{- $.Files.Get "files/alerts.yml" | nindent 2 }}
+  {{- /* Selects this release, so that the pods of another one can't hide that its own are gone. */}}
+  {{- $rules := $.Files.Get "files/alerts.yml" }}
+  {{- if ($.Values.metrics.serviceMonitor).enabled }}
+  {{- $rules = replace `job=~"proglog(/.*)?"` (printf "job=%q" $job) $rules }}
+  {{- end }}
+  {{- replace `owner_name=~".*proglog.*-backup"` (printf `owner_name="%s-backup"` $name) $rules | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.dashboard }}
