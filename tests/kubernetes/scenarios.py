@@ -248,12 +248,25 @@ class Scenarios:
         assert "records copied" in run(first)
         old = self.pods.uids()
         run("".join(blocks("Uninstall")))
-        pod, restore = blocks("Restore a backup")
-        Path("restore.yaml").write_text(pod)
+        job, restore, install = blocks("Restore a backup")
+        Path("restore.yaml").write_text(job.replace("/backup/log", "/backup/missing"))
+        expect_failure(restore, "/backup/missing")
+        run("kubectl delete job restore --cascade=foreground")
+        Path("restore.yaml").write_text(job)
         run(restore)
+        run(install)
         with self.clients.load():
             self.pods.wait_ready(3, old)
         self.expect_voters(3)
+
+    def stuck_backup(self) -> None:
+        """A job whose pod can't start fails at its deadline, and the manual's wait ends with it."""
+        *_, create, wait, _, check = blocks("Backup and restore")[2].replace("first-backup", "stuck").splitlines()
+        run(f"{UPGRADE} --set backup.claimName=missing,backup.activeDeadlineSeconds=3")
+        run(f"{create}\n{wait}")
+        expect_failure(check, "timed out")
+        assert "DeadlineExceeded" in run("kubectl get job stuck -o yaml")
+        run(f"kubectl delete job stuck; {UPGRADE}")
 
     def kafka(self) -> None:
         """Kafka's clients inside and outside, with a group that continues after a rolling restart."""
@@ -299,7 +312,8 @@ class Scenarios:
 QUICK = ["rolling_upgrade", "lost_volume"]
 ALL = [
     *QUICK, "kafka", "tls", "failed_test", "drain", "restart_all", "scale", "rejected_upgrades", "kubectl_scale",
-    "resize", "recovery", "backup", "recovery_from_fourth", "release_names", "placement", "migration",
+    "resize", "recovery", "backup", "stuck_backup", "recovery_from_fourth", "release_names", "placement",
+    "migration",
 ]
 
 

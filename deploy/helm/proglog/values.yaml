@@ -71,7 +71,7 @@ service:
 # Kafka's protocol, on port 9092.
 kafka:
   enabled: false
-  # With external.enabled: like external.port and external.firstNodePort.
+  # With external.enabled: like external.port and external.firstNodePort, from which they must differ.
   externalPort: 9092
   firstNodePort: 30920
 
@@ -81,7 +81,7 @@ external:
   # LoadBalancer or NodePort.
   type: LoadBalancer
   # LoadBalancer: the nodes are called proglog-0.DOMAIN and so on. external-dns creates these names if it runs.
-  # NodePort: a name that resolves to the Kubernetes nodes.
+  # NodePort: a name that resolves to the Kubernetes nodes, or the address of one.
   domain: ""
   # LoadBalancer: the port of every node.
   port: 8400
@@ -111,6 +111,8 @@ backup:
   # A PersistentVolumeClaim of your own, so that it outlives the release. Empty: no backups.
   claimName: ""
   schedule: "17 * * * *"
+  # A job that takes longer fails, and the next one continues its copy.
+  activeDeadlineSeconds: 3600
   # Removes the records and logs that the cluster has removed.
   prune: false
   # Continues after retention has removed records before they were copied.

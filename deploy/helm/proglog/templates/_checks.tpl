@@ -30,6 +30,16 @@
 {{- if and (eq .Values.external.type "NodePort") (gt $replicas 10) -}}
 {{- fail "external.type: NodePort supports at most ten replicas" -}}
 {{- end -}}
+{{- if (.Values.kafka).enabled -}}
+{{- $port := int .Values.external.port -}}
+{{- if eq $port (int .Values.kafka.externalPort) -}}
+{{- fail (printf "kafka.externalPort: %d is also external.port: gRPC and Kafka need a port each" $port) -}}
+{{- end -}}
+{{- $nodePort := int .Values.external.firstNodePort -}}
+{{- if and (eq .Values.external.type "NodePort") (eq $nodePort (int .Values.kafka.firstNodePort)) -}}
+{{- fail (printf "kafka.firstNodePort: %d is also external.firstNodePort: gRPC and Kafka need ten ports each" $nodePort) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- end }}
 

@@ -13,6 +13,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # A job whose pod can't start would otherwise block all later ones.
+      activeDeadlineSeconds: {{ $backup.activeDeadlineSeconds | default 3600 | int64 }}
       template:
         metadata:
           labels:

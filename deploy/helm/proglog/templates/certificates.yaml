@@ -21,6 +21,8 @@ spec:
     {{- if .Values.external.enabled }}
     {{- if eq .Values.external.type "LoadBalancer" }}
     - "*.{{ .Values.external.domain }}"
+    {{- else if regexMatch "^[0-9.]+$" .Values.external.domain }}
+  ipAddresses: [{{ quote .Values.external.domain }}]
     {{- else }}
     - {{ quote .Values.external.domain }}
     {{- end }}

@@ -59,6 +59,8 @@ metadata:
   {{- end }}
 spec:
   type: {{ $.Values.external.type }}
+  # Clients choose this node by name. A node with a nearly full disk isn't ready, but still serves reads and deletions.
+  publishNotReadyAddresses: true
   # A node port must work on every Kubernetes node. A load balancer needs no second hop.
   externalTrafficPolicy: {{ ternary "Cluster" "Local" (eq $.Values.external.type "NodePort") }}
   selector:
