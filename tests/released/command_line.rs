@@ -83,6 +83,15 @@ fn add_json(offered: &mut BTreeSet<String>) {
         ("verify", ""),
         ("truncate --before 1", ""),
         ("repair", ""),
+        ("logs create orders --retain-age 7d", ""),
+        ("logs set orders --retain-bytes 1GiB", ""),
+        ("logs list", ""),
+        ("cursors set mailer 1 --note text", ""),
+        ("cursors list", ""),
+        ("verify --all", ""),
+        ("backup copy", ""),
+        ("cursors delete mailer", ""),
+        ("logs delete orders --yes", ""),
     ] {
         let words: Vec<_> = command.split(' ').chain(["--output", "json"]).collect();
         for line in run(scratch.path(), &words, input).lines() {

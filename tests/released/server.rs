@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 use std::time::SystemTime;
 
+use bytes::Buf;
 use proglog::telemetry::{ExpositionFormat, LagFigures, Metrics, PeerFigures, RaftFigures};
 use proglog::wire::v1::FILE_DESCRIPTOR_SET;
 use prost::Message;
@@ -17,8 +18,16 @@ use super::assert_nothing_vanished;
 use super::serving::Serving;
 
 fn get(server: SocketAddr, path: &str) -> String {
+    call(server, &format!("GET {path}"), "", "")
+}
+
+/// Sends `METHOD PATH`, and returns the body of the response. Each line of `headers` ends with CRLF.
+pub(super) fn call(server: SocketAddr, line: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(server).expect("a connection");
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    let request = format!(
+        "{line} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
     stream.write_all(request.as_bytes()).expect("it reads");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("a response");
@@ -65,12 +74,40 @@ fn the_released_routes_and_metrics_are_still_there() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
     command.args(["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"]);
     let server = Serving::start(command.current_dir(scratch.path()));
+    // Cursors have metrics only while there is one.
+    let mut set_cursor = Command::new(env!("CARGO_BIN_EXE_proglog"));
+    set_cursor.args(["cursors", "set", "mailer", "0", "--server", &server.grpc.to_string()]);
+    assert!(set_cursor.output().expect("proglog runs").status.success());
     let openapi = serde_json::from_str(&get(server.http, "/openapi.json")).expect("JSON");
     let metrics = get(server.http, "/metrics") + metrics_of_clusters_and_tls().as_str();
     assert_eq!(server.stop(Signal::TERM).0, Some(0));
     assert_nothing_vanished("http.txt", &described_by(&openapi));
     let metrics = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     assert_nothing_vanished("metrics.txt", &metrics.map(str::to_owned).collect());
+}
+
+#[test]
+fn the_released_versions_of_kafka_are_still_offered() {
+    let scratch = tempfile::tempdir().expect("a directory");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
+    command.args(["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"]);
+    command.args(["--kafka-addr", "127.0.0.1:0"]);
+    let server = Serving::start(command.current_dir(scratch.path()));
+    let mut stream = TcpStream::connect(server.kafka.expect("a listener")).expect("a connection");
+    // ApiVersions in version 0, without a client id.
+    stream.write_all(b"\0\0\0\x0A\0\x12\0\0\0\0\0\x07\xFF\xFF").expect("it reads");
+    let mut length = [0; 4];
+    stream.read_exact(&mut length).expect("a response");
+    let mut response = vec![0; u32::from_be_bytes(length) as usize];
+    stream.read_exact(&mut response).expect("a whole response");
+    let mut offered = BTreeSet::new();
+    // The list follows the correlation id, the error code and its own length.
+    for mut api in response[10..].chunks(6) {
+        let key = api.get_i16();
+        let versions = api.get_i16()..=api.get_i16();
+        offered.extend(versions.map(|version| format!("API {key:02}, version {version:02}")));
+    }
+    assert_nothing_vanished("kafka.txt", &offered);
 }
 
 /// Adds each field with its number and type, which go over the wire, and its name, which JSON and generated code use.
