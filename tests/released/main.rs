@@ -1,13 +1,16 @@
 //! What the released program offers. Scripts and clients rely on it, so nothing of it may vanish.
 //!
 //! - `command_line`: subcommands, arguments, flags and their values, environment variables, exit codes, fields of JSON
+//! - `directories`: what it has stored
 //! - `library`: what can be used of the crate
-//! - `server`: routes, parameters, statuses and fields of HTTP; methods and fields of gRPC; metrics
+//! - `server`: routes, parameters, statuses and fields of HTTP; methods and fields of gRPC; Kafka's APIs and their
+//!   versions; metrics
 //!
 //! The `.txt` files list it, one thing a line. After a release, delete them, and write them again from its commit with
 //! `tests/released/document && PROGLOG_BLESS=1 cargo test --test released -- --include-ignored`.
 
 mod command_line;
+mod directories;
 mod library;
 mod server;
 #[path = "../support/serving/mod.rs"]
