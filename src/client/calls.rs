@@ -92,6 +92,15 @@ impl Client {
         Client { shared: Arc::new(shared) }
     }
 
+    /// Returns a client of this log for each known node of the cluster. They don't retry.
+    pub(super) fn each_node(&self) -> impl Iterator<Item = Client> {
+        self.shared.servers.each_node().into_iter().map(|servers| {
+            let mut shared = Shared { servers: Arc::new(servers), ..Shared::clone(&self.shared) };
+            shared.config.retry.total = Duration::ZERO;
+            Client { shared: Arc::new(shared) }
+        })
+    }
+
     /// Returns the address that the client was given, or the list of them.
     #[must_use]
     pub fn address(&self) -> &str {

@@ -8,8 +8,22 @@ use crate::log::{Frames, Offset};
 use crate::wire::v1;
 
 impl Client {
-    /// The first frames of a range: at least one, unless it is empty.
+    /// The first frames of a range: at least one, unless it is empty. If a node can't read them from its disk, they come
+    /// from another one.
     pub(crate) async fn frames(&self, range: Range<Offset>) -> Result<Frames, ClientError> {
+        let error = match self.read_frames(range.clone()).await {
+            Err(error) if ["corrupt", "damaged", "io"].contains(&error.code()) => error,
+            result => return result,
+        };
+        for node in self.each_node() {
+            if let Ok(frames) = node.read_frames(range.clone()).await {
+                return Ok(frames);
+            }
+        }
+        Err(error)
+    }
+
+    async fn read_frames(&self, range: Range<Offset>) -> Result<Frames, ClientError> {
         let call = |mut connection: Connection| async move {
             let ((log, log_id), offset, end_offset) =
                 (connection.log_and_id(), range.start.0, range.end.0);

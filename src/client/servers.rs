@@ -120,6 +120,19 @@ impl Servers {
         self.candidates(None).len() > 1
     }
 
+    /// One `Servers` for each known node of the cluster, which tries that node first. None without a cluster, where
+    /// nothing shows that two addresses have the same log.
+    pub(super) fn each_node(&self) -> Vec<Servers> {
+        let nodes = self.candidates(None).into_iter().filter(|node| node.cluster != 0);
+        let servers = |Candidate { uri, cluster, .. }| Servers {
+            listed: vec![uri],
+            dialer: self.dialer.clone(),
+            discovered: Mutex::new(Discovered { cluster, ..Discovered::default() }),
+            current: tokio::sync::Mutex::default(),
+        };
+        nodes.map(servers).collect()
+    }
+
     /// All servers, in the order in which they are tried.
     fn candidates(&self, previous: Option<&PreviousServer>) -> Vec<Candidate> {
         let discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
