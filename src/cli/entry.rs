@@ -98,6 +98,16 @@ fn complete(
         cli.global.log.take_if(|_| matches.value_source("log") != Some(ValueSource::CommandLine));
         args.only.clone_from(&cli.global.log);
     }
+    if let Command::Restore(args) = &mut cli.command
+        && let Some(target) = args.target.take()
+    {
+        if matches.value_source("dir") == Some(ValueSource::CommandLine) {
+            return Err(Failure::usage("DIR and --dir name two directories")
+                .hint("leave one out")
+                .into());
+        }
+        cli.global.dir = target;
+    }
     if let Command::Append(args) = &mut cli.command {
         args.note_environment(matches);
         args.meant_record = Guess::of_record(command(), words, &args.files);
@@ -212,7 +222,7 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Logs(args) => logs::run(args, context, &mut out),
         Command::Cursors(args) => cursors::run(args, context, &mut out),
         Command::Backup(args) => backup::run(&args, context, &mut out),
-        Command::Restore(args) => restore::run(&args),
+        Command::Restore(args) => restore::run(&args, context, &mut out),
         Command::Bench(args) => bench::run(args, context, &mut out),
         Command::Server(command) => command.run(context, &mut out),
         Command::Completions(args) => completions::run(&args, command(), &mut out.0),

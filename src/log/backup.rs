@@ -1,9 +1,11 @@
 //! A backup: a standalone directory whose logs are copies, with the ids and offsets of their sources.
 //!
-//! Invariant: no cursor points beyond its log, also after a power cut. Records are synced before the catalog is written.
+//! Invariants, also after a power cut
+//! - No cursor points beyond its log: records are synced before the catalog is written.
+//! - A first copy is marked as incomplete from before its first segment until [`BackupDir::mark_complete`].
 
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::log::catalog::{Catalog, LogEntry};
@@ -12,11 +14,17 @@ use crate::log::format::frame::{self, Stamp};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::log_set::LogSet;
+use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
-use crate::log::system::fs::FileSystem;
-use crate::log::types::{DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogName, Offset, SyncPolicy};
+use crate::log::system::dir::{BACKUP_ID_FILE, LogDir};
+use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
+use crate::log::system::system_names::is_systems;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{
+    DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
+};
 use crate::log::writing::received::ReceivedBatch;
-use crate::log::writing::writer::WriteBuffer;
+use crate::log::writing::writer::{Role, WriteBuffer};
 
 /// The longest gap that gets tombstones.
 pub(crate) const MAX_GAP_RECORDS: u64 = MAX_TOMBSTONES;
@@ -44,6 +52,17 @@ fn config(initial_offset: Offset) -> LogConfig {
     LogConfig { segment_bytes, sync, initial_offset, ..LogConfig::default() }
 }
 
+/// Whether a directory is marked as a first copy that hasn't finished. One that can't be listed isn't.
+pub(crate) fn is_incomplete(dir: &Path) -> bool {
+    let listing = LogDir::open(Arc::new(OsFileSystem), dir).and_then(|dir| dir.list());
+    listing.is_ok_and(|listing| listing.is_incomplete)
+}
+
+/// Whether a directory has files other than those that systems put everywhere.
+pub(crate) fn has_files(dir: &Path) -> bool {
+    OsFileSystem.list(dir).is_ok_and(|entries| entries.iter().any(|entry| !is_systems(&entry.name)))
+}
+
 impl BackupDir {
     /// Opens a backup, or creates one whose default log begins at `first_offset`.
     pub(crate) fn open_on(
@@ -51,8 +70,41 @@ impl BackupDir {
         dir: &Path,
         first_offset: Offset,
     ) -> Result<BackupDir, LogError> {
-        let default = Arc::new(Log::open_on(fs, dir, config(first_offset))?);
-        Ok(BackupDir { logs: LogSet::beside(&default)?.with_max_logs(u64::MAX), default })
+        let dir = LogDir::open_or_create(fs, dir)?;
+        RaftDir::reject_member(&dir)?;
+        let lock = WriterLock::take(&dir)?;
+        // Again, since a node may have been created while this waited for the lock.
+        RaftDir::reject_member(&dir)?;
+        if dir.list()?.segments.is_empty() {
+            dir.mark_incomplete()?;
+        }
+        let default = Arc::new(Log::recover(dir, lock, config(first_offset), Role::Standalone)?);
+        let logs = LogSet::beside(&default)?.with_max_logs(u64::MAX);
+        // A server may have started an empty log there.
+        if default.next_offset() == Offset(0) && logs.list()?.n_named() == 0 {
+            default.dir().mark_incomplete()?;
+        }
+        Ok(BackupDir { default, logs })
+    }
+
+    /// Removes the mark of a first copy, if there is one. All that was copied has to be durable.
+    pub(crate) fn mark_complete(&self) -> Result<(), LogError> {
+        let dir = self.default.dir();
+        if dir.list()?.is_incomplete { dir.mark_complete() } else { Ok(()) }
+    }
+
+    /// Gives the backup a random id unless it has one. With it an upload can tell a new backup from the one it continues.
+    pub(crate) fn ensure_id(&self) -> Result<(), LogError> {
+        let dir = self.default.dir();
+        let path = dir.path.join(BACKUP_ID_FILE);
+        match dir.open_file(&path, Access::Read) {
+            Err(error) if error.is_not_found() => {
+                let line = format!("{}\n", LogId::random());
+                dir.replace_file(&path, |file| fs::write_full(&**file, line.as_bytes(), 0))
+                    .map(drop)
+            }
+            opened => opened.map(drop),
+        }
     }
 
     pub(crate) fn catalog(&self) -> Result<Arc<Catalog>, LogError> {
@@ -77,7 +129,21 @@ impl BackupDir {
     }
 
     pub(crate) fn delete(&self, name: &LogName) -> Result<(), LogError> {
-        self.logs.delete(name)
+        match self.logs.delete(name) {
+            // The new catalog needs space, so the files go first. After a crash the next run finishes this.
+            Err(error) if error.is_full_disk() => {
+                let reader = self.logs.catalog();
+                reader.file.folder.remove(&reader.path_of(self.catalog()?.get(name)?))?;
+                self.logs.delete(name)
+            }
+            deleted => deleted,
+        }
+    }
+
+    /// Takes a log out of the catalog, and returns its directory, which stays.
+    pub(crate) fn set_aside(&self, entry: &LogEntry) -> Result<PathBuf, LogError> {
+        self.logs.catalog().file.update(|catalog| (catalog.remove_log(&entry.name), true))?;
+        Ok(self.logs.catalog().path_of(entry))
     }
 
     /// Gives logs the settings and the cursors of these entries. The records before the cursors have to be durable.

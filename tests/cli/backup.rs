@@ -87,6 +87,12 @@ impl Source {
     }
 }
 
+fn folder_of(dir: &Path, log: &str) -> PathBuf {
+    let mut entries = dir.join("logs").read_dir().expect("a folder").flatten();
+    let found = entries.find(|entry| entry.file_name().to_string_lossy().starts_with(log));
+    found.expect("a log").path()
+}
+
 fn files(dir: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
     let mut found = BTreeMap::new();
     for path in dir.read_dir().expect("a directory").map(|entry| entry.expect("a name").path()) {
@@ -193,24 +199,88 @@ fn a_repair_of_the_source_does_not_make_it_another_log() {
 }
 
 #[test]
-fn a_restored_or_recreated_log_is_rejected_and_nothing_changes() {
+fn a_restored_log_is_rejected_and_nothing_is_pruned() {
     from_both(|source| {
         source.run("logs create orders");
         source.append("orders", 0..2);
         source.run("backup older");
         source.append("orders", 2..4);
+        source.run("logs create newer");
         source.back_up("").success();
         fs::remove_dir_all(source.place.log()).expect("removed");
-        source.place.run_bare("-d older backup log").success();
-        source.append("@default", 0..1);
-        source.assert_rejected("", 5, "ends before offsets 2 to 3");
+        source.run("restore older");
+        source.assert_rejected(" --prune", 5, "ends before offsets 2 to 3");
         source.append("orders", 2..5);
         source.assert_rejected(" --accept-loss", 5, "another record at offset 3");
-        source.run("logs delete orders --yes");
-        source.run("logs create orders");
-        source.assert_rejected(" --prune", 5, "proglog -d copy logs delete orders --yes");
-        source.in_copy("logs delete orders --yes");
+    });
+}
+
+#[test]
+fn logs_that_fail_do_not_stop_the_others() {
+    from_both(|source| {
+        let logs = ["a-gap", "b-mismatch", "c-damage", "d-lost", "e-intact"];
+        for (number, log) in (0..).zip(logs) {
+            source.run(&format!("logs create {log}"));
+            source.append(log, number..number + 1);
+        }
         source.back_up("").success();
+        source.append("a-gap", 10..17);
+        source.place.write("line", "another record", 0o600);
+        source.run("--log a-gap truncate --before 6");
+        source.place.run_with("--log b-mismatch append", b"b").success();
+        source.in_copy("--log b-mismatch append line");
+        source.append("c-damage", 20..27);
+        source.damage(21);
+        fs::remove_dir_all(folder_of(&source.place.log(), "d-lost")).expect("removed");
+        source.append("e-intact", 30..32);
+        source.run("--log e-intact cursors set mailer 2");
+        let output = source.back_up("");
+        assert_eq!(output.exit, Some(5), "{}", output.stderr);
+        for log in &logs[..4] {
+            let is_named = |line: &str| line.starts_with("error: ") && line.contains(log);
+            assert!(output.stderr.lines().any(is_named), "{}", output.stderr);
+        }
+        source.assert_equal("e-intact");
+        source.back_up(" --exclude a-gap --exclude b-mismatch,c-damage,d-lost").success();
+    });
+}
+
+#[test]
+fn a_recreated_log_is_set_aside() {
+    from_both(|source| {
+        source.run("logs create orders");
+        source.run("logs create other");
+        source.append("orders", 0..3);
+        source.back_up("").success();
+        for (flags, n_old) in [(" --prune", 3), (" --log orders", 1)] {
+            source.run("logs delete orders --yes");
+            source.run("logs create orders");
+            source.append("orders", 3..4);
+            let output = source.back_up(flags);
+            let advice = output.stderr.split('`').nth(1).expect(&output.stderr).to_owned();
+            assert!(output.success().contains("set aside"));
+            source.assert_equal("orders");
+            source.back_up(" --prune").success();
+            let old = source.place.run_bare(advice.strip_prefix("proglog ").expect("a command"));
+            assert_eq!(old.success().lines().count(), n_old, "LOST");
+        }
+        source.in_copy("verify --all");
+    });
+}
+
+#[test]
+fn an_excluded_log_is_neither_copied_nor_pruned() {
+    from_both(|source| {
+        source.run("append");
+        assert_fails(source.back_up(" --exclude @default"), 2, "no log to copy");
+        for log in ["a", "b", "c"] {
+            source.run(&format!("logs create {log}"));
+        }
+        source.back_up(" --exclude a").success();
+        source.run("logs delete b --yes");
+        source.back_up(" --exclude a --exclude b --prune").success();
+        let list = source.in_copy("logs list");
+        assert!(!list.contains("\na ") && list.contains("\nb "), "{list}");
     });
 }
 
@@ -237,7 +307,9 @@ fn what_the_source_has_removed_stays_unless_it_is_pruned() {
         source.run("truncate --before 3");
         source.run("logs delete old --yes");
         let before = files(&source.copy());
-        source.back_up("").success();
+        let output = source.back_up("");
+        assert!(output.stderr.contains("no longer has old"), "{}", output.stderr);
+        output.success();
         assert!(files(&source.copy()) == before, "CHANGED");
         let said = source.back_up(" --prune").success();
         assert!(said.contains("3 pruned") && said.contains("old: deleted"), "{said}");
@@ -247,14 +319,20 @@ fn what_the_source_has_removed_stays_unless_it_is_pruned() {
 }
 
 #[test]
-fn an_empty_source_does_not_prune_the_backup() {
+fn a_source_that_has_lost_its_logs_fails_and_changes_nothing() {
     from_both(|source| {
         source.run("logs create orders");
         source.append("orders", 0..1);
         source.back_up("").success();
         fs::remove_dir_all(source.place.log()).expect("removed");
         source.run("append");
-        source.assert_rejected(" --prune", 5, "no log or record in common");
+        source.assert_rejected("", 5, "no log or record in common");
+        // Producers create their topics again.
+        source.run("logs create orders");
+        source.run("logs create other");
+        source.append("@default", 1..2);
+        source.assert_rejected("", 5, "no log or record in common");
+        source.assert_rejected(" --log orders", 5, "no log or record in common");
         source.assert_rejected(
             " --prune --accept-loss",
             5,
@@ -311,6 +389,96 @@ fn a_backup_needs_a_source_and_a_directory_apart_from_it() {
     place.run("append").success();
     assert_fails(place.run("backup log"), 2, "is the source");
     assert_fails(place.run("backup log/logs/copy"), 2, "lies in it");
-    assert!(!place.log().with_file_name("copy").exists());
-    assert_fails(place.run("restore copy"), 2, "proglog -d copy serve");
+    assert_fails(place.run("backup copy/../log/copy"), 2, "lies in it");
+    assert_fails(place.run("backup s3://backups/proglog"), 2, "a URL or a remote");
+    let server = place.serve();
+    let inside = place.run(&format!("backup log/copy --server {}", server.grpc));
+    assert_fails(inside, 2, "the directory of a server");
+    assert_eq!(place.log().parent().and_then(|it| it.read_dir().ok()).expect("listed").count(), 1);
+}
+
+#[test]
+fn a_standby_keeps_following_the_logs_that_do_not_fail() {
+    let source = Source { place: Place::new(), is_served: false };
+    source.run("logs create damaged");
+    source.append("damaged", 0..7);
+    source.damage(1);
+    let mut standby = source.place.start("backup copy --follow");
+    let mut said = BufReader::new(standby.stdout.take().expect("a pipe")).lines();
+    for number in 1..3 {
+        source.append("@default", number..number + 1);
+        let end = format!("next offset {number}");
+        let is_end = |line: String| line.starts_with("@default") && line.ends_with(&end);
+        assert!(said.any(|line| is_end(line.expect("text"))), "STOPPED");
+    }
+    signal(&standby, Signal::TERM);
+    assert_eq!(wait(&mut standby).code(), Some(3));
+}
+
+#[test]
+fn the_intact_logs_of_a_damaged_node_become_a_new_cluster() {
+    let source = Source { place: Place::new(), is_served: false };
+    source.append("@default", 0..1);
+    for (number, log) in [(10, "damaged"), (20, "intact")] {
+        source.run(&format!("logs create {log}"));
+        source.append(log, number..number + 7);
+    }
+    source.run("cluster init --node-name a");
+    source.damage(12);
+    for file in ["0.index", "0.store"] {
+        fs::remove_file(source.place.log().join(file)).expect("removed");
+    }
+    assert_fails(source.back_up(""), 3, "damaged isn't copied whole");
+    source.in_copy("cluster init --node-name a");
+    assert_eq!(source.in_copy("--log damaged read --format %o"), "0\n1\n");
+    assert_eq!(source.in_copy("--log intact read").lines().count(), 7);
+}
+
+#[test]
+fn a_restore_needs_a_backup_and_an_empty_directory() {
+    let source = Source { place: Place::new(), is_served: false };
+    let restore = |words: &str| source.place.run_bare(&format!("-d copy restore{words}"));
+    assert_fails(restore(""), 2, "proglog -d BACKUP serve");
+    assert_fails(restore(" log"), 1, "name the DEST");
+    assert_fails(restore(" s3:backups"), 2, "a URL or a remote");
+    assert_fails(restore(" log other"), 2, "two directories");
+    assert!(!source.copy().exists());
+    source.run("logs create orders");
+    source.append("orders", 0..3);
+    source.run("--log orders cursors set mailer 2");
+    fs::create_dir_all(source.copy().join("lost+found")).expect("created");
+    restore(" log").success();
+    source.assert_equal("orders");
+    source.append("orders", 3..4);
+    let before = files(&source.copy());
+    assert_fails(source.place.run_bare("restore log copy"), 5, "copy isn't empty");
+    assert!(files(&source.copy()) == before, "CHANGED");
+}
+
+#[test]
+fn an_unfinished_restore_is_rejected_until_it_is_finished_or_accepted() {
+    let source = Source { place: Place::new(), is_served: false };
+    source.run("logs create orders");
+    source.append("orders", 0..7);
+    source.damage(4);
+    for dir in ["copy", "accepted"] {
+        assert_fails(source.place.run_bare(&format!("restore log {dir}")), 3, "offset 4");
+    }
+    let run = |words: &str| source.place.run_bare(&format!("-d accepted {words}"));
+    for words in ["verify", "verify --all", "--log orders verify", "repair", "repair --yes"] {
+        let output = run(words);
+        assert!(output.exit == Some(3) && output.stdout.contains("finished"), "{words}");
+    }
+    let serve = "serve --http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0";
+    for words in [serve, "cluster init --node-name a", "--log orders append", "backup other"] {
+        assert_fails(run(words), 3, "`proglog -d accepted repair --yes --accept-loss`");
+    }
+    run("repair --yes --accept-loss").success();
+    run("verify --all").success();
+    run("--log orders append").success();
+
+    source.run("--log orders repair --yes --accept-loss");
+    source.in_copy("restore log");
+    source.in_copy("verify --all");
+    source.assert_equal("orders");
 }

@@ -24,7 +24,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure::RAISE_RECORD_LIMIT;
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::recovery_notes;
-use crate::cli::system::named_log;
+use crate::cli::system::{log_dir, named_log};
 use crate::log::{Log, LogConfig, LogError, LogSet, MAX_RECORD_BYTES_LIMIT, Offset};
 use crate::text::decode::InputFormat;
 
@@ -59,7 +59,10 @@ pub(crate) fn run(
     let ended = match args.server.server.clone() {
         #[cfg(feature = "program")]
         Some(address) => server::append(&address, args, inputs, context, out),
-        None => append_to_directory(args, inputs, context, out),
+        None => {
+            log_dir::check_complete(&context.root)?;
+            append_to_directory(args, inputs, context, out)
+        }
     };
     // After a failure, too: a format that the environment sets may be the cause.
     from_environment.iter().for_each(|note| context.note(note));

@@ -1,24 +1,26 @@
 //! `proglog backup`: copies logs with their settings and cursors into a standalone directory, incrementally.
 
+mod destination;
 mod directory;
 mod mismatch;
+mod outcome;
 mod pass;
 #[cfg(feature = "program")]
 mod server;
 mod source;
 mod stop;
 
-use std::io::{self, Write};
-use std::path::{self, Path, PathBuf};
+use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 use rustix::fs::Mode;
-use serde_json::json;
 
 use self::directory::DirectorySource;
-use self::pass::{Copied, Options, Pass};
+use self::outcome::{Outcome, is_of_one_log};
+use self::pass::{Options, Pass};
 use self::source::Source;
 use self::stop::Stop;
 use crate::cli::parsing::server_args::ServerArgs;
@@ -26,19 +28,20 @@ use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json, quoted};
-use crate::log::backup::BackupDir;
+use crate::cli::reporting::output::quoted;
+use crate::log::backup::{self, BackupDir};
 use crate::log::fs::OsFileSystem;
 use crate::log::{LogName, Offset};
 
 const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only that of --log. The next run copies what is
 new, after checking that DEST is a prefix of the source. Exit code 0 means that everything before the
-printed offsets is synced. `proglog restore` says how to use it.
+printed offsets is synced. A log that fails doesn't stop the others. `proglog restore` copies it back.
 
 Examples:
   proglog backup /backup/proglog
   proglog backup /backup/orders --log orders --server a:8400,b:8400,c:8400
+  proglog backup /backup/proglog --exclude debug --exclude metrics
   proglog backup /standby --follow --prune";
 
 /// The pause between two passes of `--follow`.
@@ -55,6 +58,11 @@ pub(crate) struct BackupArgs {
     /// Keep copying until a signal comes: a warm standby
     #[arg(short, long)]
     follow: bool,
+
+    /// Leave this log out; repeatable
+    #[arg(long, env = "PROGLOG_EXCLUDE", value_name = "NAME", value_delimiter = ',')]
+    #[arg(value_parser = LogName::new)]
+    exclude: Vec<LogName>,
 
     /// Remove the records and the logs that the source has removed
     #[arg(long)]
@@ -78,48 +86,109 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    rustix::process::umask(Mode::RWXG | Mode::RWXO);
-    let stop = Stop::watch()?;
-    let is_signal = |failure: &Failure| failure.code == "interrupted";
-    match back_up(args, context, &stop, out) {
+    let stop = &Stop::watch()?;
+    let options = &Options {
+        only: args.only.clone(),
+        excluded: args.exclude.clone(),
+        prunes: args.prune,
+        accepts_loss: args.accept_loss,
+        is_restore: false,
+    };
+    let mut back_up = || {
+        destination::check_local(&args.destination)?;
+        let path = &home::directory(&args.destination);
+        let source = &*open_source(args, context, path, stop)?;
+        let backup = &open_destination(path, source, options, context)?;
+        run_passes(&Pass { source, backup, path, options, context, stop }, args.follow, out)
+    };
+    match back_up() {
         Err(error) if args.follow && error.downcast_ref().is_some_and(is_signal) => Ok(Exit::Done),
         result => result.map(|()| Exit::Done),
     }
 }
 
-fn back_up(
-    args: &BackupArgs,
+/// Copies a backup into the directory of the context, which has to be new, empty, or an unfinished copy.
+pub(super) fn restore(from: &Path, context: &Context, out: &mut impl Write) -> anyhow::Result<()> {
+    let stop = &Stop::watch()?;
+    let path = &context.root;
+    destination::check_local(from)?;
+    destination::check_local(path)?;
+    destination::check_apart(from, path)?;
+    if backup::has_files(path) && !backup::is_incomplete(path) {
+        let message = format!("{} isn't empty, so nothing was restored", quoted(path.as_os_str()));
+        let hint = "stop its server and move its files aside, or name a new directory with --dir";
+        return Err(Failure::new(Exit::Precondition, "not_empty", message).hint(hint).into());
+    }
+    let source = &DirectorySource::open(from, context, false)?;
+    let options = &Options { is_restore: true, ..Options::default() };
+    let backup = &open_destination(path, source, options, context)?;
+    run_passes(&Pass { source, backup, path, options, context, stop }, false, out)
+}
+
+fn is_signal(failure: &Failure) -> bool {
+    failure.code == "interrupted"
+}
+
+/// Opens the destination. It is created only if the source has something to copy.
+fn open_destination(
+    path: &Path,
+    source: &dyn Source,
+    options: &Options,
     context: &Context,
-    stop: &Stop,
-    out: &mut impl Write,
-) -> anyhow::Result<()> {
-    let path = &home::directory(&args.destination);
-    let source = &*open_source(args, context, path, stop)?;
-    let logs = source.logs(args.only.as_ref())?;
-    let first_offset = match logs.iter().find(|log| log.name.is_default()) {
-        Some(default) => source.bounds(default, Offset(0))?.offsets.start,
-        None => Offset(0),
+) -> Result<BackupDir, Failure> {
+    let logs = source.logs(options.only.as_ref())?;
+    if !logs.iter().any(|log| options.selects(&log.name)) {
+        return Err(Failure::usage("--exclude leaves no log to copy"));
+    }
+    for name in options.excluded.iter().filter(|name| logs.iter().all(|log| log.name != **name)) {
+        context.note(&format!("--exclude {name} matches no log"));
+    }
+    let default = logs.iter().find(|log| log.name.is_default());
+    let first_offset = match default.map(|log| source.bounds(log, Offset(0))) {
+        Some(Ok(bounds)) => bounds.offsets.start,
+        Some(Err(failure)) if logs.len() == 1 || !is_of_one_log(&failure) => return Err(failure),
+        // The pass reports a failure of the default log, and copies the others.
+        _ => Offset(0),
     };
-    let backup = &BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
-        .map_err(|error| mismatch::in_backup(&error, path))?;
-    let options =
-        &Options { only: args.only.clone(), prunes: args.prune, accepts_loss: args.accept_loss };
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
+        .map_err(|error| mismatch::in_backup(&error, path))
+}
+
+/// Makes one pass, or with `follows` more, until a signal comes or all logs fail.
+fn run_passes(pass: &Pass<'_>, follows: bool, out: &mut impl Write) -> anyhow::Result<()> {
+    let context = pass.context;
+    let mut previous = Outcome::default();
     let mut is_first = true;
     loop {
-        let outcome = Pass { source, backup, path, options, context, stop }.run(is_first)?;
-        if !args.follow {
-            backup.close()?;
+        let mut outcome = Outcome::default();
+        let paused = if is_first { Ok(()) } else { pass.stop.sleep(PAUSE) };
+        let mut ended = paused.and_then(|()| pass.run(is_first, &mut outcome));
+        if !follows {
+            ended = ended.and_then(|()| pass.backup.close().map_err(|error| Failure::from(&error)));
         }
         let mut changed = outcome.logs.iter().filter(|log| is_first || log.has_changed());
-        let printed = changed.try_for_each(|log| print(log, context, out));
-        // This comes first, since a closed standard output is no failure.
-        outcome.damage.map_or(Ok(()), Err)?;
-        printed?;
-        if !args.follow {
-            return Ok(());
+        let printed = match ended {
+            Ok(()) => changed.try_for_each(|log| log.print(context, out)),
+            Err(_) => Ok(()),
+        };
+        if follows && ended.is_ok() && printed.is_ok() && outcome.failures.len() < outcome.n_logs {
+            outcome.report_failures(&previous.failures, context);
+            previous = outcome;
+            is_first = false;
+            continue;
         }
-        is_first = false;
-        stop.sleep(PAUSE)?;
+        // A signal and a closed standard output may end in exit code 0, so they must not hide a log's failure.
+        let failure = match ended {
+            Ok(()) => outcome.take_worst(),
+            Err(signal) if is_signal(&signal) => {
+                outcome.take_worst().or_else(|| previous.take_worst()).or(Some(signal))
+            }
+            Err(failure) => Some(failure),
+        };
+        outcome.report_failures(&previous.failures, context);
+        failure.map_or(Ok(()), Err)?;
+        return Ok(printed?);
     }
 }
 
@@ -136,53 +205,16 @@ fn open_source(
     match &args.server.server {
         #[cfg(feature = "program")]
         Some(address) => {
+            destination::check_outside_servers(destination)?;
             let server = args.server.connect(address, &LogName::default(), args.follow, &[])?.0;
             Ok(Box::new(server::ServerSource::new(server, stop.clone())))
         }
         _ => {
-            let source = DirectorySource::open(context, args.prune)?;
-            check_apart(&context.root, destination)?;
+            let source = DirectorySource::open(&context.root, context, args.prune)?;
+            destination::check_apart(&context.root, destination)?;
             Ok(Box::new(source))
         }
     }
-}
-
-/// Rejects a backup that is its own source, or lies in it.
-fn check_apart(source: &Path, destination: &Path) -> Result<(), Failure> {
-    let absolute = path::absolute(destination).unwrap_or_default();
-    let existing = absolute.ancestors().find_map(|path| path.canonicalize().ok());
-    if !existing.zip(source.canonicalize().ok()).is_some_and(|(to, from)| to.starts_with(from)) {
-        return Ok(());
-    }
-    let message = format!("{} is the source, or lies in it", quoted(destination.as_os_str()));
-    Err(Failure::usage(message).hint("name the source with --dir, and a DEST outside of it"))
-}
-
-fn print(log: &Copied, context: &Context, out: &mut impl Write) -> io::Result<()> {
-    let Copied { name, offsets, n_copied, n_lost, n_pruned } = log;
-    if context.is_json() {
-        let document = json!({
-            "log": name.as_str(),
-            "lowest_offset": offsets.as_ref().map(|offsets| offsets.start.0),
-            "next_offset": offsets.as_ref().map(|offsets| offsets.end.0),
-            "copied": n_copied,
-            "lost": n_lost,
-            "pruned": n_pruned,
-            "deleted": offsets.is_none(),
-        });
-        return print_json(out, &document);
-    }
-    let Some(offsets) = offsets else {
-        return writeln!(out, "{name}: deleted, as in the source").and_then(|()| out.flush());
-    };
-    write!(out, "{name}: {} copied", counted(*n_copied, "record"))?;
-    for (n_records, what) in [(n_lost, "marked as lost"), (n_pruned, "pruned")] {
-        if *n_records > 0 {
-            write!(out, ", {n_records} {what}")?;
-        }
-    }
-    writeln!(out, "; lowest offset {}, next offset {}", offsets.start, offsets.end)?;
-    out.flush()
 }
 
 #[cfg(test)]

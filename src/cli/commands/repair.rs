@@ -223,6 +223,9 @@ impl StepDocument {
             RepairStep::Quarantine { segment, bytes } => {
                 ("quarantine", *segment, None, None, Some(*bytes))
             }
+            RepairStep::AcceptIncompleteCopy => {
+                ("accept_incomplete_copy", Offset(0), None, None, None)
+            }
         };
         let (segment, loses_data, message) = (segment.0, step.loses_data(), step.describe());
         StepDocument { step: name, segment, first_offset, last_offset, bytes, loses_data, message }

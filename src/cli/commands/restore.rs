@@ -1,52 +1,75 @@
-//! `proglog restore`: says how to use a backup, which needs no conversion.
+//! `proglog restore`: copies a backup into a new directory, or says how to use one.
 
-use std::ffi::OsString;
+use std::io::Write;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use super::backup;
+use crate::cli::parsing::settings::home;
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::log::backup::is_incomplete;
 
 const DETAILS: &str = "\
-A backup is an ordinary directory, so this command changes nothing, and exits with 2.
+Copies all logs with their settings and cursors into the directory of --dir, which has to be new or
+empty, and verifies every record. Until the copy has finished, `verify` reports it and `serve` rejects
+it; the same command continues it. Without BACKUP it changes nothing, and exits with 2.
 
 Examples:
-  proglog restore /backup/proglog";
+  proglog -d /var/lib/proglog restore /backup/proglog
+  proglog restore                                       the other ways to use a backup";
 
-/// Say how to restore a backup: serve it, copy it, or start a cluster from it
+/// Copy a backup into a new or empty directory
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct RestoreArgs {
     /// The directory of the backup
-    #[arg(value_name = "DEST")]
-    backup: Option<OsString>,
+    #[arg(value_name = "BACKUP")]
+    backup: Option<PathBuf>,
 
-    /// The directory to restore it to
+    /// The directory to restore it to, instead of --dir
     #[arg(value_name = "DIR")]
-    target: Option<OsString>,
+    pub(crate) target: Option<PathBuf>,
 }
 
-/// Fails, so that no script takes the advice for a restore.
-pub(crate) fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
-    let name =
-        |path: &Option<OsString>, default: &str| path.as_deref().map_or(default.to_owned(), quoted);
-    let (backup, dir) = (name(&args.backup, "DEST"), name(&args.target, "DIR"));
-    let steps = [
-        ("check it".to_owned(), format!("proglog -d {backup} verify --all")),
-        ("serve it in place".to_owned(), format!("proglog -d {backup} serve")),
-        (
-            "or serve a copy".to_owned(),
-            format!("proglog -d {backup} backup {dir} && proglog -d {dir} serve"),
-        ),
-        (
-            "or make the copy a cluster".to_owned(),
-            format!("proglog -d {dir} cluster init --node-name a"),
-        ),
-    ];
-    let steps = steps.map(|(what, command)| format!("\n  {command}  # {what}")).concat();
-    let message = "nothing was restored: a backup is an ordinary directory, which is used as it is";
-    Err(Failure::usage(message)
-        .hint(format!("stop the `proglog backup` that writes to it, then{steps}"))
-        .into())
+pub(crate) fn run(
+    args: &RestoreArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let from = &home::directory(args.backup.as_ref().ok_or_else(advice)?);
+    backup::restore(from, context, out).map_err(|error| match error.downcast() {
+        Ok(failure) => explain(failure, from, &context.root).into(),
+        Err(error) => error,
+    })?;
+    context.note(&format!("`proglog -d {} serve` serves it", quoted(context.root.as_os_str())));
+    Ok(Exit::Done)
+}
+
+/// Replaces hints that would be taken to be about the directory of `--dir`.
+fn explain(failure: Failure, from: &Path, to: &Path) -> Failure {
+    match &*failure.code {
+        "no_such_log" if !is_incomplete(to) => failure.hint("name the DEST of a `proglog backup`"),
+        _ if failure.exit == Exit::Damaged && is_incomplete(to) => failure.hint(format!(
+            "`proglog -d {} verify --all` lists the damage: repair it there and run this again, or accept what was \
+             copied with `proglog -d {} repair --yes --accept-loss`",
+            quoted(from.as_os_str()),
+            quoted(to.as_os_str())
+        )),
+        _ => failure,
+    }
+}
+
+/// A failure, so that no script takes the advice for a restore.
+fn advice() -> Failure {
+    Failure::usage("nothing was restored: name a backup, or use it as it is, since it is an ordinary directory").hint(
+        "stop the `proglog backup` that writes to it, then\
+         \n  proglog -d BACKUP verify --all  # check it\
+         \n  proglog -d BACKUP serve  # serve it in place\
+         \n  proglog -d DIR restore BACKUP && proglog -d DIR serve  # or serve a copy\
+         \n  proglog -d DIR cluster init --node-name a  # or make the copy a cluster",
+    )
 }

@@ -47,7 +47,7 @@ use crate::cli::parsing::settings::Settings;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::file_limit;
+use crate::cli::system::{file_limit, log_dir};
 use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::security::tls::ServerTls;
@@ -164,6 +164,7 @@ pub(crate) fn run(
     if args.check_config {
         return check_config::run(&args.log, &args.settings, context, out);
     }
+    log_dir::check_complete(&context.dir)?;
     let notifier = Notifier::from_env();
     let runtime = Runtime::new().map_err(|error| failed("start the runtime", &error))?;
     let served = runtime.block_on(async {

@@ -153,6 +153,9 @@ fn sentence(report: &Report) -> String {
 
 /// Says what can be done. `repair` rejects a node's log.
 fn advise(report: &Report, context: &Context) {
+    if report.findings.iter().any(|finding| finding.kind == FindingKind::IncompleteCopy) {
+        return context.note(&log_dir::finish_copy(&context.root));
+    }
     let is_of_cluster = MemberLog::exists_in(&context.dir).unwrap_or(false)
         || report.findings.iter().any(|finding| finding.kind == FindingKind::MemberFile);
     context.note(match report.verdict() {

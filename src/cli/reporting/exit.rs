@@ -60,12 +60,14 @@ impl Exit {
             Exit::InUse => "another writer has the directory",
             Exit::NeedsRecovery => "the data is intact but needs recovery (torn tail, stale index)",
             Exit::HungUp => {
-                "append or backup was stopped by SIGHUP, as when the terminal is closed; the lines that \
+                "append, backup or restore was stopped by SIGHUP, as when the terminal is closed; the lines that \
                  append had read are in the log"
             }
-            Exit::Interrupted => "append or backup was stopped by SIGINT (Ctrl-C), as by SIGHUP",
-            Exit::Quit => "append or backup was stopped by SIGQUIT, as by SIGHUP",
-            Exit::Terminated => "append or backup was stopped by SIGTERM, as by SIGHUP",
+            Exit::Interrupted => {
+                "append, backup or restore was stopped by SIGINT (Ctrl-C), as by SIGHUP"
+            }
+            Exit::Quit => "append, backup or restore was stopped by SIGQUIT, as by SIGHUP",
+            Exit::Terminated => "append, backup or restore was stopped by SIGTERM, as by SIGHUP",
         }
     }
 

@@ -26,6 +26,28 @@ pub(crate) fn check(log: &LogReader, dir: &Path) -> Result<(), Failure> {
     if has_log(log) { Ok(()) } else { Err(failure(dir)) }
 }
 
+/// Fails if a directory is a first backup or a restore that hasn't finished. It would pass for a whole one.
+pub(crate) fn check_complete(dir: &Path) -> Result<(), Failure> {
+    if !log::backup::is_incomplete(dir) {
+        return Ok(());
+    }
+    let name = dir.display();
+    let message =
+        format!("the copy into {name} hasn't finished: records, logs and cursors may be missing");
+    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+        .hint(finish_copy(dir))
+        .field("dir", name.to_string()))
+}
+
+/// The advice for a copy that hasn't finished.
+pub(crate) fn finish_copy(dir: &Path) -> String {
+    format!(
+        "run the same `restore` or `backup` again to finish it; if its source is gone, \
+         `proglog -d {} repair --yes --accept-loss` accepts it as it is",
+        quoted(dir.as_os_str())
+    )
+}
+
 /// Checks a directory for a command that waits for records. An empty one is accepted, because a log may still be
 /// started in it. Returns whether it is empty.
 pub(crate) fn check_waiting(log: &LogReader, dir: &Path) -> Result<bool, Failure> {

@@ -18,7 +18,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// A finding about the directory of a node as a whole.
+    /// A finding about a directory as a whole.
     pub(super) fn of_node(kind: FindingKind, offset: Offset, message: String) -> Finding {
         Finding { kind, segment: offset, offset, position: Position(0), message }
     }
@@ -54,6 +54,8 @@ pub enum FindingKind {
     EmptyLeftover,
     /// A file in the directory doesn't belong to the log.
     StrayFile,
+    /// The directory is a first backup or a restore that hasn't finished, so records, logs and cursors may be missing.
+    IncompleteCopy,
 }
 
 impl FindingKind {
@@ -74,6 +76,7 @@ impl FindingKind {
             FindingKind::MissingIndex => "missing_index",
             FindingKind::EmptyLeftover => "empty_leftover",
             FindingKind::StrayFile => "stray_file",
+            FindingKind::IncompleteCopy => "incomplete_copy",
         }
     }
 
@@ -89,7 +92,8 @@ impl FindingKind {
             | FindingKind::TimeWentBack
             | FindingKind::ImpossibleBatch
             | FindingKind::MemberFile
-            | FindingKind::MissingEntry => true,
+            | FindingKind::MissingEntry
+            | FindingKind::IncompleteCopy => true,
             FindingKind::TornTail
             | FindingKind::StaleIndex
             | FindingKind::MissingIndex

@@ -50,8 +50,9 @@ pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
     if dir.has_writer()? {
         return Err(LogError::InUse { dir: dir.path });
     }
-    let planned = check(&dir)?;
-    Ok(Plan { steps: plan(&planned) })
+    let mut steps = plan(&check(&dir)?);
+    steps.extend(dir.list()?.is_incomplete.then_some(RepairStep::AcceptIncompleteCopy));
+    Ok(Plan { steps })
 }
 
 /// Repairs a log by the steps that `consent` allows. Files with damage are first copied to a numbered folder in
@@ -96,27 +97,46 @@ fn carry_out(
     let mut lock = WriterLock::take(&dir)?;
     // Again, since a node may have been created while this waited for the lock.
     RaftDir::reject_member(&dir)?;
-    let mut planned = check(&dir)?;
+    let mut repaired = repair_segments(&dir, &mut lock, consent, quarantine)?;
+    if dir.list()?.is_incomplete {
+        match consent {
+            Consent::Lossless => repaired.left.push(RepairStep::AcceptIncompleteCopy),
+            Consent::AcceptLoss => {
+                dir.mark_complete()?;
+                repaired.done.push(RepairStep::AcceptIncompleteCopy);
+            }
+        }
+    }
+    Ok(repaired)
+}
+
+fn repair_segments(
+    dir: &LogDir,
+    lock: &mut WriterLock,
+    consent: Consent,
+    quarantine: Option<&Path>,
+) -> Result<Repaired, LogError> {
+    let mut planned = check(dir)?;
     let steps = plan(&planned);
     let mut repaired = Repaired::default();
     let (lossy, lossless): (Vec<_>, Vec<_>) = steps.into_iter().partition(RepairStep::loses_data);
     if consent == Consent::Lossless || lossy.is_empty() {
         // Segments with damage stay as they are.
-        recover::apply(&dir, &mut planned)?;
+        recover::apply(dir, &mut planned)?;
         (repaired.done, repaired.left) = (lossless, lossy);
         return Ok(repaired);
     }
-    let mut quarantine = Quarantine::create(&dir, quarantine)?;
+    let mut quarantine = Quarantine::create(dir, quarantine)?;
     // Empty segments go before anything is rewritten: after a tombstone they would look as if records were missing.
     for files in planned.leftovers.drain(..) {
         dir.remove_segment(files)?;
     }
-    rewrite::rewrite_damaged(&dir, &planned, &mut quarantine)?;
-    lock.cover(&dir)?;
+    rewrite::rewrite_damaged(dir, &planned, &mut quarantine)?;
+    lock.cover(dir)?;
     repaired.quarantine = Some(quarantine.into_path());
     // Rewritten segments have no index yet, and those that weren't closed still need recovery.
-    let mut planned = check(&dir)?;
-    recover::apply(&dir, &mut planned)?;
+    let mut planned = check(dir)?;
+    recover::apply(dir, &mut planned)?;
     (repaired.done, repaired.left) = (lossless, plan(&planned));
     repaired.done.extend(lossy);
     Ok(repaired)

@@ -71,6 +71,8 @@ pub enum RepairStep {
         /// Bytes of its store.
         bytes: u64,
     },
+    /// Accept a first backup or a restore that hasn't finished, without the records, logs and cursors that it lacks.
+    AcceptIncompleteCopy,
 }
 
 impl RepairStep {
@@ -83,7 +85,8 @@ impl RepairStep {
             | RepairStep::RemoveEmpty { .. } => false,
             RepairStep::GiveUp { .. }
             | RepairStep::GiveUpMore { .. }
-            | RepairStep::Quarantine { .. } => true,
+            | RepairStep::Quarantine { .. }
+            | RepairStep::AcceptIncompleteCopy => true,
         }
     }
 
@@ -95,6 +98,10 @@ impl RepairStep {
                 "segment {}: cut {} bytes after the last whole record, from offset {} on, never acknowledged as durable",
                 tail.segment, tail.bytes, tail.offset
             ),
+            RepairStep::AcceptIncompleteCopy => {
+                "accept the unfinished copy, without the records, logs and cursors that it lacks"
+                    .to_owned()
+            }
             RepairStep::RebuildIndex { segment } => {
                 format!("segment {segment}: rebuild the index from the store")
             }

@@ -121,6 +121,7 @@ pub fn verify_on(
     }
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
+    findings.extend(incomplete_copy(&dir, lowest_offset));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));
     Ok(Report {
         segments: counts.len() as u64,
@@ -134,6 +135,17 @@ pub fn verify_on(
         findings,
         untold: untold + planned.recovery.damage_untold,
     })
+}
+
+/// The finding for every log of a copy that hasn't finished.
+fn incomplete_copy(dir: &LogDir, lowest_offset: Offset) -> Option<Finding> {
+    let root = dir.as_named().map_or_else(|| dir.clone(), |(root, _)| root);
+    let message = format!(
+        "the copy into {} hasn't finished: records, logs and cursors may be missing",
+        root.path.display()
+    );
+    let is_incomplete = root.list().is_ok_and(|listing| listing.is_incomplete);
+    is_incomplete.then(|| Finding::of_node(FindingKind::IncompleteCopy, lowest_offset, message))
 }
 
 /// The directory of the node that applies entries to this log, and the log's id.

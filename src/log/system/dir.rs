@@ -24,6 +24,12 @@ pub(in crate::log) const LOGS_DIR: &str = "logs";
 /// The folder with the WAL of a cluster node. It's no stray.
 const WAL_DIR: &str = "wal";
 
+/// The empty file that marks a first copy until it is finished. It's no stray.
+const INCOMPLETE_FILE: &str = "incomplete";
+
+/// The file that tells one backup from another. It's no stray.
+pub(in crate::log) const BACKUP_ID_FILE: &str = "backup-id";
+
 /// What follows the name of a file while [`LogDir::replace_file`] writes its successor.
 const UNFINISHED: &str = ".new";
 
@@ -60,6 +66,8 @@ pub(in crate::log) struct Listing {
     pub(in crate::log) unfinished: Vec<String>,
     /// Names that don't belong to the log.
     pub(in crate::log) strays: Vec<String>,
+    /// Whether the directory is marked as a first copy that hasn't finished.
+    pub(in crate::log) is_incomplete: bool,
 }
 
 impl LogDir {
@@ -194,6 +202,21 @@ impl LogDir {
         }
     }
 
+    /// Marks the directory as an unfinished copy, durably.
+    #[cfg(feature = "directory")]
+    pub(in crate::log) fn mark_incomplete(&self) -> Result<(), LogError> {
+        if !self.list()?.is_incomplete {
+            self.open_file(&self.path.join(INCOMPLETE_FILE), Access::CreateNew)?;
+        }
+        self.sync()
+    }
+
+    /// Removes the mark of an unfinished copy, durably.
+    pub(in crate::log) fn mark_complete(&self) -> Result<(), LogError> {
+        self.remove_if_there(&self.path.join(INCOMPLETE_FILE))?;
+        self.sync()
+    }
+
     /// Makes the name of the directory itself durable.
     pub(in crate::log) fn sync_parent(&self) -> Result<(), LogError> {
         sync_parent(&*self.fs, &self.path)
@@ -218,7 +241,8 @@ impl LogDir {
                 Some(name) if !entry.is_dir => note(&mut segments, name),
                 _ if entry.is_dir
                     && [RAFT_DIR, QUARANTINE_DIR, LOGS_DIR, WAL_DIR].contains(&&*entry.name) => {}
-                _ if is_systems(&entry.name) => {}
+                _ if is_systems(&entry.name) || entry.name == BACKUP_ID_FILE => {}
+                _ if !entry.is_dir && entry.name == INCOMPLETE_FILE => listing.is_incomplete = true,
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);
                 }

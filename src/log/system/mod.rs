@@ -5,6 +5,6 @@
 pub(in crate::log) mod dir;
 pub mod fs;
 pub(in crate::log) mod mmap;
-mod system_names;
+pub(in crate::log) mod system_names;
 pub(in crate::log) mod threading;
 pub(in crate::log) mod writer_lock;

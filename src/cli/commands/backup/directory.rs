@@ -1,6 +1,7 @@
 //! A directory as the source of a backup. It needs no lock, so a writer or a server may run meanwhile.
 
 use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -16,17 +17,23 @@ use crate::log::{
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) struct DirectorySource {
+    dir: PathBuf,
     catalog: CatalogReader,
     /// The log that was last asked about.
     last: Mutex<Option<(LogId, Arc<LogReader>)>>,
 }
 
 impl DirectorySource {
-    pub(super) fn open(context: &Context, prunes: bool) -> Result<DirectorySource, Failure> {
-        let catalog = CatalogReader::open(&context.root).map_err(failure)?;
+    pub(super) fn open(
+        dir: &Path,
+        context: &Context,
+        prunes: bool,
+    ) -> Result<DirectorySource, Failure> {
+        let catalog = CatalogReader::open(dir).map_err(failure)?;
         if catalog.check_standalone().is_err() {
             if prunes {
-                let message = "--prune would take logs for deleted that this node of a cluster hasn't stored yet";
+                let message = "--prune is unsafe on a node's directory: it would delete the backups of logs that \
+                               this node hasn't received yet";
                 return Err(Failure::usage(message).hint("back up the cluster with --server"));
             }
             context.note(
@@ -34,7 +41,7 @@ impl DirectorySource {
                  which --server gets",
             );
         }
-        Ok(DirectorySource { catalog, last: Mutex::default() })
+        Ok(DirectorySource { dir: dir.to_owned(), catalog, last: Mutex::default() })
     }
 
     fn reader(&self, log: &LogEntry) -> Result<Arc<LogReader>, Failure> {
@@ -54,6 +61,7 @@ fn failure(error: LogError) -> Failure {
 
 impl Source for DirectorySource {
     fn logs(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
+        log_dir::check_complete(&self.dir)?;
         let catalog = self.catalog.load().map_err(failure)?;
         match only {
             Some(name) => {

@@ -9,6 +9,9 @@ use crate::cli::reporting::output::quoted;
 use crate::log::backup::MAX_GAP_RECORDS;
 use crate::log::{LogError, LogName, Offset};
 
+/// The error code if the backup is no prefix of the source.
+pub(super) const CODE: &str = "backup_mismatch";
+
 const NEW_BACKUP: &str = "check that this is the right source; if it is, keep this backup and start another in a new directory";
 
 fn describe(offsets: &Range<Offset>) -> String {
@@ -26,8 +29,7 @@ fn about(failure: Failure, log: &LogName, offsets: &Range<Offset>) -> Failure {
 
 fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
     let message = format!("the backup of {log} is no prefix of the source: {reason}");
-    about(Failure::new(Exit::Precondition, "backup_mismatch", message), log, offsets)
-        .hint(NEW_BACKUP)
+    about(Failure::new(Exit::Precondition, CODE, message), log, offsets).hint(NEW_BACKUP)
 }
 
 /// The source has another record at `offset`. The backup holds `copied`.
@@ -53,18 +55,6 @@ pub(super) fn rejected(log: &LogName, offsets: &Range<Offset>, reason: &str) -> 
     mismatch(log, offsets, &format!("the copy of {} was rejected: {reason}", describe(offsets)))
 }
 
-/// The source's log of this name has another id.
-pub(super) fn recreated(log: &LogName, copied: &Range<Offset>, backup: &Path) -> Failure {
-    let reason = format!(
-        "it holds {} of another log of that name, which the source may have deleted and created again",
-        describe(copied)
-    );
-    let dir = quoted(backup.as_os_str());
-    mismatch(log, copied, &reason).hint(format!(
-        "start another backup in a new directory, or give the old log up with `proglog -d {dir} logs delete {log} --yes`"
-    ))
-}
-
 /// The source has removed these offsets, and the backup doesn't have them.
 pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
     let message =
@@ -78,14 +68,15 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
     about(Failure::new(Exit::NotInLog, "backup_gap", message), log, lost).hint(hint)
 }
 
-/// Pruning would delete logs for a source that may be another directory, such as a new disk.
-pub(super) fn nothing_in_common(first: &LogName, backup: &Path) -> Failure {
+/// The source lacks a log of the backup, and may be another one, such as a server that has started on a new disk.
+pub(super) fn nothing_in_common(lacking: &LogName, backup: &Path) -> Failure {
     let message = format!(
-        "--prune would delete {first}, but the source has no log or record in common with the backup"
+        "the source lacks the backup's log {lacking}, and has no log or record in common with the backup"
     );
     let dir = quoted(backup.as_os_str());
-    Failure::new(Exit::Precondition, "backup_mismatch", message).hint(format!(
-        "check that this is the right source; if it is, run `proglog -d {dir} logs delete {first} --yes`"
+    Failure::new(Exit::Precondition, CODE, message).field("log", lacking.as_str()).hint(format!(
+        "if the source has lost its data, restore it from {dir}. If the log was deleted on purpose, start another \
+         backup in a new directory, or give up its copy with `proglog -d {dir} logs delete {lacking} --yes`"
     ))
 }
 

@@ -1,29 +1,42 @@
-//! One pass of a backup: checks all logs, then copies the new records, then settings and cursors.
+//! One pass of a backup: checks all logs, prunes, copies the new records, then settings and cursors.
 //!
-//! Invariant: nothing is written before every log of the backup was found to be a prefix of its source.
+//! Invariants
+//! - A log is changed only after it was found to be a prefix of its source. One that fails doesn't stop the others.
+//! - Nothing is changed for a source that differs from the backup and has nothing in common with it.
 
-use std::iter;
+mod check;
+mod copy;
+
 use std::ops::Range;
 use std::path::Path;
-use std::sync::mpsc;
-use std::thread;
 
 use indicatif::ProgressBar;
 
 use super::mismatch;
+use super::outcome::{Copied, Outcome, is_of_one_log};
 use super::source::{Bounds, Source};
 use super::stop::Stop;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
-use crate::log::backup::{BackupDir, LogCopy, MAX_GAP_RECORDS};
-use crate::log::{Catalog, Cursor, Frames, LogEntry, LogError, LogName, Offset};
+use crate::log::backup::BackupDir;
+use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
 
+#[derive(Default)]
 pub(super) struct Options {
     pub(super) only: Option<LogName>,
+    pub(super) excluded: Vec<LogName>,
     pub(super) prunes: bool,
     pub(super) accepts_loss: bool,
+    /// Whether the copy is to replace a lost directory. It then stays incomplete if its source is damaged.
+    pub(super) is_restore: bool,
+}
+
+impl Options {
+    pub(super) fn selects(&self, name: &LogName) -> bool {
+        self.only.as_ref().is_none_or(|only| only == name) && !self.excluded.contains(name)
+    }
 }
 
 pub(super) struct Pass<'a> {
@@ -35,39 +48,14 @@ pub(super) struct Pass<'a> {
     pub(super) stop: &'a Stop,
 }
 
-#[derive(Default)]
-pub(super) struct Outcome {
-    pub(super) logs: Vec<Copied>,
-    /// The first damage that was found. The other logs were copied all the same.
-    pub(super) damage: Option<Failure>,
-}
-
-/// What a pass has done to one log.
-#[derive(Default)]
-pub(super) struct Copied {
-    pub(super) name: LogName,
-    /// The durable records in the backup; `None` if the log was deleted.
-    pub(super) offsets: Option<Range<Offset>>,
-    pub(super) n_copied: u64,
-    pub(super) n_lost: u64,
-    pub(super) n_pruned: u64,
-}
-
-impl Copied {
-    pub(super) const fn has_changed(&self) -> bool {
-        self.offsets.is_none() || self.n_copied + self.n_lost + self.n_pruned > 0
-    }
-}
-
 /// A log that may be copied.
 struct Checked {
     /// With the cursors from before the bounds were read.
     entry: LogEntry,
     bounds: Bounds,
-    /// The offsets in the backup, if that has the log.
+    /// The offsets in the backup before this pass, if that has the log.
     copied: Option<Range<Offset>>,
-    /// Whether an id or a record shows that this is the backup's source.
-    is_recognized: bool,
+    has_common_record: bool,
 }
 
 impl Checked {
@@ -75,42 +63,46 @@ impl Checked {
         let Range { start, end } = self.bounds.offsets;
         end.since(self.copied.as_ref().map_or(start, |copied| copied.end.max(start)))
     }
+
+    fn is_current(&self) -> bool {
+        self.copied.as_ref().is_some_and(|copied| copied.end == self.bounds.offsets.end)
+    }
 }
 
 impl Pass<'_> {
-    pub(super) fn run(&self, shows_progress: bool) -> Result<Outcome, Failure> {
-        let mut outcome = Outcome::default();
-        match self.run_into(shows_progress, &mut outcome) {
-            Ok(()) => Ok(outcome),
-            // A signal is no failure of `--follow`, and must not hide damage.
-            Err(failure) if failure.code == "interrupted" => Err(outcome.damage.unwrap_or(failure)),
-            Err(failure) => Err(failure),
-        }
-    }
-
-    fn run_into(&self, shows_progress: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+    /// Fails if no log can be copied any further. The failures of single logs go to `outcome`.
+    pub(super) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
         let catalog = self.own(self.backup.catalog())?;
         let mut logs = self.source.logs(self.options.only.as_ref())?;
+        logs.retain(|log| self.options.selects(&log.name));
         // The backup's default log exists already, so retention must not get ahead of it.
         logs.sort_by_key(|log| !log.name.is_default());
+        outcome.n_logs = logs.len();
         let mut checked = Vec::new();
         for log in &logs {
             self.stop.check()?;
             checked.extend(self.tolerate(log, self.check(log, &catalog), outcome)?);
         }
-        let deleted = self.deleted(&catalog, &logs, &checked)?;
+        let deleted = self.check_source(&catalog, &logs, outcome)?;
+        for log in checked.iter().filter(|log| self.has_prunable(log)) {
+            let copy = self.own(self.backup.open_log(&log.entry))?;
+            self.own(copy.prune(log.bounds.offsets.start).and_then(|()| copy.finish()))?;
+        }
+        self.prune_logs(deleted, is_first, outcome)?;
         let n_missing = checked.iter().map(Checked::n_missing).sum();
-        let bar = match shows_progress {
-            true => progress::of_records(self.context, "backup", n_missing),
+        let bar = match is_first {
+            true => progress::of_records(self.context, "copying", n_missing),
             false => ProgressBar::hidden(),
         };
         let copied = checked.into_iter().map(|log| self.copy(log, &bar, outcome));
         let entries: Result<Vec<_>, _> = copied.filter_map(Result::transpose).collect();
         bar.finish_and_clear();
         self.own(self.backup.update(&entries?))?;
-        for name in deleted {
-            self.own(self.backup.delete(&name))?;
-            outcome.logs.push(Copied { name, ..Copied::default() });
+        if !self.options.is_restore {
+            self.own(self.backup.ensure_id())?;
+        }
+        if self.finishes_first_copy(&catalog, outcome) {
+            self.own(self.backup.mark_complete())?;
         }
         Ok(())
     }
@@ -119,227 +111,85 @@ impl Pass<'_> {
         result.map_err(|error| mismatch::in_backup(&error, self.path))
     }
 
-    /// Lets the pass continue if a log is damaged, or has been deleted meanwhile.
+    /// Lets the pass continue if only this log has failed, or if it has been deleted meanwhile.
     fn tolerate<T>(
         &self,
         log: &LogEntry,
         result: Result<T, Failure>,
         outcome: &mut Outcome,
     ) -> Result<Option<T>, Failure> {
-        match result {
-            Ok(value) => Ok(Some(value)),
-            Err(_) if self.options.only.is_none() && self.source.has_deleted(log) => Ok(None),
-            Err(mut failure) if failure.exit == Exit::Damaged => {
-                failure.message =
-                    format!("{} isn't backed up whole: {}", log.name, failure.message);
-                if outcome.damage.is_some() {
-                    self.context.note(&failure.message);
-                }
-                outcome.damage.get_or_insert(failure.field("log", log.name.as_str()));
-                Ok(None)
+        let mut failure = match result {
+            Ok(value) => return Ok(Some(value)),
+            Err(failure) if !is_of_one_log(&failure) => return Err(failure),
+            Err(_) if self.options.only.is_none() && self.source.has_deleted(log) => {
+                return Ok(None);
             }
-            Err(failure) => Err(failure),
-        }
-    }
-
-    /// Fails unless the backup's log is a prefix of the source's.
-    fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, Failure> {
-        let entry = log.with_cursors(self.source.cursors(log)?);
-        let Ok(own) = catalog.get(&log.name) else {
-            let bounds = self.source.bounds(log, Offset(0))?;
-            return Ok(Checked { entry, bounds, copied: None, is_recognized: false });
+            Err(failure) => failure,
         };
-        let copy = self.own(self.backup.open_log(own))?;
-        let copied = copy.offsets();
-        if own.id != log.id {
-            return Err(mismatch::recreated(&log.name, &copied, self.path));
+        if !failure.fields.contains_key("log") {
+            failure.message = format!("{} isn't copied whole: {}", log.name, failure.message);
         }
-        let bounds = self.source.bounds(log, copied.end)?;
-        let Range { start: lowest, end: next } = bounds.offsets;
-        if next < copied.end {
-            return Err(mismatch::shorter(&log.name, &(next..copied.end)));
-        }
-        self.check_gap(log, copied.end..lowest)?;
-        let is_equal = self.compare(log, &copy, lowest.max(copied.start)..copied.end)?;
-        let is_recognized = is_equal || !log.name.is_default();
-        Ok(Checked { entry, bounds, copied: Some(copied), is_recognized })
+        let context = Context { log: log.name.clone(), ..self.context.clone() };
+        failure.hint = failure.hint.map(|hint| context.for_log(&hint));
+        outcome.failures.push(failure.field("log", log.name.as_str()));
+        Ok(None)
     }
 
-    fn check_gap(&self, log: &LogEntry, lost: Range<Offset>) -> Result<(), Failure> {
-        let is_accepted =
-            || self.options.accepts_loss && lost.end.since(lost.start) <= MAX_GAP_RECORDS;
-        if lost.is_empty() || is_accepted() { Ok(()) } else { Err(mismatch::gap(&log.name, &lost)) }
-    }
-
-    /// Compares the last of the `common` records, and the first. Steps back, ever further, from those that either side
-    /// has lost. Returns whether any could be compared.
-    fn compare(
-        &self,
-        log: &LogEntry,
-        copy: &LogCopy,
-        common: Range<Offset>,
-    ) -> Result<bool, Failure> {
-        let is_equal_before = |end: Offset| match self.source.frames(log, end..end) {
-            Ok(frames) => self.follows(log, copy, end, &frames),
-            // Retention has removed it meanwhile.
-            Err(failure) if failure.code == "offset_out_of_range" => Ok(false),
-            Err(failure) => Err(failure),
-        };
-        let steps = iter::once(0).chain((0..u64::BITS).map(|bit| 1 << bit));
-        let ends = steps.map_while(|step| common.end.0.checked_sub(step).map(Offset));
-        let mut is_equal = false;
-        for end in ends.take_while(|end| *end > common.start) {
-            is_equal = is_equal_before(end)?;
-            if is_equal {
-                break;
-            }
-        }
-        Ok(!common.is_empty() && is_equal_before(common.start.next())? || is_equal)
-    }
-
-    /// Fails if the source has another record before `offset` than the backup. Returns whether both have one.
-    fn follows(
-        &self,
-        log: &LogEntry,
-        copy: &LogCopy,
-        offset: Offset,
-        frames: &Frames,
-    ) -> Result<bool, Failure> {
-        match self.own(copy.tag_before(offset))?.zip(frames.previous_tag) {
-            Some((own, its)) if own != its => {
-                Err(mismatch::other_record(&log.name, &copy.offsets(), Offset(offset.0 - 1)))
-            }
-            both => Ok(both.is_some()),
-        }
-    }
-
-    /// The logs that are to be pruned.
-    fn deleted(
+    /// Fails if the source may be another one than the backup's. Returns the logs that it has deleted.
+    fn check_source(
         &self,
         catalog: &Catalog,
         listed: &[LogEntry],
-        checked: &[Checked],
-    ) -> Result<Vec<LogName>, Failure> {
-        if !self.options.prunes || self.options.only.is_some() {
-            return Ok(Vec::new());
-        }
-        let unlisted = catalog.logs().filter(|own| listed.iter().all(|log| log.id != own.id));
-        let deleted = unlisted.filter(|own| self.source.has_deleted(own));
-        let deleted = Vec::from_iter(deleted.map(|own| own.name.clone()));
-        let is_trusted = checked.iter().any(|log| log.is_recognized);
-        match deleted.first() {
-            Some(first) if !is_trusted => Err(mismatch::nothing_in_common(first, self.path)),
-            _ => Ok(deleted),
-        }
-    }
-
-    /// Copies a log, and syncs it. Returns its entry for the backup's catalog, unless it has none.
-    fn copy(
-        &self,
-        log: Checked,
-        bar: &ProgressBar,
         outcome: &mut Outcome,
-    ) -> Result<Option<LogEntry>, Failure> {
-        let Checked { entry, bounds: Bounds { offsets: source, damage }, copied, .. } = log;
-        let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
-        let is_current = |copied: &Range<Offset>| {
-            copied.end == source.end && !(self.options.prunes && copied.start < source.start)
-        };
-        let (offsets, result) = match copied {
-            Some(copied) if is_current(&copied) => (copied, Ok(())),
-            _ => {
-                let opened = self.open(&entry, copied.is_none());
-                let Some(mut copy) = self.tolerate(&entry, opened, outcome)? else {
-                    return Ok(None);
-                };
-                let result = self.catch_up(&entry, &mut copy, source.end, &mut report, bar);
-                (self.own(copy.finish())?, result)
-            }
-        };
-        self.tolerate(&entry, result.and(damage.map_or(Ok(()), Err)), outcome)?;
-        let within =
-            |cursor: &Cursor| Cursor { offset: cursor.offset.min(offsets.end), ..cursor.clone() };
-        let entry = entry.with_cursors(entry.cursors().map(within));
-        outcome.logs.push(Copied { offsets: Some(offsets), ..report });
-        Ok(Some(entry))
-    }
-
-    fn open(&self, log: &LogEntry, is_new: bool) -> Result<LogCopy, Failure> {
-        if is_new {
-            let lowest = self.source.bounds(log, Offset(0))?.offsets.start;
-            self.own(self.backup.create(log, lowest))?;
+    ) -> Result<Vec<LogName>, Failure> {
+        let selected = catalog.logs().filter(|own| self.options.selects(&own.name));
+        let unlisted = selected.filter(|own| listed.iter().all(|log| log.id != own.id));
+        let lacking = unlisted.filter(|own| self.source.has_deleted(own));
+        let mut lacking = Vec::from_iter(lacking.map(|own| own.name.clone()));
+        let mismatch = outcome.find_mismatch();
+        if (mismatch.is_some() || !lacking.is_empty()) && !self.recognizes_source(catalog)? {
+            return Err(match mismatch {
+                Some(number) => outcome.failures.remove(number),
+                None => mismatch::nothing_in_common(&lacking[0], self.path),
+            });
         }
-        self.own(self.backup.open_log(log))
+        // Those that were created again are set aside instead.
+        lacking.retain(|name| listed.iter().all(|log| log.name != *name));
+        Ok(lacking)
     }
 
-    /// Copies the records before `end`. Retention may remove some of them meanwhile.
-    fn catch_up(
+    fn has_prunable(&self, log: &Checked) -> bool {
+        let lowest = log.bounds.offsets.start;
+        self.options.prunes && log.copied.as_ref().is_some_and(|copied| copied.start < lowest)
+    }
+
+    /// Deletes the logs that the source has deleted, or names them.
+    fn prune_logs(
         &self,
-        log: &LogEntry,
-        copy: &mut LogCopy,
-        end: Offset,
-        report: &mut Copied,
-        bar: &ProgressBar,
+        deleted: Vec<LogName>,
+        is_first: bool,
+        outcome: &mut Outcome,
     ) -> Result<(), Failure> {
-        let mut lowest = self.source.bounds(log, end)?.offsets.start;
-        loop {
-            let next = copy.offsets().end;
-            self.check_gap(log, next..lowest)?;
-            self.own(copy.mark_lost(lowest))?;
-            report.n_lost += copy.offsets().end.since(next);
-            let failure = match self.transfer(log, copy, end, report, bar) {
-                Err(failure) if failure.code == "offset_out_of_range" => failure,
-                result => break result?,
-            };
-            lowest = self.source.bounds(log, end)?.offsets.start;
-            if lowest <= copy.offsets().end {
-                return Err(failure);
+        // After a mismatch the source may be an older copy, which never had these logs.
+        let prunes = self.options.prunes && outcome.find_mismatch().is_none();
+        for name in deleted {
+            if prunes {
+                self.own(self.backup.delete(&name))?;
+                outcome.logs.push(Copied { name, ..Copied::default() });
+            } else if is_first {
+                self.context.note(&format!("the source no longer has {name}; the backup keeps it"));
             }
-        }
-        if self.options.prunes {
-            let before = copy.offsets().start;
-            self.own(copy.prune(lowest))?;
-            report.n_pruned = copy.offsets().start.since(before);
         }
         Ok(())
     }
 
-    /// Reads on a second thread, while this one writes.
-    fn transfer(
-        &self,
-        log: &LogEntry,
-        copy: &mut LogCopy,
-        end: Offset,
-        report: &mut Copied,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
-        let (source, mut from) = (self.source, copy.offsets().end);
-        thread::scope(|scope| {
-            let (sender, received) = mpsc::sync_channel(0);
-            scope.spawn(move || {
-                while from < end {
-                    let frames = source.frames(log, from..end);
-                    from = frames.as_ref().map_or(end, |frames| frames.next);
-                    if sender.send(frames).is_err() {
-                        return;
-                    }
-                }
-            });
-            received.into_iter().try_for_each(|frames| {
-                self.stop.check()?;
-                let (frames, first) = (frames?, copy.offsets().end);
-                // The source may have been replaced since the last read.
-                self.follows(log, copy, first, &frames)?;
-                match copy.append(&frames) {
-                    Err(LogError::EntryRefused { reason, .. }) => {
-                        return Err(mismatch::rejected(&log.name, &(first..frames.next), &reason));
-                    }
-                    appended => self.own(appended)?,
-                }
-                report.n_copied += frames.next.since(first);
-                bar.inc(frames.next.since(first));
-                Ok(())
-            })
-        })
+    /// Whether another run could add nothing to a first copy. A backup can't get past damage, which its exit code
+    /// reports. A pass over one log says nothing about others that an interrupted one has left.
+    fn finishes_first_copy(&self, catalog: &Catalog, outcome: &Outcome) -> bool {
+        let is_final =
+            |failure: &Failure| failure.exit == Exit::Damaged && !self.options.is_restore;
+        let has_others =
+            |only: &LogName| catalog.logs().any(|own| !own.name.is_default() && own.name != *only);
+        outcome.failures.iter().all(is_final) && !self.options.only.as_ref().is_some_and(has_others)
     }
 }

@@ -28,7 +28,7 @@ impl Stop {
         match self.0.load(Ordering::SeqCst) {
             0 => Ok(()),
             signal => {
-                let message = "the backup was stopped by a signal";
+                let message = "the copy was stopped by a signal";
                 Err(Failure::new(Exit::by_signal(signal), "interrupted", message)
                     .hint("the same command continues it"))
             }

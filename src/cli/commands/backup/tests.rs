@@ -19,6 +19,7 @@ use std::sync::Arc;
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
 use super::directory::DirectorySource;
+use super::outcome::Outcome;
 use super::pass::{Options, Pass};
 use super::stop::Stop;
 use crate::cli::reporting::context::Context;
@@ -26,8 +27,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::log::backup::BackupDir;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{
-    Append, CatalogReader, CursorUpdate, Log, LogConfig, LogEntry, LogName, LogSet, NewRecord,
-    Offset, Record, SyncPolicy,
+    Append, CatalogReader, CursorUpdate, FindingKind, Log, LogConfig, LogEntry, LogName, LogSet,
+    NewRecord, Offset, Record, SyncPolicy, verify_on,
 };
 
 const BACKUP: &str = "/backup";
@@ -52,13 +53,20 @@ fn grow(dir: &Path) {
 fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
     let (root, (log, output)) = (dir.to_owned(), Default::default());
     let context = &Context { dir: root.clone(), root, log, output, progress: false, quiet: true };
-    let (source, path) = (&DirectorySource::open(context, false)?, Path::new(BACKUP));
+    let (source, path) = (&DirectorySource::open(dir, context, false)?, Path::new(BACKUP));
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
     let backup = backup.map_err(|error| Failure::from(&error))?;
-    let options = &Options { only: None, prunes: false, accepts_loss: false };
-    let outcome = Pass { source, backup: &backup, path, options, context, stop: &Stop::default() }
-        .run(false)?;
-    outcome.damage.map_or(Ok(backup), Err)
+    let options = &Options::default();
+    let mut outcome = Outcome::default();
+    Pass { source, backup: &backup, path, options, context, stop: &Stop::default() }
+        .run(false, &mut outcome)?;
+    outcome.take_worst().map_or(Ok(backup), Err)
+}
+
+fn is_marked(disk: &MemoryDisk) -> bool {
+    let report = verify_on(Arc::new(disk.clone()), Path::new(BACKUP), &|_| {});
+    report
+        .is_ok_and(|report| report.findings.iter().any(|it| it.kind == FindingKind::IncompleteCopy))
 }
 
 fn content(fs: Arc<dyn FileSystem>, dir: &Path) -> Vec<(LogEntry, Vec<Record>)> {
@@ -81,6 +89,7 @@ fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
     grow(newer.path());
     let (expected, random) = (content(Arc::new(OsFileSystem), newer.path()), &mut Random::new(1));
     let of_backup = |disk: &MemoryDisk| content(Arc::new(disk.clone()), Path::new(BACKUP));
+    let first = content(Arc::new(OsFileSystem), older.path());
     let step = std::env::var("PROGLOG_SAMPLE").map_or(5, |step| step.parse().unwrap());
     for n_calls in (0..).step_by(step) {
         let disk = MemoryDisk::new(n_calls % 2 == 0);
@@ -92,6 +101,13 @@ fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
             let disk = disk.after(end, random);
             let left = of_backup(&disk);
             assert!(result.is_err() || left == expected, "LOST after {n_calls} calls");
+            let has_first = left.len() == first.len()
+                && left.iter().zip(&first).all(|((entry, records), (_, wanted))| {
+                    entry.cursor("mailer").is_some() && records.starts_with(wanted)
+                });
+            let has_begun = disk.list(Path::new(BACKUP)).is_ok_and(|names| !names.is_empty());
+            assert!(has_first || !has_begun || is_marked(&disk), "UNMARKED after {n_calls} calls");
+            assert!(result.is_err() || !is_marked(&disk), "MARKED after {n_calls} calls");
             let _open = pass(newer.path(), &disk).unwrap();
             assert!(
                 of_backup(&disk.after(End::PowerCut, random)) == expected,

@@ -1,0 +1,110 @@
+//! The result of a pass, and how it is reported.
+
+use std::io::{self, Write};
+use std::ops::Range;
+use std::path::PathBuf;
+
+use serde_json::json;
+
+use super::mismatch;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{counted, print_json};
+use crate::cli::reporting::streams::stderr;
+use crate::log::{LogName, Offset};
+
+#[derive(Default)]
+pub(super) struct Outcome {
+    /// The number of logs that were to be copied.
+    pub(super) n_logs: usize,
+    pub(super) logs: Vec<Copied>,
+    /// At most one for each log, which its field `log` names.
+    pub(super) failures: Vec<Failure>,
+}
+
+/// The changes of a pass to one log.
+#[derive(Default)]
+pub(super) struct Copied {
+    pub(super) name: LogName,
+    /// The durable records in the backup; `None` if the log was deleted.
+    pub(super) offsets: Option<Range<Offset>>,
+    pub(super) n_copied: u64,
+    pub(super) n_lost: u64,
+    pub(super) n_pruned: u64,
+    /// The directory with the copy of an older log of this name.
+    pub(super) set_aside: Option<PathBuf>,
+}
+
+/// Whether other logs may still be copied after this failure. They can't without a server, or without space.
+pub(super) fn is_of_one_log(failure: &Failure) -> bool {
+    match failure.exit {
+        Exit::Damaged | Exit::NotInLog => true,
+        Exit::Precondition => failure.code != "upgrade_needed",
+        _ => ["io", "no_such_log", "permission_denied"].contains(&&*failure.code),
+    }
+}
+
+impl Outcome {
+    /// The position in `failures` of the first log that is no prefix of its source.
+    pub(super) fn find_mismatch(&self) -> Option<usize> {
+        self.failures.iter().position(|failure| failure.code == mismatch::CODE)
+    }
+
+    /// Prints the failures, except those that the previous pass had, too.
+    pub(super) fn report_failures(&self, previous: &[Failure], context: &Context) {
+        for failure in &self.failures {
+            let log = failure.fields.get("log");
+            if !previous.iter().any(|old| old.code == failure.code && old.fields.get("log") == log)
+            {
+                failure.report(context.output, &mut stderr());
+            }
+        }
+    }
+
+    /// Takes the failure with the highest exit code.
+    pub(super) fn take_worst(&mut self) -> Option<Failure> {
+        let worst =
+            (0..self.failures.len()).max_by_key(|number| self.failures[*number].exit.code());
+        worst.map(|number| self.failures.remove(number))
+    }
+}
+
+impl Copied {
+    pub(super) const fn has_changed(&self) -> bool {
+        self.offsets.is_none()
+            || self.set_aside.is_some()
+            || self.n_copied + self.n_lost + self.n_pruned > 0
+    }
+
+    pub(super) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+        let Copied { name, offsets, n_copied, n_lost, n_pruned, set_aside } = self;
+        if context.is_json() {
+            let document = json!({
+                "log": name.as_str(),
+                "lowest_offset": offsets.as_ref().map(|offsets| offsets.start.0),
+                "next_offset": offsets.as_ref().map(|offsets| offsets.end.0),
+                "copied": n_copied,
+                "lost": n_lost,
+                "pruned": n_pruned,
+                "deleted": offsets.is_none(),
+                "set_aside": set_aside.as_ref().map(|dir| dir.display().to_string()),
+            });
+            return print_json(out, &document);
+        }
+        let Some(offsets) = offsets else {
+            return writeln!(out, "{name}: deleted, as in the source").and_then(|()| out.flush());
+        };
+        write!(out, "{name}: {} copied", counted(*n_copied, "record"))?;
+        for (n_records, what) in [(n_lost, "marked as lost"), (n_pruned, "pruned")] {
+            if *n_records > 0 {
+                write!(out, ", {n_records} {what}")?;
+            }
+        }
+        if set_aside.is_some() {
+            write!(out, ", an older log of this name set aside")?;
+        }
+        writeln!(out, "; lowest offset {}, next offset {}", offsets.start, offsets.end)?;
+        out.flush()
+    }
+}

@@ -1,0 +1,91 @@
+//! Checks that a log of the backup is a prefix of its source, and that the source is the backup's at all.
+
+use std::iter;
+use std::ops::Range;
+
+use super::super::mismatch;
+use super::{Checked, Pass};
+use crate::cli::reporting::failure::Failure;
+use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
+use crate::log::{Catalog, Frames, LogEntry, Offset};
+
+impl Pass<'_> {
+    /// Fails unless the backup's log with this id, if there is one, is a prefix of the source's.
+    pub(super) fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, Failure> {
+        let entry = log.with_cursors(self.source.cursors(log)?);
+        let Ok(own) = catalog.find(&log.name, Some(log.id)) else {
+            let bounds = self.source.bounds(log, Offset(0))?;
+            return Ok(Checked { entry, bounds, copied: None, has_common_record: false });
+        };
+        let copy = self.own(self.backup.open_log(own))?;
+        let copied = copy.offsets();
+        let bounds = self.source.bounds(log, copied.end)?;
+        let Range { start: lowest, end: next } = bounds.offsets;
+        if next < copied.end {
+            let beyond = next..copied.end;
+            return Err(bounds.damage.unwrap_or_else(|| mismatch::shorter(&log.name, &beyond)));
+        }
+        self.check_gap(log, copied.end..lowest)?;
+        let has_common_record = self.compare(log, &copy, lowest.max(copied.start)..copied.end)?;
+        Ok(Checked { entry, bounds, copied: Some(copied), has_common_record })
+    }
+
+    /// Whether a named log's id or a record of the default log shows that the backup was made from this source. Logs
+    /// that aren't to be copied count, too.
+    pub(super) fn recognizes_source(&self, catalog: &Catalog) -> Result<bool, Failure> {
+        let (default, named): (Vec<_>, Vec<_>) =
+            self.source.logs(None)?.into_iter().partition(|log| log.name.is_default());
+        let has_common_record =
+            |log| self.check(log, catalog).is_ok_and(|log| log.has_common_record);
+        Ok(named.iter().any(|log| catalog.find(&log.name, Some(log.id)).is_ok())
+            || default.iter().any(has_common_record))
+    }
+
+    pub(super) fn check_gap(&self, log: &LogEntry, lost: Range<Offset>) -> Result<(), Failure> {
+        let is_accepted =
+            || self.options.accepts_loss && lost.end.since(lost.start) <= MAX_GAP_RECORDS;
+        if lost.is_empty() || is_accepted() { Ok(()) } else { Err(mismatch::gap(&log.name, &lost)) }
+    }
+
+    /// Compares the last of the `common` records, and the first. Steps back, ever further, from those that either side
+    /// has lost. Returns whether any could be compared.
+    fn compare(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        common: Range<Offset>,
+    ) -> Result<bool, Failure> {
+        let is_equal_before = |end: Offset| match self.source.frames(log, end..end) {
+            Ok(frames) => self.follows(log, copy, end, &frames),
+            // Retention has removed it meanwhile.
+            Err(failure) if failure.code == "offset_out_of_range" => Ok(false),
+            Err(failure) => Err(failure),
+        };
+        let steps = iter::once(0).chain((0..u64::BITS).map(|bit| 1 << bit));
+        let ends = steps.map_while(|step| common.end.0.checked_sub(step).map(Offset));
+        let mut is_equal = false;
+        for end in ends.take_while(|end| *end > common.start) {
+            is_equal = is_equal_before(end)?;
+            if is_equal {
+                break;
+            }
+        }
+        Ok(!common.is_empty() && is_equal_before(common.start.next())? || is_equal)
+    }
+
+    /// Fails if the source has another record before `offset` than the backup. Returns whether both have one.
+    pub(super) fn follows(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        offset: Offset,
+        frames: &Frames,
+    ) -> Result<bool, Failure> {
+        match self.own(copy.tag_before(offset))?.zip(frames.previous_tag) {
+            Some((own, its)) if own != its => {
+                Err(mismatch::other_record(&log.name, &copy.offsets(), Offset(offset.0 - 1)))
+            }
+            both => Ok(both.is_some()),
+        }
+    }
+}

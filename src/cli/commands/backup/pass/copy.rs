@@ -1,0 +1,137 @@
+//! Copies the new records of a log that was checked.
+
+use std::ops::Range;
+use std::sync::mpsc;
+use std::thread;
+
+use indicatif::ProgressBar;
+
+use super::super::mismatch;
+use super::super::outcome::{Copied, Outcome};
+use super::{Checked, Pass};
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::quoted;
+use crate::log::backup::LogCopy;
+use crate::log::{Cursor, LogEntry, LogError, Offset};
+
+impl Pass<'_> {
+    /// Copies a log, and syncs it. Returns its entry for the backup's catalog, unless it has none.
+    pub(super) fn copy(
+        &self,
+        log: Checked,
+        bar: &ProgressBar,
+        outcome: &mut Outcome,
+    ) -> Result<Option<LogEntry>, Failure> {
+        let is_current = log.is_current() && !self.has_prunable(&log);
+        let Checked { entry, bounds, copied, .. } = log;
+        let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
+        let (offsets, result) = match &copied {
+            Some(copied) if is_current => (copied.clone(), Ok(())),
+            _ => {
+                let opened = self.open(&entry, &mut report);
+                let Some(mut copy) = self.tolerate(&entry, opened, outcome)? else {
+                    return Ok(None);
+                };
+                let result = self.catch_up(&entry, &mut copy, bounds.offsets.end, &mut report, bar);
+                (self.own(copy.finish())?, result)
+            }
+        };
+        self.tolerate(&entry, result.and(bounds.damage.map_or(Ok(()), Err)), outcome)?;
+        report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
+        let within =
+            |cursor: &Cursor| Cursor { offset: cursor.offset.min(offsets.end), ..cursor.clone() };
+        let entry = entry.with_cursors(entry.cursors().map(within));
+        outcome.logs.push(Copied { offsets: Some(offsets), ..report });
+        Ok(Some(entry))
+    }
+
+    /// Opens the backup's log, and creates it if need be. An older log of that name is set aside.
+    fn open(&self, log: &LogEntry, report: &mut Copied) -> Result<LogCopy, Failure> {
+        let catalog = self.own(self.backup.catalog())?;
+        if catalog.find(&log.name, Some(log.id)).is_err() {
+            let lowest = self.source.bounds(log, Offset(0))?.offsets.start;
+            if let Ok(older) = catalog.get(&log.name) {
+                let dir = self.own(self.backup.set_aside(older))?;
+                tracing::warn!(
+                    "{} was deleted and created again, so its old copy is set aside: `proglog -d {} read` reads it \
+                     until you remove it",
+                    log.name,
+                    quoted(dir.as_os_str())
+                );
+                report.set_aside = Some(dir);
+            }
+            self.own(self.backup.create(log, lowest))?;
+        }
+        self.own(self.backup.open_log(log))
+    }
+
+    /// Copies the records before `end`. Retention may remove some of them meanwhile.
+    fn catch_up(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        end: Offset,
+        report: &mut Copied,
+        bar: &ProgressBar,
+    ) -> Result<(), Failure> {
+        let mut lowest = self.source.bounds(log, end)?.offsets.start;
+        loop {
+            let next = copy.offsets().end;
+            self.check_gap(log, next..lowest)?;
+            self.own(copy.mark_lost(lowest))?;
+            report.n_lost += copy.offsets().end.since(next);
+            let failure = match self.transfer(log, copy, end, report, bar) {
+                Err(failure) if failure.code == "offset_out_of_range" => failure,
+                result => break result?,
+            };
+            lowest = self.source.bounds(log, end)?.offsets.start;
+            if lowest <= copy.offsets().end {
+                return Err(failure);
+            }
+        }
+        if self.options.prunes {
+            // Only now can the segment go that was the newest, and the tombstones for a gap.
+            self.own(copy.prune(lowest))?;
+        }
+        Ok(())
+    }
+
+    /// Reads on a second thread, while this one writes.
+    fn transfer(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        end: Offset,
+        report: &mut Copied,
+        bar: &ProgressBar,
+    ) -> Result<(), Failure> {
+        let (source, mut from) = (self.source, copy.offsets().end);
+        thread::scope(|scope| {
+            let (sender, received) = mpsc::sync_channel(0);
+            scope.spawn(move || {
+                while from < end {
+                    let frames = source.frames(log, from..end);
+                    from = frames.as_ref().map_or(end, |frames| frames.next);
+                    if sender.send(frames).is_err() {
+                        return;
+                    }
+                }
+            });
+            received.into_iter().try_for_each(|frames| {
+                self.stop.check()?;
+                let (frames, first) = (frames?, copy.offsets().end);
+                // The source may have been replaced since the last read.
+                self.follows(log, copy, first, &frames)?;
+                match copy.append(&frames) {
+                    Err(LogError::EntryRefused { reason, .. }) => {
+                        return Err(mismatch::rejected(&log.name, &(first..frames.next), &reason));
+                    }
+                    appended => self.own(appended)?,
+                }
+                report.n_copied += frames.next.since(first);
+                bar.inc(frames.next.since(first));
+                Ok(())
+            })
+        })
+    }
+}
