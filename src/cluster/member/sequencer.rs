@@ -36,8 +36,9 @@ const MAX_WAIT: Duration = Duration::from_millis(250);
 /// The size limit of a round that requests share. A larger one would delay those behind it.
 const SHARED_BYTES: u64 = 1 << 20;
 
-/// The size limit of a request. It is replicated in one message.
-const MAX_REQUEST_BYTES: u64 = 16 << 20;
+/// The size limit of a request, which is replicated in one message. It fits every batch that a standalone server accepts
+/// by default: 32 MiB in 100,000 records.
+const MAX_REQUEST_BYTES: u64 = 40 << 20;
 
 /// What a record adds to its request for its frame, and the most that a cursor does.
 const FRAME_BYTES: u64 = 64;
