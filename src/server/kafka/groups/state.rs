@@ -6,7 +6,8 @@
 //! Invariants
 //! - Each request that waits gets exactly one reply, at the latest after the rebalance timeout.
 //! - Only a member of the current generation may commit, and not between the two phases.
-//! - An assignment is handed out only after [`Group::take_output`] has asked to store it.
+//! - A static member stays until its session ends, even if it misses a rebalance.
+//! - A generation or an assignment is handed out only after [`Group::take_output`] has asked to store it.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -21,7 +22,7 @@ use crate::server::kafka::protocol::request::MemberId;
 pub(in crate::server::kafka) enum Phase {
     /// Also that of a group without members.
     Stable,
-    /// With the time at which members that haven't taken part are removed.
+    /// With the time at which dynamic members that haven't taken part are removed.
     PreparingRebalance(Instant),
     CompletingRebalance(Instant),
 }
@@ -73,24 +74,26 @@ pub(in crate::server::kafka) struct Group<T> {
 
 impl<T> Default for Group<T> {
     fn default() -> Group<T> {
-        let (protocol_type, protocol, leader, members, pending_members, replies) =
-            Default::default();
-        let (generation, phase, unstored) = (0, Phase::Stable, None);
-        Group {
-            generation,
-            protocol_type,
-            protocol,
-            leader,
-            phase,
-            members,
-            pending_members,
-            unstored,
-            replies,
-        }
+        Group::after(0)
     }
 }
 
 impl<T> Group<T> {
+    /// A group without members, whose first generation will follow this one.
+    pub(super) const fn after(generation: i32) -> Group<T> {
+        Group {
+            generation,
+            protocol_type: String::new(),
+            protocol: String::new(),
+            leader: String::new(),
+            phase: Phase::Stable,
+            members: BTreeMap::new(),
+            pending_members: BTreeMap::new(),
+            unstored: None,
+            replies: Vec::new(),
+        }
+    }
+
     pub(in crate::server::kafka) fn join(&mut self, joiner: Joiner, request: T, now: Instant) {
         let Joiner { id, is_new, requires_known_id, protocol_type, metadata } = joiner;
         let replaced =
@@ -227,14 +230,19 @@ impl<T> Group<T> {
         Ok(())
     }
 
-    /// Removes the members whose session has ended, or that hold up a rebalance for too long.
+    /// Removes the members whose session has ended, and the dynamic ones that hold up a rebalance for too long.
     pub(super) fn expire(&mut self, now: Instant) {
         let is_late = matches!(self.phase, Phase::PreparingRebalance(end) | Phase::CompletingRebalance(end) if end <= now);
         self.pending_members.retain(|_, expires_at| *expires_at > now && !is_late);
         let n_members = self.members.len();
-        self.members
-            .retain(|_, member| member.waiting.is_some() || (member.expires_at > now && !is_late));
-        if self.members.len() < n_members {
+        self.members.retain(|_, member| {
+            let is_static = member.metadata.instance.is_some();
+            member.waiting.is_some() || (member.expires_at > now && (is_static || !is_late))
+        });
+        if is_late && matches!(self.phase, Phase::PreparingRebalance(_)) {
+            return self.begin_generation(now);
+        }
+        if is_late || self.members.len() < n_members {
             self.rebalance(now);
         }
         self.finish_joining(now);
@@ -291,8 +299,9 @@ impl<T> Group<T> {
     }
 
     fn check_member(&self, member: &MemberId) -> Result<(), ErrorCode> {
-        match member.instance.as_deref().and_then(|instance| self.id_of(instance)) {
-            Some(id) if *id != member.id => Err(code::FENCED_INSTANCE_ID),
+        match member.instance.as_deref().map(|instance| self.id_of(instance)) {
+            Some(Some(id)) if *id != member.id => Err(code::FENCED_INSTANCE_ID),
+            Some(None) => Err(code::UNKNOWN_MEMBER_ID),
             _ if self.members.contains_key(&member.id) => Ok(()),
             _ => Err(code::UNKNOWN_MEMBER_ID),
         }
@@ -370,19 +379,29 @@ impl<T> Group<T> {
         let has_joined =
             |member: &Member<T>| member.waiting.is_some() && self.pending_members.is_empty();
         let have_joined = self.members.values().all(has_joined);
-        if !matches!(self.phase, Phase::PreparingRebalance(_)) || !have_joined {
+        if matches!(self.phase, Phase::PreparingRebalance(_)) && have_joined {
+            self.begin_generation(now);
+        }
+    }
+
+    /// Ends the first phase. Static members that are away get partitions too, but one that has joined has to lead.
+    fn begin_generation(&mut self, now: Instant) {
+        let joined = self.members.iter().filter(|(_, member)| member.waiting.is_some());
+        let leader = joined.map(|(id, _)| id).min_by_key(|id| **id != self.leader).cloned();
+        if leader.is_none() && !self.members.is_empty() {
+            self.phase = Phase::PreparingRebalance(self.rebalance_deadline(now));
             return;
         }
         self.generation = self.generation.checked_add(1).unwrap_or(1);
-        let Some(first) = self.members.keys().next() else {
-            (self.phase, self.unstored) = (Phase::Stable, Some(Vec::new()));
+        let Some(leader) = leader else {
+            self.phase = Phase::Stable;
+            self.unstored = Some(Vec::new());
             return;
         };
-        if !self.members.contains_key(&self.leader) {
-            self.leader.clone_from(first);
-        }
-        (self.protocol, self.phase) =
-            (self.elect_protocol(), Phase::CompletingRebalance(self.rebalance_deadline(now)));
+        self.leader = leader;
+        self.protocol = self.elect_protocol();
+        self.phase = Phase::CompletingRebalance(self.rebalance_deadline(now));
+        self.unstored = Some(self.encode());
         self.reply_to_all(now, |group, id| Reply::Joined(group.joined(id)));
     }
 
@@ -426,22 +445,26 @@ impl<T> Group<T> {
         for (id, member) in &mut self.members {
             member.assignment = assignments.remove(id).unwrap_or_default();
         }
-        (self.phase, self.unstored) = (Phase::Stable, Some(self.encode()));
+        self.phase = Phase::Stable;
+        self.unstored = Some(self.encode());
         self.reply_to_all(now, |group, id| Reply::Assigned(group.members[id].assignment.clone()));
     }
 
-    fn encode(&self) -> Vec<u8> {
-        super::stored::encode(
-            (self.generation, [&self.protocol_type, &self.protocol, &self.leader]),
-            &self.members,
-        )
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let names = [&self.protocol_type, &self.protocol, &self.leader];
+        super::stored::encode((self.phase == Phase::Stable, self.generation, names), &self.members)
     }
 
-    /// A stored group, whose members all begin a new session.
+    /// A stored group, whose members all begin a new session. An unfinished rebalance begins again.
     pub(super) fn decode(bytes: &[u8], now: Instant) -> Option<Group<T>> {
-        let ((generation, [protocol_type, protocol, leader]), members) =
+        let ((is_stable, generation, [protocol_type, protocol, leader]), members) =
             super::stored::decode(bytes, now).ok()?;
-        Some(Group { generation, protocol_type, protocol, leader, members, ..Group::default() })
+        let mut group =
+            Group { protocol_type, protocol, leader, members, ..Group::after(generation) };
+        if !is_stable {
+            group.rebalance(now);
+        }
+        Some(group)
     }
 }
 

@@ -1,4 +1,4 @@
-//! A stable group as the catalog keeps it, in Kafka's encoding. `docs/format.md` specifies it.
+//! A group as the catalog keeps it, in Kafka's encoding. `docs/format.md` specifies it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,16 +10,23 @@ use super::member::{Member, MemberMetadata};
 use crate::server::kafka::protocol::reader::{Decoded, Malformed, Reader};
 use crate::server::kafka::protocol::writer::Writer;
 
-const FORMAT: i8 = 1;
+/// The formats have the same fields. They differ so that an earlier release, which knows only the first, never takes a
+/// generation without assignments for a stable one.
+const STABLE: i8 = 1;
+const REBALANCING: i8 = 2;
 
-/// The generation, the protocol type, the protocol and the leader.
-type Head<S> = (i32, [S; 3]);
+/// Whether the group is stable; its generation; its protocol type, protocol and leader.
+type Head<S> = (bool, i32, [S; 3]);
 
 type Members<T> = BTreeMap<String, Member<T>>;
 
-pub(super) fn encode<T>((generation, names): Head<&String>, members: &Members<T>) -> Vec<u8> {
+pub(super) fn encode<T>(
+    (is_stable, generation, names): Head<&String>,
+    members: &Members<T>,
+) -> Vec<u8> {
     let (mut out, [protocol_type, protocol, leader]) = (Writer::bare(), names);
-    out.i8(FORMAT).i32(generation).string(protocol_type).string(protocol).string(leader);
+    out.i8(if is_stable { STABLE } else { REBALANCING });
+    out.i32(generation).string(protocol_type).string(protocol).string(leader);
     out.array(members, |out, (id, Member { metadata, assignment, .. })| {
         out.string(id).nullable_string(metadata.instance.as_deref());
         out.string(&metadata.client_id).string(&metadata.host);
@@ -33,10 +40,11 @@ pub(super) fn encode<T>((generation, names): Head<&String>, members: &Members<T>
 
 pub(super) fn decode<T>(bytes: &[u8], now: Instant) -> Decoded<(Head<String>, Members<T>)> {
     let r = &mut Reader::new(Bytes::copy_from_slice(bytes));
-    if r.i8()? != FORMAT {
+    let format = r.i8()?;
+    if ![STABLE, REBALANCING].contains(&format) {
         return Err(Malformed("its format is unknown"));
     }
-    let head = (r.i32()?, [r.string()?, r.string()?, r.string()?]);
+    let head = (format == STABLE, r.i32()?, [r.string()?, r.string()?, r.string()?]);
     let duration = |r: &mut Reader| Ok(Duration::from_millis(r.i32()?.unsigned_abs().into()));
     let members = r.array(|r| {
         let id = r.string()?;

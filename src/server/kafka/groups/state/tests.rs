@@ -32,6 +32,9 @@ struct World {
     stored: Vec<u8>,
     /// The generation of the last commit that was accepted.
     last_commit: i32,
+    /// The highest generation that was handed out, and the one that the coordinator keeps for forgotten groups.
+    last_generation: i32,
+    floor: i32,
 }
 
 impl World {
@@ -48,6 +51,8 @@ impl World {
             n_requests: 0,
             stored,
             last_commit: 0,
+            last_generation: 0,
+            floor: 0,
         }
     }
 
@@ -129,6 +134,9 @@ impl World {
             self.group.fail_to_store(replies, code::COORDINATOR_NOT_AVAILABLE, self.now);
             return self.settle(true);
         }
+        if unstored.as_ref().is_some_and(Vec::is_empty) {
+            self.floor = self.group.generation;
+        }
         self.stored = unstored.unwrap_or(self.stored.clone());
         replies.into_iter().for_each(|(request, reply)| self.receive(request, reply));
         assert!(
@@ -142,6 +150,8 @@ impl World {
         let client = &mut self.clients[client];
         match reply {
             Reply::Joined(joined) => {
+                assert!(joined.generation >= self.last_generation, "the generation goes back");
+                self.last_generation = joined.generation;
                 assert!(joined.protocol == "range" || self.group.members.len() == 1);
                 *client = Client {
                     member: MemberId { id, ..client.member.clone() },
@@ -161,9 +171,9 @@ impl World {
     }
 
     fn fail_over(&mut self) {
-        self.group = Group::decode(&self.stored, self.now).unwrap_or_default();
+        self.group = Group::decode(&self.stored, self.now).unwrap_or(Group::after(self.floor));
         self.waiting.clear();
-        self.last_commit = 0;
+        assert!(self.group.generation >= self.last_generation, "the generation goes back");
     }
 
     /// Lets all clients follow the protocol, until each has a share of one generation.
@@ -248,6 +258,36 @@ fn neither_a_failover_nor_the_restart_of_a_static_member_causes_a_rebalance() {
         world.group.check_commit(&MemberId::default(), -1, world.now),
         Err(code::UNKNOWN_MEMBER_ID)
     );
+}
+
+#[test]
+fn a_static_member_stays_until_its_session_ends() {
+    for misses_sync_only in [false, true] {
+        let mut world = World::new(2);
+        world.join(1, 0);
+        world.settle(true);
+        let away = world.clients[1].member.id.clone();
+        let member = world.group.members.get_mut(&away).expect("the leader");
+        member.metadata.session_timeout = 10 * REBALANCE;
+        member.renew_session(world.now);
+        if misses_sync_only {
+            // With nobody to lead, the next rebalance waits.
+            world.pass(3 * REBALANCE);
+        } else {
+            world.sync(1);
+        }
+        for _ in 0..2 {
+            world.join(0, 0);
+            world.settle(true);
+        }
+        world.pass(REBALANCE);
+        let joined = world.clients[0].joined.clone().expect("the rebalance has gone on");
+        assert_eq!((&joined.leader, joined.members.len()), (&world.clients[0].member.id, 2));
+        world.pass(5 * REBALANCE);
+        assert!(world.group.members.contains_key(&away));
+        world.pass(4 * REBALANCE);
+        assert!(world.group.members.is_empty());
+    }
 }
 
 #[test]
