@@ -19,6 +19,26 @@ tests:
       - {eval_time: 11m, alertname: ProglogPeerStuck}
       - {eval_time: 11m, alertname: ProglogLeaderChanges}
       - {eval_time: 11m, alertname: ProglogPeerShutOut}
+  - name: the error rate counts the server's faults in each protocol, however many consumers poll
+    interval: 1m
+    input_series:
+      - {series: 'proglog_requests_total{instance="a", protocol="kafka", method="Produce", code="KAFKA_STORAGE_ERROR"}', values: '0+10x15'}
+      - {series: 'proglog_requests_total{instance="a", protocol="kafka", method="Fetch", code="NONE"}', values: '0+9000x15'}
+      - {series: 'proglog_requests_total{instance="a", protocol="http", method="POST /v1/records", code="507"}', values: '0+10x15'}
+      - {series: 'proglog_requests_total{instance="b", protocol="kafka", method="Fetch", code="CORRUPT_MESSAGE"}', values: '0+10x15'}
+      - {series: 'proglog_requests_total{instance="b", protocol="kafka", method="Fetch", code="NONE"}', values: '0+10x15'}
+      - {series: 'proglog_requests_total{instance="c", protocol="kafka", method="Produce", code="CORRUPT_MESSAGE"}', values: '0+10x15'}
+      - {series: 'proglog_requests_total{instance="c", protocol="kafka", method="JoinGroup", code="MEMBER_ID_REQUIRED"}', values: '0+10x15'}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: ProglogHighErrorRate
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "a fails 100% of its requests"}
+          - exp_labels: {severity: warning, instance: a, method: Produce}
+            exp_annotations: {summary: "a fails 100% of its Produce requests"}
+          - exp_labels: {severity: warning, instance: b, method: Fetch}
+            exp_annotations: {summary: "b fails 50% of its Fetch requests"}
   - name: a server that catches up slowly raises no alert
     interval: 15s
     input_series:

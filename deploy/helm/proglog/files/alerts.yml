@@ -76,13 +76,20 @@ groups:
           summary: "{{ $labels.instance }} rejects {{ $labels.protocol }} connections"
           description: "Too many come from one address; its log says from which. See --max-connections-per-address."
       - alert: ProglogHighErrorRate
+        # Each of Kafka's APIs counts on its own, or the polling of idle consumers would hide that every Produce fails.
+        # In a Produce, CORRUPT_MESSAGE is the client's fault.
         expr: |
           sum by (instance) (rate(proglog_requests_total{code=~"5..|INTERNAL|UNKNOWN|UNAVAILABLE|DATA_LOSS"}[5m]))
-            / sum by (instance) (rate(proglog_requests_total[5m])) > 0.05
+            / sum by (instance) (rate(proglog_requests_total{protocol!="kafka"}[5m])) > 0.05
+          or
+          sum by (instance, method) (
+            rate(proglog_requests_total{code=~"BROKER_NOT_AVAILABLE|COORDINATOR_NOT_AVAILABLE|CORRUPT_MESSAGE|KAFKA_STORAGE_ERROR|LEADER_NOT_AVAILABLE|REQUEST_TIMED_OUT"}[5m])
+              unless proglog_requests_total{method="Produce", code="CORRUPT_MESSAGE"}
+          ) / sum by (instance, method) (rate(proglog_requests_total{protocol="kafka"}[5m])) > 0.05
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its requests"
+          summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its {{ with $labels.method }}{{ . }} {{ end }}requests"
   - name: proglog-backup
     rules:
       - alert: ProglogBackupJobFailed
