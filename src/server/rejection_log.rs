@@ -1,5 +1,5 @@
-//! Warns in the server's log of appends that are rejected. Log shippers drop such a batch, and their own logs are on
-//! other machines.
+//! Warns in the server's log of appends that are rejected, and of any of Kafka's requests. Log shippers drop such a
+//! batch, and their own logs are on other machines. Most of Kafka's responses have no room for a reason.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -32,6 +32,17 @@ pub(super) struct Rejection {
     pub(super) reason: String,
     /// The number of the offending record in the request, from 1, unless only the reason tells it.
     pub(super) record: Option<u64>,
+}
+
+/// A request of Kafka's protocol, or a part of one, that is rejected.
+pub(super) struct RejectedRequest<'a> {
+    pub(super) client: SocketAddr,
+    pub(super) client_id: &'a str,
+    pub(super) subject: Option<&'a str>,
+    pub(super) method: &'static str,
+    pub(super) code: &'static str,
+    pub(super) resource: &'a str,
+    pub(super) reason: &'a str,
 }
 
 /// The warnings of one interface.
@@ -67,7 +78,7 @@ impl RejectionLog {
             return;
         }
         let Some(n_suppressed) = self.admit(code) else { return };
-        let reason: String = reason.chars().take(MAX_REASON_CHARS).collect();
+        let reason = shortened(reason);
         // Fields that are strings are printed with their control characters escaped.
         tracing::warn!(
             protocol = %self.protocol,
@@ -85,15 +96,28 @@ impl RejectionLog {
     pub(super) fn warn_of_connection(&self, client: SocketAddr, client_id: &str, reason: &str) {
         let Some(n_suppressed) = self.admit("connection") else { return };
         let (protocol, suppressed) = (self.protocol, (n_suppressed > 0).then_some(n_suppressed));
-        let client_id: String = client_id.chars().take(MAX_REASON_CHARS).collect();
+        let client_id = shortened(client_id);
         tracing::warn!(%protocol, %client, client_id, reason, suppressed, "a connection is closed");
     }
 
-    /// Warns of a topic that can't be created on demand. Its client is told no reason.
-    pub(super) fn warn_of_topic(&self, client: SocketAddr, topic: &str, reason: &str) {
-        let Some(n_suppressed) = self.admit("topic") else { return };
-        let suppressed = (n_suppressed > 0).then_some(n_suppressed);
-        tracing::warn!(%client, topic, reason, suppressed, "a topic isn't created");
+    /// Warns of a rejected request, unless there were too many of its method and code.
+    pub(super) fn warn_of_request(&self, request: &RejectedRequest<'_>) {
+        let RejectedRequest { client, client_id, subject, method, code, resource, reason } =
+            *request;
+        let Some(n_suppressed) = self.admit(&format!("{method} {code}")) else { return };
+        tracing::warn!(
+            protocol = %self.protocol,
+            %client,
+            client_id = shortened(client_id),
+            subject,
+            %method,
+            %code,
+            resource = shortened(resource),
+            reason = shortened(reason),
+            suppressed = (n_suppressed > 0).then_some(n_suppressed),
+            "{} is rejected",
+            if method == "Produce" { "an append" } else { "a request" }
+        );
     }
 
     /// If a warning may be written, returns how many were suppressed since the last one.
@@ -112,6 +136,10 @@ impl RejectionLog {
         window.n_written += 1;
         Some(std::mem::take(&mut window.n_suppressed))
     }
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(MAX_REASON_CHARS).collect()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::ServiceError;
-use crate::log::{Catalog, Change};
+use crate::log::{Catalog, Change, LogId, LogName, Offset};
 
 pub(crate) type SetReply<'a, T> = futures_util::future::BoxFuture<'a, Result<T, ServiceError>>;
 
@@ -17,6 +17,17 @@ pub(crate) trait Leadership: Send + Sync {
 
     /// The catalog, linearizable. Afterwards, so are the offsets of all logs.
     fn latest_catalog(&self) -> SetReply<'_, Arc<Catalog>>;
+
+    /// Makes the records before `offset` durable, so that no power cut leaves a cursor there beyond the end of its log.
+    /// In a cluster, all records that can be read are durable.
+    fn sync_before<'a>(
+        &'a self,
+        _name: &'a LogName,
+        _id: LogId,
+        _offset: Offset,
+    ) -> SetReply<'a, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 
     /// Stores a group, or cursors, which may point beyond their logs. It fails with `no_leader` unless this server
     /// still leads in `term`, so a deposed coordinator never overwrites what its successor has stored.

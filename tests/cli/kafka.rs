@@ -1,5 +1,9 @@
 //! Kafka's protocol by hand: what stock clients don't send, or not on demand. `tests/harness/kafka` runs those.
 
+mod fields;
+mod groups;
+mod responses;
+
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;

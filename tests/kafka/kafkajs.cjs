@@ -1,35 +1,72 @@
-// kafkajs in its default settings: creates a topic, and a group continues where it has stopped.
+// kafkajs in its default settings. Usage: kafkajs.cjs BROKER [CHECK]
 const assert = require("node:assert");
 const { Kafka, logLevel } = require("kafkajs");
 
 const kafka = new Kafka({ brokers: [process.argv[2]], logLevel: logLevel.NOTHING });
 const topic = "orders";
 
-async function consume(count) {
-  const consumer = kafka.consumer({ groupId: "mailer" });
+// Consumes until it has `count` values, and no lag.
+async function consume(count, options = {}) {
+  const consumer = kafka.consumer({ groupId: "mailer", ...options });
   const values = [];
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
   await new Promise((resolve, reject) => {
     consumer.on(consumer.events.CRASH, (event) => reject(event.payload.error));
-    consumer.on(consumer.events.END_BATCH_PROCESS, () => values.length >= count && resolve());
+    consumer.on(consumer.events.END_BATCH_PROCESS, ({ payload }) => {
+      if (values.length >= count && payload.offsetLag === "0") resolve();
+    });
     consumer.run({ eachMessage: async ({ message }) => void values.push(`${message.value}`) }).catch(reject);
   });
   await consumer.disconnect();
   return values;
 }
 
-async function main() {
-  const [admin, producer] = [kafka.admin(), kafka.producer()];
-  await Promise.all([admin.connect(), producer.connect()]);
+// Disconnecting waits for the fetch in flight.
+const impatient = { maxWaitTimeInMs: 200 };
+
+const admin = kafka.admin();
+const producer = kafka.producer();
+const send = (values) => producer.send({ topic, messages: values.map((value) => ({ value })) });
+
+async function committed() {
+  const [{ partitions }] = await admin.fetchOffsets({ groupId: "mailer", topics: [topic] });
+  return Number(partitions[0].offset);
+}
+
+// Creates a topic, and a group continues where it has stopped.
+async function basics() {
   assert(await admin.createTopics({ topics: [{ topic }, { topic: "other", numPartitions: 3 }] }));
   await admin.deleteTopics({ topics: ["other"] });
   assert.deepStrictEqual(await admin.listTopics(), [topic]);
   for (const start of [0, 50]) {
     const values = Array.from({ length: 50 }, (_, index) => `${start + index}`);
-    await producer.send({ topic, messages: values.map((value) => ({ value })) });
+    await send(values);
     assert.deepStrictEqual(await consume(50), values);
   }
+}
+
+// The consumer commits a negative offset when its records are gone, and so does `resetOffsets`.
+async function afterRetention() {
+  await send(["read"]);
+  await consume(1, impatient);
+  assert.strictEqual(await committed(), 1);
+  await send(["removed"]);
+  await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "-1" }] });
+  await send(["kept"]);
+  assert.deepStrictEqual(await consume(1, impatient), ["kept"]);
+  await admin.resetOffsets({ groupId: "mailer", topic, earliest: true });
+  assert.strictEqual(await committed(), -1);
+}
+
+// A repair has discarded the offsets 2 and 3, the last ones.
+async function afterRepair() {
+  assert.deepStrictEqual(await consume(2, impatient), ["one", "two"]);
+}
+
+async function main() {
+  await Promise.all([admin.connect(), producer.connect()]);
+  await { basics, afterRetention, afterRepair }[process.argv[3] ?? "basics"]();
   await Promise.all([admin.disconnect(), producer.disconnect()]);
 }
 

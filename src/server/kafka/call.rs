@@ -1,9 +1,11 @@
 //! One request: who sends it, and which logs its topics and partitions are.
 
+use std::fmt::{self, Display};
 use std::net::SocketAddr;
 
 use super::broker::{Broker, Endpoint};
-use super::protocol::error_code::{self as code, ErrorCode, Failure};
+use super::groups::coordinator::GENERATION_FLOOR;
+use super::protocol::error_code::{self as code, Failure};
 use crate::log::{Catalog, Cursor, LogEntry, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{AnyLogSet, LogHandle};
@@ -53,9 +55,19 @@ impl Call<'_> {
         if self.caller.may_see(&name) { Ok(name) } else { self.topic(topic, Action::Consume) }
     }
 
-    /// Like [`Call::topic`], if this server leads the partitions.
+    /// Like [`Call::topic`], for a topic that has to exist. As in Kafka, an invalid name is just an unknown one.
+    pub(super) fn existing_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
+        self.topic(topic, action).map_err(|failure| match failure.code {
+            code::INVALID_TOPIC_EXCEPTION => {
+                Failure { code: code::UNKNOWN_TOPIC_OR_PARTITION, ..failure }
+            }
+            _ => failure,
+        })
+    }
+
+    /// Like [`Call::existing_topic`], if this server leads the partitions.
     pub(super) fn led_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
-        let name = self.topic(topic, action)?;
+        let name = self.existing_topic(topic, action)?;
         self.set.leading_term().map(|_| name).ok_or_else(|| code::NOT_LEADER_OR_FOLLOWER.into())
     }
 
@@ -72,9 +84,33 @@ impl Call<'_> {
     }
 
     /// Checks the name of a group, which its cursors have, and the permission to use it.
-    pub(super) fn check_group(&self, group: &str) -> Result<(), ErrorCode> {
-        Cursor::check_name(group).map_err(|_| code::INVALID_GROUP_ID)?;
-        self.caller.require_group(group).map_err(|_| code::GROUP_AUTHORIZATION_FAILED)
+    pub(super) fn check_group(&self, group: &str) -> Result<(), Failure> {
+        Cursor::check_name(group)
+            .map_err(|error| code::INVALID_GROUP_ID.because(error.to_string()))?;
+        if group == GENERATION_FLOOR {
+            return Err(code::INVALID_GROUP_ID.because("the name is reserved for proglog"));
+        }
+        self.caller.require_group(group).map_err(|_| code::GROUP_AUTHORIZATION_FAILED.into())
+    }
+}
+
+/// The subject of a failure, for the server's log.
+#[derive(Clone, Copy)]
+pub(super) enum Resource<'a> {
+    Topic(&'a str),
+    Partition(&'a str, i32),
+    Group(&'a str),
+    TransactionalId(&'a str),
+}
+
+impl Display for Resource<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Resource::Topic(name) => write!(f, "topic {name}"),
+            Resource::Partition(topic, index) => write!(f, "topic {topic}, partition {index}"),
+            Resource::Group(name) => write!(f, "group {name}"),
+            Resource::TransactionalId(id) => write!(f, "transactional id {id}"),
+        }
     }
 }
 

@@ -21,7 +21,7 @@ use super::call::{Call, Client};
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
 use super::login::Login;
 use super::protocol::api_key::ApiKey;
-use super::protocol::error_code::NONE;
+use super::protocol::error_code::{BROKER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR, NONE};
 use super::protocol::reader::{Malformed, Reader};
 use super::protocol::request::{Header, Other, Request};
 use super::protocol::writer::Writer;
@@ -29,6 +29,7 @@ use crate::server::Shutdown;
 use crate::server::connection::open_calls::OpenCall;
 use crate::server::connection::slot_holder::SlotHolder;
 use crate::server::limits::byte_budget::Reservation;
+use crate::server::rejection_log::RejectedRequest;
 
 /// The most produce requests of a connection that wait for their sync.
 const MAX_IN_FLIGHT: usize = 256;
@@ -66,9 +67,9 @@ struct Open {
     _held: (OpenCall, Reservation),
 }
 
-struct InFlight<'a> {
+struct InFlight {
     open: Open,
-    request: Accepted<'a>,
+    request: Accepted,
     /// `acks=0` has none. Closing the connection is the only way to report an error then.
     wants_response: bool,
 }
@@ -76,7 +77,7 @@ struct InFlight<'a> {
 struct Connection<'a, S> {
     stream: BufWriter<S>,
     frames: FrameReader<'a>,
-    in_flight: VecDeque<InFlight<'a>>,
+    in_flight: VecDeque<InFlight>,
     login: Login<'a>,
     broker: &'a Broker,
     client: &'a Client,
@@ -168,7 +169,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         while let Some((response, InFlight { open, wants_response, .. })) =
             next.and_then(|response| Some((response, self.in_flight.pop_front()?)))
         {
-            let has_failed = response.first_error != NONE;
+            // Closing the connection for one damaged log would lose the batches for healthy ones.
+            let has_failed = ![NONE, KAFKA_STORAGE_ERROR].contains(&response.main_error);
             self.is_ending |= response.causes_retry;
             self.finish(open, response, wants_response).await?;
             if has_failed && !wants_response {
@@ -190,9 +192,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     async fn finish(&mut self, open: Open, mut response: Writer, is_sent: bool) -> io::Result<()> {
         let metrics = self.broker.metrics(open.api);
-        metrics.answered(response.first_error.name);
+        metrics.answered(response.main_error.name);
         metrics.took(open.started.elapsed());
+        self.log_rejections(open.api, &response);
         if is_sent { self.stream.write_all(response.finish()).await } else { Ok(()) }
+    }
+
+    fn log_rejections(&self, api: ApiKey, response: &Writer) {
+        for (resource, failure) in &response.rejections {
+            let subject = self.login.caller.as_ref().map(|caller| caller.name());
+            self.broker.rejections.warn_of_request(&RejectedRequest {
+                client: self.client.address,
+                client_id: &self.header.client_id,
+                subject: subject.filter(|name| !name.is_empty()),
+                method: api.name(),
+                code: failure.code.name,
+                resource,
+                reason: failure.message.as_deref().unwrap_or_default(),
+            });
+        }
     }
 
     async fn serve(&mut self, (bytes, mut reservation): Frame) -> Result<(), End> {
@@ -225,7 +243,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                     (request.acks != 0, call(self.broker, self.client, &self.login, &self.header)?);
                 let in_flight = self.in_flight.iter().map(|it| &it.request.sequences);
                 let in_flight = Vec::from_iter(in_flight.filter(|sequences| !sequences.is_empty()));
-                let request = produce::submit(&call, self.broker, request, &in_flight, out).await;
+                let request = produce::submit(&call, request, &in_flight, out).await;
                 self.is_ending |= !request.may_continue;
                 self.in_flight.push_back(InFlight { open, request, wants_response });
                 return Ok(());
@@ -254,12 +272,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// A request that waits is given up with its connection. Any other is completed.
     async fn respond(&mut self, request: Other, out: &mut Writer) -> Result<Reservation, End> {
-        let may_wait =
-            matches!(request, Other::Fetch(_) | Other::JoinGroup(..) | Other::SyncGroup(..));
+        let may_wait = matches!(
+            request,
+            Other::Fetch(_) | Other::ListOffsets(_) | Other::JoinGroup(..) | Other::SyncGroup(..)
+        );
         let call = call(self.broker, self.client, &self.login, &self.header)?;
         tokio::select! {
             biased;
-            responded = api::respond(&call, request, out) => responded.ok_or(End::Quiet),
+            responded = api::respond(&call, request, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
             () = self.frames.closed(&mut self.stream), if may_wait => Err(End::Quiet),
             () = self.shutdown.requested(), if may_wait => Err(End::Quiet),
             () = sleep_until(self.login.deadline), if may_wait && self.broker.admission.is_guarded() => Err(End::Quiet),
@@ -274,7 +294,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
         let lifetime_ms =
             lifetime.clone().ok().flatten().map_or(0, |time| time.as_millis().max(1) as i64);
-        out.outcome(&lifetime).message(&lifetime).bytes(&[]).since(1, |out| out.i64(lifetime_ms));
+        out.outcome("login", &lifetime)
+            .message(&lifetime)
+            .bytes(&[])
+            .since(1, |out| out.i64(lifetime_ms));
         lifetime.is_ok()
     }
 
@@ -301,12 +324,20 @@ fn call<'a>(
         )
     };
     let caller = login.caller.as_ref().ok_or_else(no_login)?;
-    let set = broker.logs.set().map_err(|_| End::Quiet)?;
+    let set = broker.logs.set().map_err(|_| unavailable(broker, header))?;
     Ok(Call { broker, set, client, caller, client_id: &header.client_id })
 }
 
+/// Counts a request that the server can't serve, and so ends without a response.
+fn unavailable(broker: &Broker, header: &Header) -> End {
+    if let Ok(api) = header.api() {
+        broker.metrics(api).answered(BROKER_NOT_AVAILABLE.name);
+    }
+    End::Quiet
+}
+
 /// Waits for the response to the oldest request; forever if there is none.
-async fn first_response(in_flight: &mut VecDeque<InFlight<'_>>) -> Writer {
+async fn first_response(in_flight: &mut VecDeque<InFlight>) -> Writer {
     match in_flight.front_mut() {
         Some(first) => first.request.response.as_mut().await,
         None => pending().await,

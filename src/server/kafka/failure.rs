@@ -7,13 +7,11 @@ use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
 /// The failure of a request about a partition.
 impl From<ServiceError> for Failure {
     fn from(error: ServiceError) -> Failure {
-        code_of(&error).because(format!("{error}; {}", error.hint()))
-    }
-}
-
-impl From<ServiceError> for ErrorCode {
-    fn from(error: ServiceError) -> ErrorCode {
-        code_of(&error)
+        let mut failure = code_of(&error).because(format!("{error}; {}", error.hint()));
+        // Any other storage error is that of one log, which rejects the next batch as well.
+        failure.is_transient |=
+            matches!(error, ServiceError::DiskFull(_) | ServiceError::DiskNearlyFull { .. });
+        failure
     }
 }
 
@@ -55,21 +53,22 @@ fn code_of(error: &ServiceError) -> ErrorCode {
     }
 }
 
-/// The code for a request about a group, whose clients know other ones. They retry after both of the last two.
-pub(super) fn of_coordinator(error: impl Into<ErrorCode>) -> ErrorCode {
-    match error.into() {
+/// Maps an error to the codes of group requests. Clients retry `NOT_COORDINATOR` and `COORDINATOR_NOT_AVAILABLE`.
+pub(super) fn of_coordinator(error: ServiceError) -> Failure {
+    let failure = Failure::from(error);
+    let code = match failure.code {
         code::POLICY_VIOLATION | code::MESSAGE_TOO_LARGE => code::INVALID_COMMIT_OFFSET_SIZE,
         code::NOT_LEADER_OR_FOLLOWER => code::NOT_COORDINATOR,
         _ => code::COORDINATOR_NOT_AVAILABLE,
-    }
+    };
+    Failure { code, ..failure }
 }
 
 /// The failure of a request that manages a topic.
 pub(super) fn of_controller(error: ServiceError) -> Failure {
-    match Failure::from(error) {
-        Failure { code: code::NOT_LEADER_OR_FOLLOWER, message } => {
-            Failure { code: code::NOT_CONTROLLER, message }
-        }
-        failure => failure,
+    let failure = Failure::from(error);
+    match failure.code {
+        code::NOT_LEADER_OR_FOLLOWER => Failure { code: code::NOT_CONTROLLER, ..failure },
+        _ => failure,
     }
 }

@@ -86,7 +86,8 @@ impl<'a> Login<'a> {
         self.mechanism =
             MECHANISMS.iter().find(|(known, _)| *known == name).map(|(_, mechanism)| *mechanism);
         self.expects_bare_token = self.mechanism.is_some() && out.version == 0;
-        out.outcome(&self.mechanism.ok_or(code::UNSUPPORTED_SASL_MECHANISM));
+        let offered = self.mechanism.ok_or_else(|| code::UNSUPPORTED_SASL_MECHANISM.into());
+        out.outcome(format_args!("mechanism {name}"), &offered);
         out.array(MECHANISMS, |out, (name, _)| out.string(name));
     }
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::LocalLogSet;
-use crate::log::{Catalog, Change, Log};
+use crate::log::{Catalog, Change, Log, LogId, LogName, Offset};
 use crate::service::local::storage::blocking;
-use crate::service::{BrokerInfo, Leadership, SetReply};
+use crate::service::{BrokerInfo, Leadership, ServiceError, SetReply};
 
 impl Leadership for LocalLogSet {
     fn leading_term(&self) -> Option<u64> {
@@ -20,18 +20,22 @@ impl Leadership for LocalLogSet {
         Box::pin(self.with_slots(|slots| slots.directory.refresh()))
     }
 
-    fn change_as_leader(&self, _term: u64, change: Change) -> SetReply<'_, ()> {
+    fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> SetReply<'a, ()> {
         Box::pin(async move {
-            let updates =
-                if let Change::SetCursors(updates) = &change { &updates[..] } else { &[] };
-            for (name, id, update) in updates {
-                let slot = self.slot(name, Some(*id)).await?;
-                if update.offset > slot.info().committed {
-                    blocking(move || slot.changing(Log::sync)).await?;
-                }
+            let slot = self.slot(name, Some(id)).await?;
+            if offset <= slot.info().committed {
+                return Ok(());
             }
-            self.commit(change).await.map(drop)
+            match blocking(move || slot.changing(Log::sync)).await {
+                // A damaged log has been read-only since it was opened, so this server has nothing to sync.
+                Ok(_) | Err(ServiceError::Damaged(_)) => Ok(()),
+                Err(error) => Err(error),
+            }
         })
+    }
+
+    fn change_as_leader(&self, _term: u64, change: Change) -> SetReply<'_, ()> {
+        Box::pin(async move { self.commit(change).await.map(drop) })
     }
 
     fn brokers(&self) -> Option<(u64, Vec<BrokerInfo>)> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::nodes::Nodes;
 use crate::log::{Catalog, LogSettings};
-use crate::server::kafka::call::Call;
+use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::writer::Writer;
@@ -99,7 +99,11 @@ pub(super) async fn describe(
             BROKER => Ok(of_broker(call, &nodes)),
             _ => Err(code::INVALID_REQUEST.because("only topics and brokers have settings")),
         };
-        out.outcome(&configs).message(&configs).i8(kind).string(&name);
+        match kind {
+            TOPIC => out.outcome(Resource::Topic(&name), &configs),
+            _ => out.outcome(&name, &configs),
+        };
+        out.message(&configs).i8(kind).string(&name);
         let mut configs = configs.unwrap_or_default();
         configs
             .retain(|(name, ..)| wanted.is_empty() || wanted.iter().any(|wanted| wanted == name));

@@ -43,8 +43,8 @@ pub(in crate::server::kafka) async fn respond(
         Other::FindCoordinator { key, is_for_group } => {
             metadata::find_coordinator(call, &key, is_for_group, out)
         }
-        Other::InitProducerId { is_transactional } => {
-            produce::init_producer_id(is_transactional, out)
+        Other::InitProducerId { transactional_id } => {
+            produce::init_producer_id(transactional_id.as_deref(), out)
         }
         Other::ListOffsets(topics) => list_offsets::list(call, topics, out).await,
         Other::JoinGroup(group, join) => membership::join(call, &group, join, out).await,

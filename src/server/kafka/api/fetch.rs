@@ -8,14 +8,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::log::Offset;
 use crate::server::admission::Action;
-use crate::server::kafka::call::Call;
-use crate::server::kafka::protocol::batch::write_batch;
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
+use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::protocol::batch::{write_abort_marker, write_batch};
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::Topics;
 use crate::server::kafka::protocol::request::{Fetch, FetchPartition};
 use crate::server::kafka::protocol::writer::Writer;
 use crate::server::limits::byte_budget::Reservation;
-use crate::service::{Chunk, LogHandle, Record, ScanLimits, ServiceError};
+use crate::service::{Chunk, LogHandle, LogInfo, Record, ScanLimits, ServiceError};
 
 /// The most bytes of records in a response, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;
@@ -30,14 +30,16 @@ const ACCUMULATION: Duration = Duration::from_millis(25);
 
 struct Partition {
     request: FetchPartition,
-    log: Result<LogHandle, ErrorCode>,
+    log: Result<LogHandle, Failure>,
 }
 
 /// A response, which may be dropped for a later one.
 struct Attempt {
     out: Writer,
-    /// The memory of its records, which is what the limits count.
+    /// The memory of its records, which is what the upper limits count.
     n_bytes: usize,
+    /// The bytes of its batches as they are sent, which is what `min_bytes` counts.
+    n_batch_bytes: usize,
     /// Whether waiting can't improve it: it has an error, or a limit has left records out.
     is_final: bool,
     /// Whether a partition's records haven't fitted. Later partitions aren't read then.
@@ -52,6 +54,10 @@ pub(super) async fn fetch(
     request: &Fetch,
     out: &mut Writer,
 ) -> Option<Reservation> {
+    if request.is_incremental {
+        out.throttle(0).error(code::FETCH_SESSION_ID_NOT_FOUND).i32(0).count(0);
+        return Some(Reservation::default());
+    }
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
     let (mut topics, mut may_wait) = (Vec::with_capacity(request.topics.len()), true);
@@ -59,16 +65,19 @@ pub(super) async fn fetch(
         let (topic, mut partitions) =
             (call.led_topic(name, Action::Consume), Vec::with_capacity(requests.len()));
         for request in requests {
-            let log = call.partition(&topic, request.index).await.map_err(ErrorCode::from);
+            let log = call.partition(&topic, request.index).await;
             partitions.push(Partition { request: *request, log });
         }
         topics.push((name.clone(), partitions));
     }
     loop {
-        let read = || async { Ok(read_all(call, &topics, request.max_bytes, out.clone()).await) };
+        let read = || async { Ok(read_all(call, &topics, request, out.clone()).await) };
         let (attempt, memory) =
             call.broker.response_budget.read(read, |it| it.out.bytes.len()).await.ok()?;
-        if attempt.is_final || attempt.n_bytes >= request.min_bytes.max(0) as usize || !may_wait {
+        if attempt.is_final
+            || attempt.n_batch_bytes >= request.min_bytes.max(0) as usize
+            || !may_wait
+        {
             *out = attempt.out;
             return Some(memory);
         }
@@ -108,12 +117,18 @@ async fn wait_for_any(
 async fn read_all(
     call: &Call<'_>,
     topics: &Topics<Partition>,
-    max_bytes: i32,
+    fetch: &Fetch,
     out: Writer,
 ) -> Attempt {
-    let mut attempt =
-        Attempt { out, n_bytes: 0, is_final: false, is_full: false, awaited: Vec::new() };
-    let max_bytes = (max_bytes.max(0) as usize).min(MAX_BYTES);
+    let mut attempt = Attempt {
+        out,
+        n_bytes: 0,
+        n_batch_bytes: 0,
+        is_final: topics.is_empty(),
+        is_full: false,
+        awaited: Vec::new(),
+    };
+    let max_bytes = (fetch.max_bytes.max(0) as usize).min(MAX_BYTES);
     attempt
         .out
         .throttle(0)
@@ -125,27 +140,22 @@ async fn read_all(
         let is_allowed =
             call.topic_name(name).is_ok_and(|topic| call.caller.may(&topic, Action::Consume));
         for Partition { request, log } in partitions {
-            let log = log.as_ref().map_err(|error| *error);
-            let log = log
-                .and_then(|log| is_allowed.then_some(log).ok_or(code::TOPIC_AUTHORIZATION_FAILED));
-            let chunk = async { attempt.read(log?, request, max_bytes).await }.await;
-            // Read last, so that no record is past the high watermark.
-            let info = log.ok().map(|log| log.info()).filter(|_| chunk.is_ok());
-            let (lowest, next) = info
-                .map_or((-1, -1), |info| (info.lowest.0.cast_signed(), info.next.0.cast_signed()));
-            attempt.is_final |= chunk.is_err();
-            let out = attempt
-                .out
-                .i32(request.index)
-                .outcome(&chunk)
-                .i64(next)
-                .i64(next)
-                .since(5, |out| out.i64(lowest));
-            out.count(0).since(11, |preferred_replica| preferred_replica.i32(-1));
-            let (length_at, records) = (out.bytes.len(), chunk.unwrap_or_default());
-            out.i32(0).bytes.reserve(records.iter().map(Record::memory_bytes).sum());
-            write_batch(out, records.iter().map(Record::borrowed));
-            out.set_length_at(length_at);
+            let log = match log {
+                Ok(_) if !is_allowed => {
+                    Err(code::TOPIC_AUTHORIZATION_FAILED.because("the permission was revoked"))
+                }
+                log => log.as_ref().map_err(Failure::clone),
+            };
+            let read = async {
+                let log = log?;
+                let chunk = attempt.read(log, request, max_bytes).await?;
+                // Read last, so that no record is past the high watermark.
+                Ok((chunk, log.info()))
+            };
+            let read = read.await;
+            attempt.is_final |= read.is_err();
+            attempt.out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
+            attempt.write(read.ok(), request, fetch.is_read_committed);
         }
     }
     attempt
@@ -158,16 +168,20 @@ impl Attempt {
         log: &LogHandle,
         request: &FetchPartition,
         max_bytes: usize,
-    ) -> Result<Vec<Record>, ErrorCode> {
+    ) -> Result<Chunk, Failure> {
         let from = Offset(u64::try_from(request.offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?);
         let room = max_bytes.saturating_sub(self.n_bytes);
-        let chunk = if from == log.info().next {
-            Chunk { next: from, ..Chunk::default() }
+        let own_limit = request.max_bytes.max(0) as usize;
+        let nothing = Chunk { next: from, ..Chunk::default() };
+        // Read first, so that a record which arrives meanwhile doesn't seem to be left out.
+        let end = log.info().next;
+        let chunk = if from == end {
+            nothing.clone()
         } else if self.is_full {
-            return Ok(Vec::new());
+            return Ok(nothing);
         } else {
             // In a cluster, an offset out of range is confirmed by a read index.
-            let max_bytes = room.min(request.max_bytes.max(0) as usize);
+            let max_bytes = room.min(own_limit);
             log.scan(
                 from,
                 ScanLimits { end: None, max_records: usize::MAX, max_bytes, skips_corrupt: false },
@@ -175,14 +189,42 @@ impl Attempt {
             .await?
         };
         let n_bytes: usize = chunk.records.iter().map(Record::memory_bytes).sum();
-        if self.n_bytes > 0 && n_bytes > room {
-            (self.is_final, self.is_full) = (true, true);
-            return Ok(Vec::new());
+        let is_too_long =
+            chunk.records.first().is_some_and(|it| it.content_bytes() > own_limit as u64);
+        if self.n_bytes > 0 && (n_bytes > room || is_too_long) {
+            self.is_final = true;
+            self.is_full = n_bytes > room;
+            return Ok(nothing);
         }
-        self.is_final |= n_bytes > 0 && chunk.next < log.info().next;
+        self.is_final |= n_bytes > 0 && chunk.next < end;
         self.n_bytes += n_bytes;
         self.awaited.push((log.clone(), chunk.next));
-        Ok(chunk.records)
+        Ok(chunk)
+    }
+
+    /// Writes the fields of a partition that follow its error code.
+    fn write(
+        &mut self,
+        read: Option<(Chunk, LogInfo)>,
+        request: &FetchPartition,
+        is_read_committed: bool,
+    ) {
+        let (chunk, info) = read.unzip();
+        let lowest = info.as_ref().map_or(-1, |info| info.lowest.0.cast_signed());
+        let next = info.as_ref().map_or(-1, |info| info.next.0.cast_signed());
+        let out = self.out.i64(next).i64(next).since(5, |out| out.i64(lowest));
+        let n_aborted = if is_read_committed && chunk.is_some() { 0 } else { -1 };
+        out.i32(n_aborted).since(11, |preferred_replica| preferred_replica.i32(-1));
+        let length_at = out.bytes.len();
+        let Chunk { records, next, .. } = chunk.unwrap_or_default();
+        out.i32(0).bytes.reserve(records.iter().map(Record::memory_bytes).sum());
+        write_batch(out, records.iter().map(Record::borrowed));
+        // A repair has discarded the rest. Without a marker, the consumer's position would never reach the end.
+        if records.is_empty() && next.0 > request.offset.cast_unsigned() {
+            write_abort_marker(out, next.0 - 1);
+        }
+        out.set_length_at(length_at);
+        self.n_batch_bytes += out.bytes.len() - length_at - 4;
     }
 }
 

@@ -8,10 +8,10 @@ use super::metadata::NO_OPERATIONS;
 use super::offsets::catalog_for;
 use crate::log::{Catalog, Expected, LogEntry};
 use crate::server::admission::Action;
-use crate::server::kafka::call::Call;
+use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::groups::state::{Group, Phase};
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::writer::Writer;
 
 /// The protocol type of a group without members.
@@ -35,8 +35,13 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
                 .with(&name, |group| write_group(out, &name, group, has_cursors))
                 .await
         };
-        if let Err(error) = described.await {
-            out.error(error).string(&name).string("").string("").string("").count(0);
+        if let failed @ Err(_) = described.await {
+            out.outcome(Resource::Group(&name), &failed)
+                .string(&name)
+                .string("")
+                .string("")
+                .string("")
+                .count(0);
         }
         out.since(3, |out| out.i32(NO_OPERATIONS));
     }
@@ -70,7 +75,7 @@ pub(super) async fn list(call: &Call<'_>, out: &mut Writer) {
     let listed = async {
         let mut groups = match call.broker.groups.list().await {
             // Clients ask every node, and join the lists.
-            Err(code::NOT_COORDINATOR) => return Ok(BTreeMap::new()),
+            Err(failure) if failure.code == code::NOT_COORDINATOR => return Ok(BTreeMap::new()),
             groups => groups?,
         };
         let catalog = call.set.latest_catalog().await.map_err(of_coordinator)?;
@@ -78,10 +83,10 @@ pub(super) async fn list(call: &Call<'_>, out: &mut Writer) {
             groups.entry(cursor.name.clone()).or_insert_with(|| CONSUMER.to_owned());
         }
         groups.retain(|name, _| call.caller.may_see_group(name));
-        Ok::<_, ErrorCode>(groups)
+        Ok::<_, Failure>(groups)
     };
     let listed = listed.await;
-    out.throttle(1).outcome(&listed);
+    out.throttle(1).outcome("all groups", &listed);
     out.array(listed.unwrap_or_default(), |out, (name, protocol_type)| {
         out.string(&name).string(&protocol_type)
     });
@@ -91,21 +96,24 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
     out.throttle(0).count(groups.len());
     for name in groups {
         let deleted = delete_cursors(call, &name).await;
-        out.string(&name).outcome(&deleted);
+        out.string(&name).outcome(Resource::Group(&name), &deleted);
     }
 }
 
-async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), ErrorCode> {
+async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
     let catalog = catalog_for(call, group).await?;
     if !call.broker.groups.with(group, |group| group.members.is_empty()).await? {
-        return Err(code::NON_EMPTY_GROUP);
+        return Err(code::NON_EMPTY_GROUP.into());
     }
     let logs = Vec::from_iter(logs_with_cursor(&catalog, group));
     if logs.is_empty() {
-        return Err(code::GROUP_ID_NOT_FOUND);
+        return Err(code::GROUP_ID_NOT_FOUND.into());
     }
     let is_allowed = logs.iter().all(|log| call.caller.require(&log.name, Action::Consume).is_ok());
-    is_allowed.then_some(()).ok_or(code::GROUP_AUTHORIZATION_FAILED)?;
+    if !is_allowed {
+        return Err(code::GROUP_AUTHORIZATION_FAILED
+            .because("this needs the permission `consume` on all its topics"));
+    }
     let deletions = logs.iter().map(|log| {
         call.set.delete_cursor(&log.name, Some(log.id), group.to_owned(), Expected::Any)
     });

@@ -1,12 +1,12 @@
 //! ListOffsets: the two ends of a partition, and the first record of a time.
 
 use crate::server::admission::Action;
-use crate::server::kafka::call::Call;
+use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::protocol::batch::FetchedRecord;
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
-use crate::server::kafka::protocol::reader::Topics;
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::reader::{Topics, repeated};
 use crate::server::kafka::protocol::writer::Writer;
-use crate::service::{LogHandle, ScanLimits, ServiceError};
+use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -14,43 +14,77 @@ const EARLIEST: i64 = -2;
 /// The timestamp and the offset if no record is that new, and after an error.
 const NOT_FOUND: (i64, i64) = (-1, -1);
 
+/// How much a search by time reads in one step.
+const STEP_BYTES: usize = 64 << 10;
+
 pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
     // A consumer starts at these offsets, so they must not be those of a deposed leader.
-    let confirmed = call.set.latest_catalog().await.map_err(ErrorCode::from);
+    let confirmed = call.set.latest_catalog().await.map_err(Failure::from);
+    let keys = topics
+        .iter()
+        .flat_map(|(name, partitions)| partitions.iter().map(move |(index, _)| (name, *index)));
+    let repeated = repeated(keys);
     out.throttle(2).count(topics.len());
-    for (name, partitions) in topics {
-        let topic = call.led_topic(&name, Action::Consume);
-        out.string(&name).count(partitions.len());
-        for (index, timestamp) in partitions {
+    for (name, partitions) in &topics {
+        let topic = call.led_topic(name, Action::Consume);
+        out.string(name).count(partitions.len());
+        for &(index, timestamp) in partitions {
             let found = async {
-                confirmed.as_ref().map_err(|error| *error)?;
+                confirmed.as_ref().map_err(Failure::clone)?;
+                if repeated.contains(&(name, index)) {
+                    return Err(
+                        code::INVALID_REQUEST.because("the request names the partition twice")
+                    );
+                }
                 find(&call.partition(&topic, index).await?, timestamp).await
             };
             let found = found.await;
+            out.i32(index).outcome(Resource::Partition(name, index), &found);
             let (timestamp, offset) = found.unwrap_or(NOT_FOUND);
-            out.i32(index)
-                .outcome(&found)
-                .i64(timestamp)
-                .i64(offset)
-                .since(4, |epoch| epoch.i32(-1));
+            out.i64(timestamp).i64(offset).since(4, |epoch| epoch.i32(-1));
         }
     }
 }
 
-async fn find(log: &LogHandle, timestamp: i64) -> Result<(i64, i64), ErrorCode> {
-    let timestamp_us = match timestamp {
-        LATEST => return Ok((-1, log.info().next.0.cast_signed())),
-        EARLIEST => return Ok((-1, log.info().lowest.0.cast_signed())),
-        _ => u64::try_from(timestamp).map_err(|_| code::INVALID_REQUEST)?.saturating_mul(1000),
+async fn find(log: &LogHandle, timestamp: i64) -> Result<(i64, i64), Failure> {
+    match timestamp {
+        LATEST => Ok((-1, log.info().next.0.cast_signed())),
+        EARLIEST => Ok((-1, log.info().lowest.0.cast_signed())),
+        ..0 => Err(code::UNSUPPORTED_VERSION
+            .because("only the earliest offset, the latest, or a time can be asked for")),
+        _ => search(log, timestamp).await.map_err(|error| match error {
+            // Retention has removed the record meanwhile, and the client asks again.
+            ServiceError::OutOfRange { .. } => code::LEADER_NOT_AVAILABLE.unlogged(),
+            error => error.into(),
+        }),
+    }
+}
+
+/// Finds the first record whose producer's time is `timestamp` or later. The log's own times only say where to begin:
+/// they never go back, and a record without a time gets that of its append.
+async fn search(log: &LogHandle, timestamp: i64) -> Result<(i64, i64), ServiceError> {
+    let end = log.info().next;
+    let limits = ScanLimits {
+        end: Some(end),
+        max_records: usize::MAX,
+        max_bytes: STEP_BYTES,
+        skips_corrupt: false,
     };
-    let limits = ScanLimits { end: None, max_records: 1, max_bytes: 1, skips_corrupt: false };
-    let chunk = match log.scan(log.offset_at_time(timestamp_us).await?, limits).await {
-        // Retention has removed the record meanwhile, and the client asks again.
-        Err(ServiceError::OutOfRange { .. }) => return Err(code::LEADER_NOT_AVAILABLE),
-        chunk => chunk?,
+    let time_and_offset = |record: &Record| {
+        (FetchedRecord::of(record.borrowed()).timestamp(), record.offset.0.cast_signed())
     };
-    let first = chunk.records.first();
-    Ok(first.map_or(NOT_FOUND, |it| {
-        (FetchedRecord::of(it.borrowed()).timestamp(), it.offset.0.cast_signed())
-    }))
+    let mut from = log.offset_at_time(timestamp.cast_unsigned().saturating_mul(1000)).await?;
+    while from < end {
+        let chunk = log.scan(from, limits).await?;
+        if let Some(found) =
+            chunk.records.iter().map(time_and_offset).find(|(time, _)| *time >= timestamp)
+        {
+            return Ok(found);
+        }
+        if chunk.next <= from {
+            break;
+        }
+        from = chunk.next;
+    }
+    Ok(NOT_FOUND)
 }

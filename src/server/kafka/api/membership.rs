@@ -7,11 +7,11 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::server::kafka::call::Call;
+use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::groups::coordinator::Waiter;
 use crate::server::kafka::groups::member::MemberMetadata;
 use crate::server::kafka::groups::state::{Group, Joined, Joiner, Reply};
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::{Join, MemberId, Membership};
 use crate::server::kafka::protocol::writer::Writer;
 
@@ -28,15 +28,15 @@ async fn ask(
     group: &str,
     n_bytes: usize,
     send: impl FnOnce(&mut Group<Waiter>, Waiter),
-) -> Reply {
+) -> Result<Reply, Failure> {
     let (waiter, reply) = oneshot::channel();
-    let sent = async {
-        call.check_group(group)?;
-        call.broker.groups.change(group, n_bytes, |group| send(group, waiter)).await?;
-        // The groups are dropped when this node ceases to lead.
-        reply.await.map_err(|_| code::NOT_COORDINATOR)
-    };
-    sent.await.unwrap_or_else(Reply::Rejected)
+    call.check_group(group)?;
+    call.broker.groups.change(group, n_bytes, |group| send(group, waiter)).await?;
+    // The groups are dropped when this node ceases to lead.
+    match reply.await.map_err(|_| code::NOT_COORDINATOR)? {
+        Reply::Rejected(error) => Err(error.into()),
+        reply => Ok(reply),
+    }
 }
 
 pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &mut Writer) {
@@ -55,32 +55,22 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
             ask(call, group, n_bytes, |group, waiter| group.join(joiner, waiter, Instant::now()))
                 .await
         }
-        Err(error) => Reply::Rejected(error),
+        Err(failure) => Err(failure),
     };
-    let (error, joined) = match reply {
-        Reply::Joined(joined) => (code::NONE, joined),
-        other => (rejection(&other), Joined { generation: -1, ..Joined::default() }),
+    out.throttle(2).outcome(Resource::Group(group), &reply);
+    let has_id =
+        reply.as_ref().err().is_none_or(|failure| failure.code == code::MEMBER_ID_REQUIRED);
+    let joined = match reply {
+        Ok(Reply::Joined(joined)) => joined,
+        _ => Joined { generation: -1, ..Joined::default() },
     };
-    let id = if [code::NONE, code::MEMBER_ID_REQUIRED].contains(&error) {
-        &id
-    } else {
-        &request.member.id
-    };
-    out.throttle(2)
-        .error(error)
-        .i32(joined.generation)
-        .string(&joined.protocol)
-        .string(&joined.leader)
-        .string(id);
+    out.i32(joined.generation).string(&joined.protocol).string(&joined.leader);
+    out.string(if has_id { &id } else { &request.member.id });
     out.array(&joined.members, |out, (member, subscription)| {
         out.string(&member.id)
             .since(5, |out| out.nullable_string(member.instance.as_deref()))
             .bytes(subscription)
     });
-}
-
-fn rejection(reply: &Reply) -> ErrorCode {
-    if let Reply::Rejected(error) = reply { *error } else { code::REBALANCE_IN_PROGRESS }
 }
 
 fn new_member_id(client_id: &str) -> String {
@@ -92,12 +82,13 @@ fn new_member_id(client_id: &str) -> String {
     )
 }
 
-fn metadata(call: &Call<'_>, request: &mut Join) -> Result<MemberMetadata, ErrorCode> {
+fn metadata(call: &Call<'_>, request: &mut Join) -> Result<MemberMetadata, Failure> {
     if !SESSION_TIMEOUTS_MS.contains(&request.session_timeout_ms) {
-        return Err(code::INVALID_SESSION_TIMEOUT);
+        return Err(code::INVALID_SESSION_TIMEOUT.into());
     }
     if request.protocols.len() > MAX_PROTOCOLS {
-        return Err(code::INCONSISTENT_GROUP_PROTOCOL);
+        return Err(code::INCONSISTENT_GROUP_PROTOCOL
+            .because(format!("a member may have {MAX_PROTOCOLS} assignors")));
     }
     let duration = |ms: i32| Duration::from_millis(ms.max(*SESSION_TIMEOUTS_MS.start()) as u64);
     Ok(MemberMetadata {
@@ -120,10 +111,10 @@ pub(super) async fn sync(
         (assignments.iter().map(|(_, bytes)| bytes.len()).sum(), (&claim.member, claim.generation));
     let send =
         |group: &mut Group<_>, waiter| group.sync(member, assignments, waiter, Instant::now());
-    match ask(call, &claim.group, n_bytes, send).await {
-        Reply::Assigned(assignment) => out.throttle(1).error(code::NONE).bytes(&assignment),
-        other => out.throttle(1).error(rejection(&other)).bytes(&[]),
-    };
+    let reply = ask(call, &claim.group, n_bytes, send).await;
+    let assignment =
+        if let Ok(Reply::Assigned(assignment)) = &reply { &assignment[..] } else { &[] };
+    out.throttle(1).outcome(Resource::Group(&claim.group), &reply).bytes(assignment);
 }
 
 pub(super) async fn heartbeat(
@@ -137,27 +128,33 @@ pub(super) async fn heartbeat(
             .groups
             .with(group, |group| group.heartbeat(member, *generation, Instant::now()))
             .await?
+            .map_err(Failure::from)
     };
-    out.throttle(1).outcome(&renewed.await);
+    out.throttle(1).outcome(Resource::Group(group), &renewed.await);
 }
 
 pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], out: &mut Writer) {
     let leave_all = |group: &mut Group<_>| {
-        Vec::from_iter(members.iter().map(|it| group.leave(it, Instant::now())))
+        Vec::from_iter(
+            members.iter().map(|it| group.leave(it, Instant::now()).map_err(Failure::from)),
+        )
     };
     let left = async {
         call.check_group(group)?;
         call.broker.groups.change(group, 0, leave_all).await
     };
     let left = left.await;
+    let group = Resource::Group(group);
     if out.throttle(1).version < 3 {
-        out.outcome(&left.and_then(|each| each.into_iter().collect::<Result<(), _>>()));
+        out.outcome(group, &left.and_then(|each| each.into_iter().collect::<Result<(), _>>()));
         return;
     }
-    out.outcome(&left).array(
+    out.outcome(group, &left).array(
         members.iter().zip(left.unwrap_or_default()),
         |out, (member, result)| {
-            out.string(&member.id).nullable_string(member.instance.as_deref()).outcome(&result)
+            out.string(&member.id)
+                .nullable_string(member.instance.as_deref())
+                .outcome(group, &result)
         },
     );
 }

@@ -7,8 +7,8 @@ use super::produce::no_transactions;
 use super::topics::add_partitions;
 use crate::log::{Catalog, LogName, LogSettings};
 use crate::server::admission::Action;
-use crate::server::kafka::call::{Call, partitions, topics};
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
+use crate::server::kafka::call::{Call, Resource, partitions, topics};
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::writer::Writer;
 
 /// Says that the operations which a caller may use aren't listed.
@@ -37,22 +37,26 @@ pub(super) async fn describe(
         }
     }
     let nodes = Nodes::of(call);
-    let leader = nodes.leader.ok_or(code::LEADER_NOT_AVAILABLE);
+    let leader = nodes.leader.unwrap_or(-1);
+    let partition_error =
+        if nodes.leader.is_some() { code::NONE } else { code::LEADER_NOT_AVAILABLE };
+    let offline = &nodes.voters - &nodes.available_voters;
     out.throttle(3).array(nodes.addresses.keys(), |out, id| {
         nodes.write(out, Some(*id)).since(1, |rack| rack.nullable_string(None))
     });
-    out.since(2, |out| out.string(&nodes.cluster_id))
-        .since(1, |controller| controller.i32(leader.unwrap_or(-1)));
+    out.since(2, |out| out.string(&nodes.cluster_id)).since(1, |controller| controller.i32(leader));
     out.array(described, |out, (name, n_partitions)| {
-        out.outcome(&n_partitions).string(&name).since(1, |is_internal| is_internal.bool(false));
+        out.outcome(Resource::Topic(&name), &n_partitions)
+            .string(&name)
+            .since(1, |is_internal| is_internal.bool(false));
         out.array(0..n_partitions.unwrap_or(0), |out, index| {
-            out.outcome(&leader)
+            out.error(partition_error)
                 .i32(index as i32)
-                .i32(leader.unwrap_or(-1))
+                .i32(leader)
                 .since(7, |epoch| epoch.i32(-1));
             out.array(&nodes.voters, |out, id| out.i32(*id))
                 .array(&nodes.available_voters, |out, id| out.i32(*id));
-            out.since(5, |offline| offline.count(0))
+            out.since(5, |out| out.array(&offline, |out, id| out.i32(*id)))
         });
         out.since(8, |out| out.i32(NO_OPERATIONS))
     });
@@ -65,43 +69,44 @@ async fn count_or_create(
     catalog: &Catalog,
     name: &str,
     may_create: bool,
-) -> Result<usize, ErrorCode> {
+) -> Result<usize, Failure> {
     let topic = call.visible_topic(name)?;
-    let may_create = may_create && call.broker.topics.auto_create;
+    let unknown = code::UNKNOWN_TOPIC_OR_PARTITION;
     match partitions(catalog, &topic).len() {
-        0 if may_create && call.caller.may(&topic, Action::Produce) => {
-            create(call, catalog, &topic).await
+        0 if !may_create => Err(unknown.unlogged()),
+        0 if !call.broker.topics.auto_create => {
+            Err(unknown.because("it isn't created, because of --no-kafka-auto-create"))
         }
-        0 => Err(code::UNKNOWN_TOPIC_OR_PARTITION),
+        0 if !call.caller.may(&topic, Action::Produce) => {
+            Err(unknown.because("creating it needs the permission `produce`"))
+        }
+        0 => create(call, catalog, &topic).await,
         n_partitions => Ok(n_partitions),
     }
 }
 
-async fn create(call: &Call<'_>, catalog: &Catalog, topic: &LogName) -> Result<usize, ErrorCode> {
+async fn create(call: &Call<'_>, catalog: &Catalog, topic: &LogName) -> Result<usize, Failure> {
     let n_partitions = call.broker.topics.n_partitions;
     let partitions = (0..n_partitions, LogSettings::default());
-    let Err(Failure { code, message }) =
-        add_partitions(call, catalog, topic, partitions, false).await
-    else {
+    let Err(failure) = add_partitions(call, catalog, topic, partitions, false).await else {
         return Ok(n_partitions as usize);
     };
-    // The response has no room for the reason.
-    if [code::POLICY_VIOLATION, code::INVALID_PARTITIONS].contains(&code) {
-        let reason = message.unwrap_or_default();
-        call.broker.rejections.warn_of_topic(call.client.address, topic.as_str(), &reason);
-    }
-    // After any other failure the client asks again: another one may be creating the topic.
-    Err(if code == code::POLICY_VIOLATION { code } else { code::LEADER_NOT_AVAILABLE })
+    // After `LEADER_NOT_AVAILABLE` the client asks again: another one may be creating the topic.
+    Err(match failure.code {
+        code::POLICY_VIOLATION => failure,
+        code::TOPIC_ALREADY_EXISTS => code::LEADER_NOT_AVAILABLE.unlogged(),
+        _ => Failure { code: code::LEADER_NOT_AVAILABLE, ..failure },
+    })
 }
 
-pub(super) fn find_coordinator(call: &Call<'_>, group: &str, is_for_group: bool, out: &mut Writer) {
+pub(super) fn find_coordinator(call: &Call<'_>, key: &str, is_for_group: bool, out: &mut Writer) {
     let nodes = Nodes::of(call);
-    let checked = if is_for_group {
-        call.check_group(group).map_err(Failure::from)
+    let (resource, checked) = if is_for_group {
+        (Resource::Group(key), call.check_group(key))
     } else {
-        Err(no_transactions())
+        (Resource::TransactionalId(key), Err(no_transactions()))
     };
     let leader = checked.and_then(|()| nodes.leader.ok_or(code::COORDINATOR_NOT_AVAILABLE.into()));
-    out.throttle(1).outcome(&leader).since(1, |out| out.message(&leader));
+    out.throttle(1).outcome(resource, &leader).since(1, |out| out.message(&leader));
     nodes.write(out, leader.ok());
 }

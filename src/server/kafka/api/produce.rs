@@ -7,31 +7,39 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{LogError, LogId, LogName, Offset, ProducerError};
+use crate::log::{LogError, LogId, Offset, ProducerError};
 use crate::server::admission::Action;
-use crate::server::kafka::broker::Broker;
-use crate::server::kafka::call::Call;
+use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::protocol::batch::RecordBatch;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
 use crate::server::kafka::protocol::request::Produce;
 use crate::server::kafka::protocol::writer::Writer;
 use crate::server::limits::byte_budget::Reservation;
-use crate::server::limits::record_check::check_records;
+use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
-use crate::server::rejection_log::{ClientAddress, Rejection};
-use crate::service::{Batch, PendingAppend, Producer, ServiceError};
+use crate::service::{Batch, LogHandle, PendingAppend, Producer, ServiceError};
 
-/// The most bytes of a batch after decompression, unless records may be longer.
+/// The most bytes of a batch without compression, unless records may be longer. A cluster can replicate any such batch.
 const MAX_BATCH_BYTES: u64 = 16 << 20;
 
 /// A batch that takes less memory to decode needs no reservation.
 const FREE_BYTES: usize = 256 << 10;
 
+/// The errors beside which Kafka sends the log's start offset. Without it, Java's producer retries
+/// `UNKNOWN_PRODUCER_ID` unchanged until it times out.
+const WITH_START_OFFSET: [ErrorCode; 7] = [
+    code::UNKNOWN_PRODUCER_ID,
+    code::OUT_OF_ORDER_SEQUENCE_NUMBER,
+    code::INVALID_PRODUCER_EPOCH,
+    code::INVALID_RECORD,
+    code::INVALID_TIMESTAMP,
+    code::REQUEST_TIMED_OUT,
+    code::UNSUPPORTED_COMPRESSION_TYPE,
+];
+
 /// An append in flight.
 struct Submitted {
     pending: PendingAppend,
-    /// The lowest offset of its log.
-    lowest: Offset,
     /// Whether its producer has an earlier batch in flight to that log.
     is_pipelined: bool,
 }
@@ -40,11 +48,11 @@ struct Submitted {
 pub(in crate::server::kafka) type Sequence = (LogId, i64, i16);
 
 /// A request whose batches are in flight.
-pub(in crate::server::kafka) struct Accepted<'a> {
-    pub(in crate::server::kafka) response: BoxFuture<'a, Writer>,
+pub(in crate::server::kafka) struct Accepted {
+    pub(in crate::server::kafka) response: BoxFuture<'static, Writer>,
     /// The sequences that its batches belong to.
     pub(in crate::server::kafka) sequences: BTreeSet<Sequence>,
-    /// False if a batch was rejected that the client will retry.
+    /// False after a transient failure.
     pub(in crate::server::kafka) may_continue: bool,
 }
 
@@ -55,25 +63,27 @@ pub(super) fn no_transactions() -> Failure {
 }
 
 /// Ids are random, so no counter has to be stored.
-pub(super) fn init_producer_id(is_transactional: bool, out: &mut Writer) {
+pub(super) fn init_producer_id(transactional_id: Option<&str>, out: &mut Writer) {
     out.throttle(0);
-    match is_transactional {
-        true => out.error(no_transactions().code).i64(-1).i16(-1),
+    match transactional_id {
+        Some(id) => out
+            .outcome(Resource::TransactionalId(id), &Err::<(), _>(no_transactions()))
+            .i64(-1)
+            .i16(-1),
         // The operating system seeds the hasher.
-        false => {
+        None => {
             out.error(code::NONE).i64((RandomState::new().hash_one(0) >> 1).cast_signed()).i16(0)
         }
     };
 }
 
 /// Submits the batches in order. `in_flight` has the sequences of the connection's earlier requests.
-pub(in crate::server::kafka) async fn submit<'a>(
+pub(in crate::server::kafka) async fn submit(
     call: &Call<'_>,
-    broker: &'a Broker,
     request: Produce,
     in_flight: &[&BTreeSet<Sequence>],
     mut out: Writer,
-) -> Accepted<'a> {
+) -> Accepted {
     let mut sequences = BTreeSet::new();
     let mut is_pipelined = |sequence| {
         !sequences.insert(sequence) || in_flight.iter().any(|earlier| earlier.contains(&sequence))
@@ -87,38 +97,23 @@ pub(in crate::server::kafka) async fn submit<'a>(
         };
         let mut partitions = Vec::with_capacity(batches.len());
         for (index, bytes) in batches {
-            let submitted = submit_batch(call, (&topic, index), &bytes, &mut is_pipelined).await;
-            may_continue &= !submitted.as_ref().is_err_and(|failure| failure.code.is_retried());
-            partitions.push((index, submitted));
+            let log = call.partition(&topic, index).await;
+            let lowest = log.as_ref().map_or(-1, |log| log.info().lowest.0.cast_signed());
+            let submitted =
+                async { submit_batch(call, &log?, &bytes, &mut is_pipelined).await }.await;
+            may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
+            partitions.push((index, lowest, submitted));
         }
         topics.push((name, partitions));
     }
-    let (client, subject) = (ClientAddress(call.client.address), call.caller.name().to_owned());
     let respond = async move {
         out.count(topics.len());
         for (name, partitions) in topics {
             out.string(&name).count(partitions.len());
-            for (index, submitted) in partitions {
-                let appended = async { offsets_of(submitted?).await }.await;
-                if let Err(Failure { code, message: Some(reason) }) = &appended {
-                    let rejection = Rejection {
-                        code: code.name.to_owned(),
-                        reason: format!("{name}: {reason}"),
-                        record: None,
-                    };
-                    broker.rejections.warn(
-                        Some(client),
-                        Some(&*subject).filter(|it| !it.is_empty()),
-                        &rejection,
-                    );
-                }
-                let (first, lowest) = *appended.as_ref().unwrap_or(&(-1, -1));
-                out.i32(index)
-                    .outcome(&appended)
-                    .i64(first)
-                    .since(2, |append_time| append_time.i64(-1));
-                out.since(5, |out| out.i64(lowest))
-                    .since(8, |record_errors| record_errors.count(0).message(&appended));
+            for (index, lowest, submitted) in partitions {
+                let appended = async { first_offset(submitted?).await }.await;
+                out.i32(index).outcome(Resource::Partition(&name, index), &appended);
+                write_offsets(&mut out, &appended, lowest);
             }
         }
         out.throttle(1);
@@ -127,12 +122,22 @@ pub(in crate::server::kafka) async fn submit<'a>(
     Accepted { response: Box::pin(respond), sequences, may_continue }
 }
 
+/// Writes the fields of a partition that follow its error code.
+fn write_offsets(out: &mut Writer, appended: &Result<i64, Failure>, lowest: i64) {
+    let failure = appended.as_ref().err();
+    let has_lowest = failure.is_none_or(|failure| WITH_START_OFFSET.contains(&failure.code));
+    out.i64(*appended.as_ref().unwrap_or(&-1)).since(2, |append_time| append_time.i64(-1));
+    out.since(5, |out| out.i64(if has_lowest { lowest } else { -1 }));
+    out.since(8, |out| {
+        let record = failure.and_then(|failure| failure.record);
+        out.array(record, |out, index| out.i32(index as i32).message(appended)).message(appended)
+    });
+}
+
 /// A retry gets the offset of its first attempt.
-async fn offsets_of(
-    Submitted { pending, lowest, is_pipelined }: Submitted,
-) -> Result<(i64, i64), Failure> {
+async fn first_offset(Submitted { pending, is_pipelined }: Submitted) -> Result<i64, Failure> {
     match pending.await {
-        Ok(appended) => Ok((appended.first_offset.0.cast_signed(), lowest.0.cast_signed())),
+        Ok(appended) => Ok(appended.first_offset.0.cast_signed()),
         // It may have been appended, so it isn't logged as rejected.
         Err(ServiceError::AnswerLost) => Err(code::REQUEST_TIMED_OUT.into()),
         // After this code, clients send the batch again behind the earlier one.
@@ -147,11 +152,11 @@ async fn offsets_of(
 
 async fn submit_batch(
     call: &Call<'_>,
-    (topic, index): (&Result<LogName, Failure>, i32),
+    log: &LogHandle,
     bytes: &Bytes,
     is_pipelined: impl FnOnce(Sequence) -> bool,
 ) -> Result<Submitted, Failure> {
-    let (log, mut batch) = (call.partition(topic, index).await?, RecordBatch::check(bytes)?);
+    let mut batch = RecordBatch::check(bytes)?;
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
     // A log accepts any sequence number from a producer that it may have forgotten. If it doesn't know one whose
     // earlier batch was just sent, that batch has failed, and this one must not overtake it.
@@ -161,6 +166,7 @@ async fn submit_batch(
     let producer = producer.map(|producer| producer.not_before(is_pipelined.then_some(Offset(0))));
     let (budget, info) = (&call.broker.decoding_budget, log.info());
     let max_bytes = MAX_BATCH_BYTES.max(info.max_record_bytes + (1 << 20)) as usize;
+    batch.check_length(max_bytes)?;
     // Once the log has accepted the batch, it counts in the log's own budget.
     let mut memory = match batch.memory_bytes(max_bytes) {
         ..=FREE_BYTES => Reservation::default(),
@@ -175,13 +181,15 @@ async fn submit_batch(
     // It can only fail to grow.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
     let timestamps = TimestampLimit::new(&call.broker.config);
-    check_records(&batch.records, info.max_record_bytes, timestamps)
-        .map_err(|invalid| invalid.error)?;
-    Ok(Submitted {
-        pending: log.submit_by(batch, producer).await?,
-        lowest: info.lowest,
-        is_pipelined,
-    })
+    check_records(&batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
+    Ok(Submitted { pending: log.submit_by(batch, producer).await?, is_pipelined })
+}
+
+/// Kafka names no record for `MESSAGE_TOO_LARGE`, after which some clients split the batch.
+fn of_record(InvalidRecord { number, error }: InvalidRecord) -> Failure {
+    let failure = Failure::from(error);
+    let record = (failure.code != code::MESSAGE_TOO_LARGE).then_some(number as usize - 1);
+    Failure { record, ..failure }
 }
 
 fn producer_of(

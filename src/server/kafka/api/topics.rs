@@ -14,10 +14,10 @@ use super::nodes::Nodes;
 use crate::log::{Catalog, LogEntry, LogName, LogSettings, Offset};
 use crate::server::admission::Action;
 use crate::server::kafka::broker::MAX_PARTITIONS;
-use crate::server::kafka::call::{Call, partition_entry, partitions};
+use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::of_controller;
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
-use crate::server::kafka::protocol::reader::Topics;
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::reader::{Topics, repeated};
 use crate::server::kafka::protocol::request::NewTopic;
 use crate::server::kafka::protocol::writer::Writer;
 
@@ -30,15 +30,37 @@ pub(super) async fn create(
     validate_only: bool,
     out: &mut Writer,
 ) {
-    out.throttle(0).count(topics.len());
-    for topic in topics {
-        let created = create_one(call, &topic, validate_only).await;
-        out.string(&topic.name).outcome(&created).message(&created);
+    respond_to_each(&topics, out, |new| create_one(call, new, validate_only)).await;
+}
+
+/// Responds to CreateTopics or CreatePartitions. A topic that is named twice gets one response, a rejection.
+async fn respond_to_each<'a, F: Future<Output = Result<(), Failure>>>(
+    topics: &'a [NewTopic],
+    out: &mut Writer,
+    apply: impl Fn(&'a NewTopic) -> F,
+) {
+    let repeated = repeated(topics.iter().map(|new| &new.name));
+    let others = Vec::from_iter(topics.iter().filter(|new| !repeated.contains(&new.name)));
+    out.throttle(0).count(repeated.len() + others.len());
+    let mut write = |name: &str, result: Result<(), Failure>| {
+        out.string(name).outcome(Resource::Topic(name), &result).message(&result);
+    };
+    for name in repeated {
+        write(name, Err(code::INVALID_REQUEST.because("the request names the topic twice")));
+    }
+    for new in others {
+        write(&new.name, apply(new).await);
     }
 }
 
 async fn create_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
-    let (topic, nodes) = (call.topic(&new.name, Action::Admin)?, Nodes::of(call));
+    let topic = call.topic(&new.name, Action::Admin)?;
+    let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
+    // Checked first, as in Kafka: programs that create their topics at each start ignore only this error.
+    if catalog.get(&topic).is_ok() {
+        return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
+    }
+    let nodes = Nodes::of(call);
     let n_partitions =
         if new.n_partitions == -1 { call.broker.topics.n_partitions } else { new.n_partitions };
     check_partitions(new, n_partitions, 0)?;
@@ -47,13 +69,7 @@ async fn create_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Res
             format!("every partition is on all voters, of which there are {}", nodes.voters.len());
         return Err(code::INVALID_REPLICATION_FACTOR.because(message));
     }
-    let (settings, catalog) = (
-        to_settings(&new.configs, &nodes)?,
-        call.set.latest_catalog().await.map_err(of_controller)?,
-    );
-    if catalog.get(&topic).is_ok() {
-        return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
-    }
+    let settings = to_settings(&new.configs, &nodes)?;
     add_partitions(call, &catalog, &topic, (0..n_partitions, settings), validate_only).await
 }
 
@@ -76,20 +92,17 @@ pub(super) async fn grow(
     validate_only: bool,
     out: &mut Writer,
 ) {
-    out.throttle(0).count(topics.len());
-    for new in topics {
-        let grown = async {
-            let topic = call.topic(&new.name, Action::Admin)?;
-            let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
-            let logs = partitions(&catalog, &topic);
-            let settings = logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?.settings;
-            check_partitions(&new, new.n_partitions, logs.len() as i32)?;
-            let indexes = logs.len() as i32..new.n_partitions;
-            add_partitions(call, &catalog, &topic, (indexes, settings), validate_only).await
-        };
-        let grown = grown.await;
-        out.string(&new.name).outcome(&grown).message(&grown);
-    }
+    respond_to_each(&topics, out, |new| grow_one(call, new, validate_only)).await;
+}
+
+async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
+    let topic = call.existing_topic(&new.name, Action::Admin)?;
+    let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
+    let logs = partitions(&catalog, &topic);
+    let settings = logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?.settings;
+    check_partitions(new, new.n_partitions, logs.len() as i32)?;
+    let indexes = logs.len() as i32..new.n_partitions;
+    add_partitions(call, &catalog, &topic, (indexes, settings), validate_only).await
 }
 
 /// Creates the logs with these indexes, of which the first doesn't exist.
@@ -151,7 +164,7 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
     out.throttle(0).count(names.len());
     for name in names {
         let deleted = async {
-            call.topic(&name, Action::Admin)?;
+            call.existing_topic(&name, Action::Admin)?;
             let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
             let mut logs = Vec::from_iter(catalog.logs().filter(|log| log.name.topic() == name));
             logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
@@ -163,7 +176,7 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
             Ok::<_, Failure>(())
         };
         let deleted = deleted.await;
-        out.string(&name).outcome(&deleted);
+        out.string(&name).outcome(Resource::Topic(&name), &deleted);
     }
 }
 
@@ -180,10 +193,12 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
                     -1 => log.latest_info().await?.next,
                     _ => Offset(u64::try_from(offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?),
                 };
-                Ok::<_, ErrorCode>(log.truncate_before(before).await?.0.cast_signed())
+                Ok::<_, Failure>(log.truncate_before(before).await?.0.cast_signed())
             };
             let lowest = lowest.await;
-            out.i32(index).i64(lowest.unwrap_or(-1)).outcome(&lowest);
+            out.i32(index)
+                .i64(*lowest.as_ref().unwrap_or(&-1))
+                .outcome(Resource::Partition(&name, index), &lowest);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes};
 
-use super::compression::decompress;
+use super::compression::{decompress, too_large};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
 };
@@ -86,6 +86,14 @@ impl RecordBatch {
         self.codec != 0
     }
 
+    /// Rejects a batch without compression whose records take more than `max_bytes`.
+    pub(crate) fn check_length(&self, max_bytes: usize) -> Result<(), Failure> {
+        if !self.is_compressed() && self.records.len() > max_bytes {
+            return Err(too_large(max_bytes));
+        }
+        Ok(())
+    }
+
     /// The same batch without compression.
     pub(crate) fn decompress(self, max_bytes: usize) -> Result<RecordBatch, Failure> {
         Ok(RecordBatch {
@@ -112,9 +120,10 @@ impl RecordBatch {
         let mut records = Vec::with_capacity(self.n_records.min(self.records.len()));
         for number in 0..self.n_records {
             let record = self.decode_record(&mut rest, number, &mut n_headers);
-            records.push(
-                record.map_err(|reason| invalid(&format!("record {} {reason}", number + 1)))?,
-            );
+            records.push(record.map_err(|reason| Failure {
+                record: Some(number),
+                ..invalid(&format!("record {} {reason}", number + 1))
+            })?);
         }
         if rest.0.is_empty() {
             Ok(records)
@@ -272,11 +281,66 @@ pub(crate) fn write_batch<'a>(out: &mut Writer, records: impl Iterator<Item = Re
         (count, last_delta, max_timestamp) =
             (count + 1, delta, max_timestamp.max(record.timestamp()));
     }
-    let mut header = Writer::bare();
-    header.i64(base.0.cast_signed()).count(out.bytes.len() - start - 12).i32(-1).i8(2).i32(0);
-    header.i16(0).i32(last_delta).i64(base.1).i64(max_timestamp).i64(-1).i16(-1).i32(-1).i32(count);
-    let batch = &mut out.bytes[start..];
-    batch[..HEADER_BYTES].copy_from_slice(&header.bytes);
-    let checksum = extend_checksum(0, &batch[CHECKSUMMED_AT..]);
-    batch[MAGIC_AT + 1..CHECKSUMMED_AT].copy_from_slice(&checksum.to_be_bytes());
+    let header = BatchHeader {
+        base_offset: base.0,
+        attributes: 0,
+        last_delta,
+        timestamps: [base.1, max_timestamp],
+        producer: -1,
+        count,
+    };
+    header.write_to(&mut out.bytes[start..]);
+}
+
+/// Writes the abort marker of an empty transaction. Clients deliver nothing for it, but move past its offset.
+pub(crate) fn write_abort_marker(out: &mut Writer, offset: u64) {
+    let start = out.bytes.len();
+    out.raw(&[0; HEADER_BYTES]);
+    let put = &mut |part: &[u8]| out.bytes.extend_from_slice(part);
+    put_varint(16, put);
+    // The attributes, and the deltas of the timestamp and the offset.
+    put(&[0; 3]);
+    // The key has a version and the type "abort", the value a version and the coordinator's epoch.
+    put_bytes(Some(&[0; 4]), put);
+    put_bytes(Some(&[0; 6]), put);
+    // No headers.
+    put_varint(0, put);
+    let header = BatchHeader {
+        base_offset: offset,
+        attributes: TRANSACTION_BITS,
+        last_delta: 0,
+        timestamps: [-1, -1],
+        producer: 0,
+        count: 1,
+    };
+    header.write_to(&mut out.bytes[start..]);
+}
+
+/// The header of a fetched batch.
+struct BatchHeader {
+    base_offset: u64,
+    attributes: i16,
+    last_delta: i32,
+    /// The first and the greatest.
+    timestamps: [i64; 2],
+    /// Both the id and the epoch of the producer; -1 for none.
+    producer: i16,
+    count: i32,
+}
+
+impl BatchHeader {
+    /// Fills in the start of a batch whose records are complete.
+    fn write_to(&self, batch: &mut [u8]) {
+        let mut header = Writer::bare();
+        header.i64(self.base_offset.cast_signed()).count(batch.len() - 12).i32(-1).i8(2).i32(0);
+        header
+            .i16(self.attributes)
+            .i32(self.last_delta)
+            .i64(self.timestamps[0])
+            .i64(self.timestamps[1]);
+        header.i64(self.producer.into()).i16(self.producer).i32(-1).i32(self.count);
+        batch[..HEADER_BYTES].copy_from_slice(&header.bytes);
+        let checksum = extend_checksum(0, &batch[CHECKSUMMED_AT..]);
+        batch[MAGIC_AT + 1..CHECKSUMMED_AT].copy_from_slice(&checksum.to_be_bytes());
+    }
 }

@@ -19,14 +19,19 @@ pub(super) fn decompress(codec: i16, bytes: &[u8], max_bytes: usize) -> Result<V
         1 => limited(&mut flate2::bufread::MultiGzDecoder::new(bytes)),
         2 => snappy(bytes, max_bytes),
         3 => limited(&mut lz4_flex::frame::FrameDecoder::new(bytes)),
-        4 => limited(&mut Zstd::new(bytes, max_bytes as u64)),
+        4 => limited(&mut Zstd::with_any_window(bytes, max_bytes)),
         _ => return Err(UNSUPPORTED_COMPRESSION_TYPE.because("use gzip, snappy, lz4 or zstd")),
     };
     decompressed.map_err(|error| match error.kind() {
-        io::ErrorKind::FileTooLarge => MESSAGE_TOO_LARGE
-            .because(format!("the batch has more than {max_bytes} bytes when it is decompressed")),
+        io::ErrorKind::FileTooLarge => too_large(max_bytes),
         _ => INVALID_RECORD.because(format!("the batch can't be decompressed: {error}")),
     })
+}
+
+pub(super) fn too_large(max_bytes: usize) -> Failure {
+    MESSAGE_TOO_LARGE.because(format!(
+        "the batch has more than {max_bytes} bytes without compression: lower batch.size"
+    ))
 }
 
 fn snappy(bytes: &[u8], max_bytes: usize) -> io::Result<Vec<u8>> {

@@ -7,67 +7,86 @@ pub(crate) struct ErrorCode {
     pub(crate) name: &'static str,
 }
 
-/// An error code, and what some responses can say about it.
+/// An error code with its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
     pub(crate) code: ErrorCode,
+    /// For the server's log, and for responses that have room for it. `None` for a regular step of the protocol, which
+    /// isn't logged.
     pub(crate) message: Option<String>,
+    /// The index of the offending record in its batch.
+    pub(crate) record: Option<usize>,
+    /// Whether the next batch may succeed while the producer retries this one, and so overtake it.
+    pub(crate) is_transient: bool,
 }
 
 impl ErrorCode {
     pub(crate) fn because(self, message: impl Into<String>) -> Failure {
-        Failure { code: self, message: Some(message.into()) }
+        Failure { message: Some(message.into()), ..self.unlogged() }
     }
 
-    /// Whether a producer sends a batch again after this code.
-    pub(crate) fn is_retried(self) -> bool {
-        [NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT, KAFKA_STORAGE_ERROR].contains(&self)
+    pub(crate) fn unlogged(self) -> Failure {
+        let is_transient = [NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT].contains(&self);
+        Failure { code: self, message: None, record: None, is_transient }
     }
-}
 
-impl From<ErrorCode> for Failure {
-    fn from(code: ErrorCode) -> Failure {
-        Failure { code, message: None }
-    }
-}
-
-impl From<Failure> for ErrorCode {
-    fn from(failure: Failure) -> ErrorCode {
-        failure.code
+    /// The alert `ProglogHighErrorRate` counts these codes.
+    pub(crate) fn is_server_fault(self) -> bool {
+        SERVER_FAULTS.contains(&self)
     }
 }
 
+const SERVER_FAULTS: [ErrorCode; 6] = [
+    BROKER_NOT_AVAILABLE,
+    COORDINATOR_NOT_AVAILABLE,
+    CORRUPT_MESSAGE,
+    KAFKA_STORAGE_ERROR,
+    LEADER_NOT_AVAILABLE,
+    REQUEST_TIMED_OUT,
+];
+
+/// A code may be followed by its usual reason. The others are regular steps, or always get a reason of their own.
 macro_rules! codes {
-    ($($name:ident = $number:literal,)*) => {
+    ($($name:ident = $number:literal $(: $reason:literal)?,)*) => {
         $(pub(crate) const $name: ErrorCode = ErrorCode { number: $number, name: stringify!($name) };)*
+
+        impl From<ErrorCode> for Failure {
+            fn from(code: ErrorCode) -> Failure {
+                match code.number {
+                    $($($number => code.because($reason),)?)*
+                    _ => code.unlogged(),
+                }
+            }
+        }
     };
 }
 
 codes! {
     NONE = 0,
-    OFFSET_OUT_OF_RANGE = 1,
+    OFFSET_OUT_OF_RANGE = 1: "the offset is negative",
     CORRUPT_MESSAGE = 2,
-    UNKNOWN_TOPIC_OR_PARTITION = 3,
+    UNKNOWN_TOPIC_OR_PARTITION = 3: "the topic or the partition doesn't exist",
     LEADER_NOT_AVAILABLE = 5,
     NOT_LEADER_OR_FOLLOWER = 6,
     REQUEST_TIMED_OUT = 7,
+    BROKER_NOT_AVAILABLE = 8,
     MESSAGE_TOO_LARGE = 10,
     OFFSET_METADATA_TOO_LARGE = 12,
     COORDINATOR_NOT_AVAILABLE = 15,
     NOT_COORDINATOR = 16,
     INVALID_TOPIC_EXCEPTION = 17,
     INVALID_REQUIRED_ACKS = 21,
-    ILLEGAL_GENERATION = 22,
-    INCONSISTENT_GROUP_PROTOCOL = 23,
+    ILLEGAL_GENERATION = 22: "the group has gone on to another generation",
+    INCONSISTENT_GROUP_PROTOCOL = 23: "the member shares no assignor with the others, or has another protocol type",
     INVALID_GROUP_ID = 24,
-    UNKNOWN_MEMBER_ID = 25,
-    INVALID_SESSION_TIMEOUT = 26,
+    UNKNOWN_MEMBER_ID = 25: "the client is no member: its session may have ended, or it commits to a group that is in use",
+    INVALID_SESSION_TIMEOUT = 26: "use a session timeout from 1 s to 30 min",
     REBALANCE_IN_PROGRESS = 27,
     INVALID_COMMIT_OFFSET_SIZE = 28,
     TOPIC_AUTHORIZATION_FAILED = 29,
-    GROUP_AUTHORIZATION_FAILED = 30,
+    GROUP_AUTHORIZATION_FAILED = 30: "this needs the permission `consume` on the group",
     INVALID_TIMESTAMP = 32,
-    UNSUPPORTED_SASL_MECHANISM = 33,
+    UNSUPPORTED_SASL_MECHANISM = 33: "use PLAIN or OAUTHBEARER",
     ILLEGAL_SASL_STATE = 34,
     UNSUPPORTED_VERSION = 35,
     TOPIC_ALREADY_EXISTS = 36,
@@ -85,11 +104,22 @@ codes! {
     KAFKA_STORAGE_ERROR = 56,
     SASL_AUTHENTICATION_FAILED = 58,
     UNKNOWN_PRODUCER_ID = 59,
-    NON_EMPTY_GROUP = 68,
-    GROUP_ID_NOT_FOUND = 69,
+    NON_EMPTY_GROUP = 68: "the group has members: stop them first",
+    GROUP_ID_NOT_FOUND = 69: "the group has neither members nor offsets",
+    FETCH_SESSION_ID_NOT_FOUND = 70,
     UNSUPPORTED_COMPRESSION_TYPE = 76,
     MEMBER_ID_REQUIRED = 79,
-    GROUP_MAX_SIZE_REACHED = 81,
-    FENCED_INSTANCE_ID = 82,
+    GROUP_MAX_SIZE_REACHED = 81: "the memory for this group, or for all groups, is used up",
+    FENCED_INSTANCE_ID = 82: "another member has joined with the same group.instance.id",
     INVALID_RECORD = 87,
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_alert_counts_the_faults_of_the_server() {
+        let alerts = include_str!("../../../../deploy/helm/proglog/files/alerts.yml");
+        let names = super::SERVER_FAULTS.map(|code| code.name).join("|");
+        assert!(alerts.contains(&format!("code=~\"{names}\"")), "{names}");
+    }
 }

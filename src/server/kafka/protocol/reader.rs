@@ -1,5 +1,7 @@
 //! Reads the fields of a request.
 
+use std::collections::BTreeSet;
+
 use bytes::{Buf, Bytes};
 
 /// The most elements of all arrays in a request. An element may take far more memory than bytes.
@@ -13,6 +15,12 @@ pub(crate) type Decoded<T> = Result<T, Malformed>;
 
 /// Something of each partition, under the name of its topic.
 pub(crate) type Topics<T> = Vec<(String, Vec<T>)>;
+
+/// The keys that occur more than once. Kafka rejects each entry of a request that has such a key.
+pub(crate) fn repeated<K: Copy + Ord>(keys: impl Iterator<Item = K>) -> BTreeSet<K> {
+    let mut seen = BTreeSet::new();
+    keys.filter(|key| !seen.insert(*key)).collect()
+}
 
 const TRUNCATED: Malformed = Malformed("it ends within a field");
 

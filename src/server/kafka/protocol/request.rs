@@ -35,7 +35,7 @@ pub(crate) enum Other {
         may_create: bool,
     },
     InitProducerId {
-        is_transactional: bool,
+        transactional_id: Option<String>,
     },
     Fetch(Fetch),
     /// Partitions, each with a timestamp.
@@ -83,6 +83,9 @@ pub(crate) struct Fetch {
     pub(crate) max_wait_ms: i32,
     pub(crate) min_bytes: i32,
     pub(crate) max_bytes: i32,
+    pub(crate) is_read_committed: bool,
+    /// Whether it continues a fetch session, and so names only the partitions that have changed.
+    pub(crate) is_incremental: bool,
     pub(crate) topics: Topics<FetchPartition>,
 }
 
@@ -164,7 +167,7 @@ impl Request {
             ApiKey::Produce => return produce(r).map(Request::Produce),
             ApiKey::Metadata => metadata(r)?,
             ApiKey::InitProducerId => {
-                Other::InitProducerId { is_transactional: r.nullable_string()?.is_some() }
+                Other::InitProducerId { transactional_id: r.nullable_string()? }
             }
             ApiKey::Fetch => Other::Fetch(fetch(r)?),
             ApiKey::ListOffsets => list_offsets(r)?,
@@ -221,13 +224,15 @@ fn metadata(r: &mut Reader) -> Decoded<Other> {
 
 fn fetch(r: &mut Reader) -> Decoded<Fetch> {
     let (_replica, max_wait_ms, min_bytes, max_bytes) = (r.i32()?, r.i32()?, r.i32()?, r.i32()?);
-    let (_isolation, _session_and_epoch) = (r.i8()?, r.since(7, Reader::i64)?);
+    let is_read_committed = r.bool()?;
+    let _session = r.since(7, Reader::i32)?;
+    let is_incremental = r.since(7, Reader::i32)? > 0;
     let topics = r.topics(|r| {
         let (index, _leader_epoch) = (r.i32()?, r.since(9, Reader::i32)?);
         let (offset, _log_start) = (r.i64()?, r.since(5, Reader::i64)?);
         Ok(FetchPartition { index, offset, max_bytes: r.i32()? })
     })?;
-    Ok(Fetch { max_wait_ms, min_bytes, max_bytes, topics })
+    Ok(Fetch { max_wait_ms, min_bytes, max_bytes, is_read_committed, is_incremental, topics })
 }
 
 fn list_offsets(r: &mut Reader) -> Decoded<Other> {

@@ -1,15 +1,23 @@
 //! Writes the fields of a response.
 
+use std::fmt::Display;
+
 use super::error_code::{ErrorCode, Failure, NONE};
+
+/// Beyond this many rejections in a response, only the first of each code is logged.
+const MAX_REJECTIONS: usize = 16;
 
 /// A response, from its length on.
 #[derive(Clone, Debug)]
 pub(crate) struct Writer {
     pub(crate) bytes: Vec<u8>,
     pub(crate) version: i16,
-    pub(crate) first_error: ErrorCode,
-    /// Whether a producer retries after any of its errors.
+    /// The code for the metrics: the first error that is the server's fault, or else the first of any kind.
+    pub(crate) main_error: ErrorCode,
+    /// Whether any of its failures is transient.
     pub(crate) causes_retry: bool,
+    /// The failures to log, each with the resource that it is about.
+    pub(crate) rejections: Vec<(String, Failure)>,
 }
 
 impl Writer {
@@ -18,8 +26,9 @@ impl Writer {
         Writer {
             bytes: Vec::with_capacity(128),
             version: 0,
-            first_error: NONE,
+            main_error: NONE,
             causes_retry: false,
+            rejections: Vec::new(),
         }
     }
 
@@ -80,20 +89,32 @@ impl Writer {
         self.since(version, |out| out.i32(0))
     }
 
+    /// Writes an error code that isn't logged.
     pub(crate) fn error(&mut self, code: ErrorCode) -> &mut Writer {
-        if self.first_error == NONE {
-            self.first_error = code;
+        if self.main_error == NONE || (code.is_server_fault() && !self.main_error.is_server_fault())
+        {
+            self.main_error = code;
         }
-        self.causes_retry |= code.is_retried();
         self.i16(code.number)
     }
 
-    /// The error code of a result.
-    pub(crate) fn outcome<T, E: Clone + Into<ErrorCode>>(
+    /// Writes the error code of a result, and keeps its reason for the server's log.
+    pub(crate) fn outcome<T>(
         &mut self,
-        result: &Result<T, E>,
+        resource: impl Display,
+        result: &Result<T, Failure>,
     ) -> &mut Writer {
-        self.error(result.as_ref().err().cloned().map_or(NONE, Into::into))
+        let Err(failure) = result else { return self.error(NONE) };
+        self.causes_retry |= failure.is_transient;
+        let has_room = self.rejections.len() < MAX_REJECTIONS
+            || self.rejections.iter().all(|(_, earlier)| earlier.code != failure.code);
+        if failure.message.is_some() && has_room {
+            let rejection = (resource.to_string(), failure.clone());
+            if !self.rejections.contains(&rejection) {
+                self.rejections.push(rejection);
+            }
+        }
+        self.error(failure.code)
     }
 
     /// The error message of a result.
@@ -142,7 +163,9 @@ mod tests {
     #[test]
     fn a_retry_is_noticed_behind_another_error() {
         let mut out = Writer::bare();
-        assert!(!out.error(UNKNOWN_TOPIC_OR_PARTITION).causes_retry);
-        assert!(out.error(REQUEST_TIMED_OUT).error(NONE).causes_retry);
+        let failed = |code: ErrorCode| Err::<(), _>(code.into());
+        assert!(!out.outcome("a", &failed(UNKNOWN_TOPIC_OR_PARTITION)).causes_retry);
+        assert!(out.outcome("b", &failed(REQUEST_TIMED_OUT)).error(NONE).causes_retry);
+        assert_eq!(out.main_error, REQUEST_TIMED_OUT);
     }
 }
