@@ -12,7 +12,8 @@ use crate::text::NewRecord;
 #[path = "../../src/server/kafka/protocol/mod.rs"]
 mod protocol;
 
-use protocol::batch::{RecordBatch, write_batch};
+use protocol::batch::RecordBatch;
+use protocol::fetched::write_batch;
 use protocol::reader::Reader;
 use protocol::request::{Header, Request};
 use protocol::writer::Writer;

@@ -2,8 +2,8 @@
 
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
-use crate::server::kafka::protocol::batch::FetchedRecord;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::fetched::FetchedRecord;
 use crate::server::kafka::protocol::reader::{Topics, repeated};
 use crate::server::kafka::protocol::writer::Writer;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};

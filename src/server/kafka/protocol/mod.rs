@@ -6,6 +6,7 @@ pub(crate) mod api_key;
 pub(crate) mod batch;
 mod compression;
 pub(crate) mod error_code;
+pub(crate) mod fetched;
 pub(crate) mod reader;
 pub(crate) mod request;
 pub(crate) mod writer;

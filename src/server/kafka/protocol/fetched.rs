@@ -1,0 +1,137 @@
+//! Writes the record batches of a fetch: new ones, without compression.
+
+use super::batch::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT, TRANSACTION_BITS};
+use super::writer::Writer;
+use crate::log::{RecordRef, Reserved, extend_checksum};
+
+/// A stored record as Kafka's clients see it.
+pub(crate) struct FetchedRecord<'a> {
+    record: RecordRef<'a>,
+    headers: Vec<(&'a str, &'a [u8])>,
+    reserved: Reserved,
+}
+
+impl<'a> FetchedRecord<'a> {
+    pub(crate) fn of(record: RecordRef<'a>) -> FetchedRecord<'a> {
+        let mut headers = Vec::from_iter(record.headers.iter());
+        let reserved = Reserved::take(record.value, &mut headers);
+        FetchedRecord { record, headers, reserved }
+    }
+
+    /// The producer's time in Unix milliseconds; -1 if there is none.
+    pub(crate) fn timestamp(&self) -> i64 {
+        let stored = self.record.timestamp_us.map(|micros| (micros / 1000).cast_signed());
+        self.reserved.created_ms.or(stored).unwrap_or(-1)
+    }
+
+    /// Passes the bytes after the record's length to `put`, part by part.
+    fn encode(&self, (base_offset, base_timestamp): (u64, i64), put: &mut impl FnMut(&[u8])) {
+        put(&[0]);
+        put_varint(self.timestamp().wrapping_sub(base_timestamp), put);
+        put_varint((self.record.offset.0 - base_offset).cast_signed(), put);
+        put_bytes(self.record.key, put);
+        put_bytes((!self.reserved.is_value_null).then_some(self.record.value), put);
+        put_varint(self.headers.len() as i64, put);
+        for (position, (name, value)) in self.headers.iter().enumerate() {
+            put_bytes(Some(name.as_bytes()), put);
+            put_bytes((!self.reserved.is_header_null(position)).then_some(value), put);
+        }
+    }
+}
+
+fn put_varint(number: i64, put: &mut impl FnMut(&[u8])) {
+    let mut rest = ((number << 1) ^ (number >> 63)).cast_unsigned();
+    while rest >= 0x80 {
+        put(&[rest as u8 | 0x80]);
+        rest >>= 7;
+    }
+    put(&[rest as u8]);
+}
+
+fn put_bytes(bytes: Option<&[u8]>, put: &mut impl FnMut(&[u8])) {
+    put_varint(bytes.map_or(-1, |bytes| bytes.len() as i64), put);
+    put(bytes.unwrap_or_default());
+}
+
+/// Writes records as one batch, or nothing if there are none: an empty batch breaks some clients. Offsets may have gaps.
+pub(crate) fn write_batch<'a>(out: &mut Writer, records: impl Iterator<Item = RecordRef<'a>>) {
+    let mut records = records.map(FetchedRecord::of).peekable();
+    let Some(base) = records.peek().map(|first| (first.record.offset.0, first.timestamp())) else {
+        return;
+    };
+    let (start, mut count, mut last_delta, mut max_timestamp) = (out.bytes.len(), 0, 0, base.1);
+    out.raw(&[0; HEADER_BYTES]);
+    for record in records {
+        // The next fetch begins after a gap that a batch can't express.
+        let Ok(delta) = i32::try_from(record.record.offset.0 - base.0) else { break };
+        let mut length = 0;
+        record.encode(base, &mut |part| length += part.len());
+        let put = &mut |part: &[u8]| out.bytes.extend_from_slice(part);
+        put_varint(length as i64, put);
+        record.encode(base, put);
+        (count, last_delta, max_timestamp) =
+            (count + 1, delta, max_timestamp.max(record.timestamp()));
+    }
+    let header = BatchHeader {
+        base_offset: base.0,
+        attributes: 0,
+        last_delta,
+        timestamps: [base.1, max_timestamp],
+        producer: -1,
+        count,
+    };
+    header.write_to(&mut out.bytes[start..]);
+}
+
+/// Writes the abort marker of an empty transaction. Clients deliver nothing for it, but move past its offset.
+pub(crate) fn write_abort_marker(out: &mut Writer, offset: u64) {
+    let start = out.bytes.len();
+    out.raw(&[0; HEADER_BYTES]);
+    let put = &mut |part: &[u8]| out.bytes.extend_from_slice(part);
+    put_varint(16, put);
+    // The attributes, and the deltas of the timestamp and the offset.
+    put(&[0; 3]);
+    // The key has a version and the type "abort", the value a version and the coordinator's epoch.
+    put_bytes(Some(&[0; 4]), put);
+    put_bytes(Some(&[0; 6]), put);
+    // No headers.
+    put_varint(0, put);
+    let header = BatchHeader {
+        base_offset: offset,
+        attributes: TRANSACTION_BITS,
+        last_delta: 0,
+        timestamps: [-1, -1],
+        producer: 0,
+        count: 1,
+    };
+    header.write_to(&mut out.bytes[start..]);
+}
+
+/// The header of a fetched batch.
+struct BatchHeader {
+    base_offset: u64,
+    attributes: i16,
+    last_delta: i32,
+    /// The first and the greatest.
+    timestamps: [i64; 2],
+    /// Both the id and the epoch of the producer; -1 for none.
+    producer: i16,
+    count: i32,
+}
+
+impl BatchHeader {
+    /// Fills in the start of a batch whose records are complete.
+    fn write_to(&self, batch: &mut [u8]) {
+        let mut header = Writer::bare();
+        header.i64(self.base_offset.cast_signed()).count(batch.len() - 12).i32(-1).i8(2).i32(0);
+        header
+            .i16(self.attributes)
+            .i32(self.last_delta)
+            .i64(self.timestamps[0])
+            .i64(self.timestamps[1]);
+        header.i64(self.producer.into()).i16(self.producer).i32(-1).i32(self.count);
+        batch[..HEADER_BYTES].copy_from_slice(&header.bytes);
+        let checksum = extend_checksum(0, &batch[CHECKSUMMED_AT..]);
+        batch[MAGIC_AT + 1..CHECKSUMMED_AT].copy_from_slice(&checksum.to_be_bytes());
+    }
+}
