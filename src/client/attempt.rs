@@ -88,12 +88,7 @@ impl AttemptFailure {
     /// Whether this node is reachable but can't serve the call, while another one might.
     pub(super) fn should_fail_over(&self) -> bool {
         match self {
-            AttemptFailure::Rejected(rejection) => {
-                matches!(
-                    &rejection.code[..],
-                    "starting" | "closed" | "catching_up" | NO_LEADER | TAKES_NO_PART
-                )
-            }
+            AttemptFailure::Rejected(rejection) => is_node_unavailable(&rejection.code),
             AttemptFailure::TimedOut(_) => true,
             _ => false,
         }
@@ -127,6 +122,11 @@ impl AttemptFailure {
             }
         }
     }
+}
+
+/// Whether an error code means that one node can't serve calls, while others might.
+pub(super) fn is_node_unavailable(code: &str) -> bool {
+    matches!(code, "starting" | "closed" | "catching_up" | NO_LEADER | TAKES_NO_PART)
 }
 
 /// Whether this code means that the server did nothing.

@@ -13,6 +13,7 @@ use super::backoff::Backoff;
 use super::binding::Binding;
 use super::connection::Connection;
 use super::servers::Servers;
+use super::status::reject_unconfirmed;
 use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
 use crate::log::{LogId, LogName};
 use crate::service::{Offset, Record};
@@ -132,7 +133,10 @@ impl Client {
     /// No response in time, a cluster without a leader, or the server failed to read its log.
     pub async fn info(&self, timestamps_us: &[u64]) -> Result<LogStatus, ClientError> {
         let request = v1::GetLogRequest { timestamps_us: timestamps_us.to_vec() };
-        let call = |connection: Connection| connection.get_log(request.clone());
+        let call = |connection: Connection| {
+            let response = connection.get_log(request.clone());
+            async { response.await.and_then(reject_unconfirmed) }
+        };
         let response = self.call_with_retries(call).await?;
         if response.offsets_at.len() != timestamps_us.len() {
             let reason = "it doesn't have an offset for each time".to_owned();

@@ -1,9 +1,16 @@
 //! The status of a server's log.
 
-use prost::Message;
+use std::collections::HashMap;
+use std::time::Duration;
 
-use crate::service::{Checksums, Durability, Ends, Offset};
+use prost::Message;
+use tonic::{Code, Response, Status};
+use tonic_types::StatusExt;
+
+use super::attempt::is_node_unavailable;
+use crate::service::{Checksums, Durability, Ends, Offset, TAKES_NO_PART};
 use crate::wire::extended as v1;
+use crate::wire::status::details;
 
 /// The offsets, the size and the limits of a server's log, and whether it accepts appends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,4 +67,22 @@ impl From<v1::GetLogResponse> for LogStatus {
             n_damaged: response.n_damaged,
         }
     }
+}
+
+/// Turns the status of an unavailable node into the rejection that it names. A node of version 0.1.0 sends its own
+/// offsets with that rejection, and other nodes may have more.
+pub(super) fn reject_unconfirmed(
+    response: Response<v1::GetLogResponse>,
+) -> Result<Response<v1::GetLogResponse>, Status> {
+    let refusal = response.get_ref().refusal.as_ref();
+    let Some(refusal) = refusal.filter(|refusal| is_node_unavailable(&refusal.code)) else {
+        return Ok(response);
+    };
+    let hint = "use another node; `proglog cluster status` says what this one needs";
+    let metadata = HashMap::from([("hint".to_owned(), hint.to_owned())]);
+    let mut details = details(&refusal.code, metadata, &refusal.message, hint);
+    if refusal.code != TAKES_NO_PART {
+        details.set_retry_info(Some(Duration::from_secs(1)));
+    }
+    Err(Status::with_error_details(Code::Unavailable, &refusal.message, details))
 }

@@ -52,6 +52,8 @@ pub(crate) struct Fake {
     pub(crate) cut: Arc<Notify>,
     /// Whether they end because this server has failed, instead of the connection.
     pub(crate) has_failed: Arc<AtomicBool>,
+    /// The code with which `GetLog` says that appends are rejected.
+    pub(crate) refusal: Option<&'static str>,
 }
 
 impl Fake {
@@ -182,7 +184,14 @@ impl Log for Fake {
     ) -> Result<Response<v1::GetLogResponse>, Status> {
         let next_offset = self.records.lock().expect("no panic").len() as u64;
         let durability = v1::Durability::Fsync.into();
-        Ok(Response::new(v1::GetLogResponse { next_offset, durability, ..Default::default() }))
+        let refusal =
+            self.refusal.map(|code| v1::Refusal { code: code.into(), message: "no".into() });
+        Ok(Response::new(v1::GetLogResponse {
+            next_offset,
+            durability,
+            refusal,
+            ..Default::default()
+        }))
     }
 
     async fn consume(

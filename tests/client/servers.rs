@@ -190,3 +190,20 @@ async fn a_listed_server_of_another_cluster_is_not_used() {
     test_node.show();
     client.append(batch(&["b"], None)).await.expect("appended by the server that is back");
 }
+
+/// A node of version 0.1.0 reports its own end while it has no leader, as in the middle of an upgrade.
+#[tokio::test]
+async fn the_end_of_an_unavailable_node_is_not_used() {
+    for code in ["no_leader", "takes_no_part"] {
+        let stale = Fake { refusal: Some(code), ..Fake::default() }.serve().await;
+        let current = Fake::default();
+        current.records.lock().expect("no panic").push(v1::Record::default());
+        let both = format!("{stale},{}", current.serve().await);
+        let client = Client::lazy(&both, patient()).expect("addresses");
+        assert_eq!(client.info(&[]).await.expect("the other node").next, Offset(1), "{code}");
+
+        let alone = Client::lazy(&stale.to_string(), hasty()).expect("an address");
+        assert_eq!(alone.info(&[]).await.expect_err("no end").code(), code);
+        assert_eq!(alone.unconfirmed_info().await.expect("its own end").next, Offset(0));
+    }
+}

@@ -12,7 +12,7 @@ use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::client::LogStatus;
 use crate::log::{Appended, DEFAULT_MAX_RECORD_BYTES, LogError, Offset};
-use crate::service::{Batch, NO_LEADER, NewRecord, TAKES_NO_PART};
+use crate::service::{Batch, NewRecord};
 
 /// The size limit of a batch. A server takes messages of 4 MiB or more, whatever its records may have; half of that
 /// leaves space for the encoding.
@@ -38,7 +38,7 @@ pub(super) fn append(
     let next_offset = status.as_ref().ok().map(|status| status.next);
     let (max_record_bytes, raise_limit, last_timestamp_us) = match status {
         Ok(status) => {
-            check_ready(&status, args.expect_offset, address.contains(','))?;
+            check_ready(&status, args.expect_offset)?;
             (status.max_record_bytes, RAISE_LIMIT, status.ends.last_timestamp_us)
         }
         // A client that may append but not read can't ask for the server's limit, so the default is assumed.
@@ -59,17 +59,13 @@ pub(super) fn append(
 }
 
 /// Fails before any input is read if the server would reject every record.
-fn check_ready(status: &LogStatus, expected: Option<u64>, has_peers: bool) -> Result<(), Failure> {
-    // Retries handle a transient rejection, and one that failing over to another node avoids.
-    let passes = |code: &str| code == NO_LEADER || (has_peers && code == TAKES_NO_PART);
-    let lasting = status.refusal.as_ref().filter(|(code, _)| !passes(code));
-    if let Some((code, message)) = lasting {
+fn check_ready(status: &LogStatus, expected: Option<u64>) -> Result<(), Failure> {
+    if let Some((code, message)) = &status.refusal {
         let failure = Failure::new(log_failure::exit_by_code(code), code.clone(), message.clone());
         return Err(failure.hint("records can still be read; look at the server's log"));
     }
     let next = status.next;
-    // A node of version 0.1.0 reports stale offsets while it has no leader.
-    match expected.filter(|_| status.refusal.is_none()).map(Offset) {
+    match expected.map(Offset) {
         Some(expected) if expected != next => {
             Err(Failure::from(&LogError::OffsetMismatch { expected, next }))
         }
@@ -94,7 +90,7 @@ mod tests {
     use crate::log::{Durability, Ends};
 
     #[test]
-    fn an_expected_offset_is_compared_only_with_an_end_that_is_sure() {
+    fn a_rejection_or_another_end_fails_before_any_input_is_read() {
         let status = |refusal: Option<&str>| LogStatus {
             lowest: Offset(0),
             next: Offset(99),
@@ -109,11 +105,10 @@ mod tests {
             n_damaged: 0,
         };
         let rejected = |refusal, expected| {
-            check_ready(&status(refusal), Some(expected), false).err().map(|failure| failure.code)
+            check_ready(&status(refusal), Some(expected)).err().map(|failure| failure.code)
         };
         assert_eq!(rejected(None, 99), None);
         assert_eq!(rejected(None, 100).as_deref(), Some("offset_mismatch"));
-        assert_eq!(rejected(Some(NO_LEADER), 100), None);
         assert_eq!(rejected(Some("damaged"), 99).as_deref(), Some("damaged"));
     }
 }
