@@ -31,6 +31,9 @@ fn generate() -> Result<(), Box<dyn Error>> {
                 None => shared.push(external(message.name())),
             }
         }
+        for service in &mut file.service {
+            service.method.retain(|method| !ADDED_METHODS.contains(&method.name()));
+        }
         build = shared.into_iter().fold(build, |build, (from, to)| build.extern_path(from, to));
     }
     for file in &mut extended.file {
@@ -52,6 +55,11 @@ const ADDED_FIELDS: [(&str, &str); 5] = [
     ("ConsumeBatchRequest", "filter"),
     ("ConsumeBatchResponse", "next_offset"),
 ];
+
+/// The methods of services that were released without them. A new method breaks a program that implements the
+/// service's trait, so only `wire::extended` has these.
+#[cfg(feature = "program")]
+const ADDED_METHODS: [&str; 1] = ["TruncateLog"];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.
 #[cfg(feature = "program")]

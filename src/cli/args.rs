@@ -117,6 +117,7 @@ impl Command {
             Command::Read(args) => args.server.server = None,
             Command::Info(args) => args.server.server = None,
             Command::Backup(args) => args.server.server = None,
+            Command::Truncate(args) => args.server.server = None,
             Command::Logs(args) => args.server_mut().server = None,
             Command::Cursors(args) => args.server_mut().server = None,
             Command::Bench(args) => args.forget_server(),
@@ -131,10 +132,8 @@ impl Command {
             Command::Read(args) => args.server.server.is_none(),
             Command::Info(args) => args.server.server.is_none(),
             Command::Watch(command) => command.uses_segments(),
-            Command::DumpIndex(_)
-            | Command::Verify(_)
-            | Command::Repair(_)
-            | Command::Truncate(_) => true,
+            Command::Truncate(args) => args.server.server.is_none(),
+            Command::DumpIndex(_) | Command::Verify(_) | Command::Repair(_) => true,
             _ => false,
         }
     }

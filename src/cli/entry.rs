@@ -14,6 +14,7 @@ use super::commands::{
     restore, truncate, verify,
 };
 use super::parsing::guesses::Guess;
+use super::parsing::log_target::LogTarget;
 use super::parsing::settings::ConfigFile;
 use super::parsing::short_help::with_help;
 use super::parsing::{log_target, missing, settings, usage_error};
@@ -23,7 +24,7 @@ use super::reporting::failure::Failure;
 use super::reporting::logging;
 use super::reporting::output::OutputFormat;
 use super::reporting::streams::{print_of_clap, stderr, stdout};
-use super::system::{file_limit, log_files, named_log, signals};
+use super::system::{file_limit, log_dir, log_files, named_log, signals};
 use crate::text::printable::Escaping;
 
 /// Runs `proglog` with the command line of this process, prints results and errors, and returns the exit code.
@@ -81,7 +82,14 @@ fn complete(
     matches: &ArgMatches,
     file: Option<&ConfigFile>,
 ) -> anyhow::Result<Cli> {
-    cli.command.choose(log_target::log_target(matches)?);
+    let target = log_target::log_target(matches)?;
+    cli.command.choose(target);
+    // Scripts that truncate a directory may have a default server for other commands, whose records must stay.
+    if let Command::Truncate(args) = &mut cli.command
+        && target == LogTarget::AsNamed
+    {
+        args.server.server.take_if(|_| log_dir::is_standalone(&cli.global.context().root));
+    }
     let name = matches.subcommand_name().unwrap_or_default();
     if !LOG_COMMANDS.contains(&name) {
         if matches.value_source("log") == Some(ValueSource::CommandLine) {

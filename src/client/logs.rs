@@ -1,9 +1,13 @@
-//! Named logs: creates, configures, lists and deletes them.
+//! Named logs: creates, configures, truncates, lists and deletes them.
+
+use tonic::{Code, Status};
 
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
-use crate::log::{LogName, LogSettings, LogSummary, SettingsChange};
+use crate::log::{LogName, LogSettings, LogSummary, Offset, SettingsChange};
+use crate::service::UPGRADE_NEEDED;
+use crate::wire::status::with_code;
 use crate::wire::v1;
 
 impl Client {
@@ -74,6 +78,25 @@ impl Client {
         };
         let is_gone = |refusal: &Refusal| matches!(&*refusal.code, "no_such_log" | "log_replaced");
         self.log(name).change(call, is_gone).await.map(drop)
+    }
+
+    /// Removes the segments of this client's log whose records are all below `before`. Returns the new lowest offset.
+    pub(crate) async fn truncate_before(&self, before: Offset) -> Result<Offset, ClientError> {
+        let explain = |status: Status| match status.code() {
+            Code::Unimplemented => with_code(
+                Code::FailedPrecondition,
+                UPGRADE_NEEDED,
+                "the server can't truncate a log over gRPC",
+                "upgrade it, or use POST /v1/log/truncate",
+            ),
+            _ => status,
+        };
+        let call = |mut connection: Connection| async move {
+            let (log, log_id) = connection.log_and_id();
+            let request = v1::TruncateLogRequest { log, log_id, before: before.0 };
+            connection.logs.truncate_log(request).await.map_err(explain)
+        };
+        Ok(Offset(self.call_with_retries(call).await?.lowest_offset))
     }
 
     /// Lists the logs on which this client has any permission, sorted by name.

@@ -200,6 +200,8 @@ impl MessageLimits for v1::LogSummary {}
 impl MessageLimits for v1::CreateLogRequest {}
 impl MessageLimits for v1::DeleteLogRequest {}
 impl MessageLimits for v1::DeleteLogResponse {}
+impl MessageLimits for v1::TruncateLogRequest {}
+impl MessageLimits for v1::TruncateLogResponse {}
 impl MessageLimits for v1::ListLogsRequest {}
 impl MessageLimits for v1::ListLogsResponse {}
 impl MessageLimits for v1::SetCursorsResponse {}

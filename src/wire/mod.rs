@@ -22,7 +22,8 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 ///
 /// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
 /// `ProduceBatchResponse.duplicate`, `GetLogResponse.log_id`, `ConsumeBatchRequest.filter` and
-/// `ConsumeBatchResponse.next_offset` are missing here; [`crate::client::Client`] uses them.
+/// `ConsumeBatchResponse.next_offset` are missing here; [`crate::client::Client`] uses them. Released services get no
+/// new methods either, so `Logs.TruncateLog` is missing, too.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {
     tonic::include_proto!("log.v1");
@@ -32,7 +33,7 @@ pub mod v1 {
         include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 }
 
-/// [`v1`] with all fields, for the server and the client.
+/// [`v1`] with all fields and methods, for the server and the client.
 #[allow(
     dead_code,
     missing_docs,

@@ -1,8 +1,7 @@
 //! Directories without a log, links that lead nowhere, and directories that hold another log than before.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader, Write};
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader};
 use std::os::unix::fs::symlink;
 
 use rustix::process::Signal;
@@ -158,18 +157,10 @@ fn truncating_the_log_of_a_server_says_how_the_server_does_it() {
     append_to(&place, "log", "1\n2\n3\n");
     let serving = place.serve();
     let said = place.run("truncate --before @-0s");
-    assert_said(&said, 6, &["POST /v1/log/truncate with {\"before\":3}", "--retain-age"]);
+    let advice = "truncate --before 3 --server HOST:PORT";
+    assert_said(&said, 6, &[advice]);
     let out_of_range = place.run("truncate --before 4");
     assert_said(&out_of_range, 4, &["out of range"]);
-    // The server accepts the request that the message proposes.
-    let body = r#"{"before":3}"#;
-    let request = format!(
-        "POST /v1/log/truncate HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
-         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    let mut connection = TcpStream::connect(serving.http).expect("a server");
-    connection.write_all(request.as_bytes()).expect("sent");
-    let response = io::read_to_string(connection).expect("text");
-    assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
+    let removed = place.run(&advice.replace("HOST:PORT", &serving.grpc.to_string())).success();
+    assert_eq!(removed, "removed 3 records; the log starts at offset 3\n");
 }

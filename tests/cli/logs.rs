@@ -228,9 +228,11 @@ fn two_teams_can_neither_read_nor_write_nor_list_each_others_log() {
             http(&format!("PUT /v1/logs/{log}/cursors/c"), r#"{"offset":0}"#, 403);
             http(&format!("DELETE /v1/logs/{log}/cursors/c"), "", 403);
         }
-        for words in
-            [format!("logs delete {own} --yes"), format!("--log {own} cursors set c 0 --hold")]
-        {
+        for words in [
+            format!("logs delete {own} --yes"),
+            format!("--log {own} cursors set c 0 --hold"),
+            format!("--log {own} truncate --before 0"),
+        ] {
             assert_fails(place.run(&format!("{words} {to}")), 1, "permission");
         }
         for method in ["PUT", "PATCH", "DELETE"] {

@@ -46,6 +46,7 @@ mod support;
 mod terminal;
 mod token;
 mod top;
+mod truncate;
 
 #[test]
 fn cases() {

@@ -78,7 +78,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 29] = [
+const METHODS: [(&str, Permission); 30] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -100,6 +100,7 @@ const METHODS: [(&str, Permission); 29] = [
     ("/log.v1.Logs/CreateLog", Permission::Admin),
     ("/log.v1.Logs/ConfigureLog", Permission::Admin),
     ("/log.v1.Logs/DeleteLog", Permission::Admin),
+    ("/log.v1.Logs/TruncateLog", Permission::Admin),
     ("/log.v1.Logs/ListLogs", Permission::Authenticated),
     // The message names no cursor, and so no log; tests/cli has those that do.
     ("/log.v1.Logs/SetCursors", Permission::Authenticated),

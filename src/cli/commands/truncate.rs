@@ -1,18 +1,22 @@
 //! `proglog truncate`: removes the oldest segments.
 
+#[cfg(feature = "program")]
+mod server;
+
 use std::io::Write;
 
 use clap::Args;
 use serde::Serialize;
 
 use crate::cli::parsing::local_time;
+use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::recovery_notes;
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{Log, LogConfig, LogError, LogName, LogReader, Offset, SegmentInfo, held_before};
+use crate::log::{Log, LogConfig, LogError, LogReader, Offset, SegmentInfo, held_before};
 use crate::text::time::now_us;
 use crate::text::time_point::TimePoint;
 use crate::text::values::parse_bytes;
@@ -22,11 +26,15 @@ Only whole segments are removed: one that holds a record at OFFSET or later stay
 older records may stay, too. The next offset empties the log, and offsets continue. Records that a
 holding cursor hasn't read stay.
 
+With --server it needs the permission `admin`. PROGLOG_SERVER and the configuration file count only if
+the directory holds no standalone log.
+
 Examples:
   proglog truncate --before 100000 --dry-run
   proglog truncate --before @-30d
   proglog truncate --before @2026-11-01            local time
-  proglog truncate --before @2026-11-01T00:00:00Z";
+  proglog truncate --before @2026-11-01T00:00:00Z
+  proglog --log orders truncate --before @-7d --server localhost:8400";
 
 /// Remove the oldest segments
 #[derive(Args, Clone, Debug)]
@@ -44,6 +52,9 @@ pub(crate) struct TruncateArgs {
     /// Only show what would be removed
     #[arg(short = 'n', long)]
     dry_run: bool,
+
+    #[command(flatten)]
+    pub(crate) server: ServerArgs,
 }
 
 /// The value of `--before`.
@@ -84,6 +95,10 @@ pub(crate) fn run(
 ) -> anyhow::Result<Exit> {
     if let TruncatePoint::Time(time) = args.before {
         local_time::note(context, [time]);
+    }
+    #[cfg(feature = "program")]
+    if let Some(address) = &args.server.server {
+        return server::truncate(address, &args, context, out);
     }
     let removed = if args.dry_run {
         let (log, before) = look(&args, context)?;
@@ -127,15 +142,13 @@ fn unheld(
 }
 
 /// Adds a hint if a server has the log open, because then only that server can remove segments.
-fn explain(error: LogError, log: &LogName, before: Offset) -> anyhow::Error {
+fn explain(error: LogError, before: Offset) -> anyhow::Error {
     let LogError::InUse { dir } = &error else { return error.into() };
     let message =
         format!("{} is in use by another writer, and only that can remove segments", dir.display());
-    let path = if log.is_default() { "log".to_owned() } else { format!("logs/{log}") };
     let hint = format!(
-        "a running `proglog serve` does it after a request over HTTP, POST /v1/{path}/truncate with \
-         {{\"before\":{before}}}, or by itself if it was started with --retain-age or --retain-bytes; \
-         if it is another command, wait until it ends"
+        "if that is a server, ask it: `proglog truncate --before {before} --server HOST:PORT`; if it is another \
+         command, wait until it ends"
     );
     Failure { message, ..Failure::from(&error) }.hint(hint).into()
 }
@@ -144,7 +157,7 @@ fn truncate(args: &TruncateArgs, context: &Context) -> anyhow::Result<Removal> {
     // Look first: opening for writing would create a log that doesn't exist.
     let (_, before) = look(args, context)?;
     let opened = named_log::open(context, &LogConfig::default());
-    let (log, _lock) = opened.map_err(|error| explain(error, &context.log, before))?;
+    let (log, _lock) = opened.map_err(|error| explain(error, before))?;
     recovery_notes::print(context, log.recovery());
     let removed = truncate_log(&log, args, context);
     let closed = log.close();

@@ -6,7 +6,8 @@ use clap::parser::ValueSource;
 use crate::cli::reporting::failure::Failure;
 
 /// Flags that only apply to a directory, by their ids in clap.
-const OF_A_DIRECTORY: [&str; 4] = ["dir", "fsync", "segment_bytes", "max_record_bytes"];
+const OF_A_DIRECTORY: [&str; 5] =
+    ["dir", "fsync", "segment_bytes", "max_record_bytes", "hold_bytes"];
 
 /// Flags that only apply to a benchmark of this machine, by their ids in clap.
 const OF_A_LOCAL_BENCH: [&str; 5] =
@@ -47,6 +48,9 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
         (false, true) => LogTarget::Http,
         (false, false) if !has_server && !has_http => return Ok(LogTarget::AsNamed),
         (false, false) if is_said(&"dir") => return Ok(LogTarget::Directory),
+        (false, false) if name == "truncate" && is_said(&"hold_bytes") => {
+            return Ok(LogTarget::Directory);
+        }
         (false, false) => LogTarget::AsNamed,
     };
     let server = if has_http && target != LogTarget::Server { "http" } else { "server" };

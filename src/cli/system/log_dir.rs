@@ -21,6 +21,11 @@ pub(crate) fn is_log(path: impl AsRef<Path>) -> bool {
     has_store(path.as_ref(), usize::MAX)
 }
 
+/// Whether there is a log at this path that belongs to no node.
+pub(crate) fn is_standalone(dir: &Path) -> bool {
+    is_log(dir) && !MemberLog::exists_in(dir).unwrap_or(true)
+}
+
 /// Fails if a directory has no segment. Every log has one, because the writer that starts it creates the first at once.
 pub(crate) fn check(log: &LogReader, dir: &Path) -> Result<(), Failure> {
     if has_log(log) { Ok(()) } else { Err(failure(dir)) }

@@ -10,7 +10,7 @@ use crate::security::Refusal;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 29] = [
+pub(super) const METHODS: [(&str, Access); 30] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -31,6 +31,7 @@ pub(super) const METHODS: [(&str, Access); 29] = [
     ("/log.v1.Logs/CreateLog", Access::PerLog),
     ("/log.v1.Logs/ConfigureLog", Access::PerLog),
     ("/log.v1.Logs/DeleteLog", Access::PerLog),
+    ("/log.v1.Logs/TruncateLog", Access::PerLog),
     ("/log.v1.Logs/ListLogs", Access::PerLog),
     ("/log.v1.Logs/SetCursors", Access::PerLog),
     ("/log.v1.Logs/DeleteCursor", Access::PerLog),

@@ -139,6 +139,21 @@ impl v1::logs_server::Logs for LogService {
         respond(self.set()?.delete(&name, id).await, |()| v1::DeleteLogResponse {})
     }
 
+    async fn truncate_log(
+        &self,
+        request: Request<v1::TruncateLogRequest>,
+    ) -> Responded<v1::TruncateLogResponse> {
+        let message = request.get_ref();
+        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
+        let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
+        let before = message.before;
+        respond(log.truncate_before(Offset(before)).await, |lowest| {
+            let log = (!name.is_default()).then(|| name.as_str());
+            tracing::info!(log, before, lowest = lowest.0, "old records were removed");
+            v1::TruncateLogResponse { lowest_offset: lowest.0 }
+        })
+    }
+
     async fn list_logs(
         &self,
         request: Request<v1::ListLogsRequest>,
