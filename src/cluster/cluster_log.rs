@@ -76,7 +76,8 @@ impl ClusterLog {
     ) -> Result<T, ServiceError> {
         let (replica, log) =
             (Arc::clone(self.frontend.member.consensus.replica()), Arc::clone(&self.log));
-        Frontend::blocking(move || replica.with_log(&log, |log| work(&log.committed()))).await
+        let read = move || replica.with_log(&log, |log| work(&log.committed()));
+        Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
     }
 
     /// Reports damage if `error` means that the local copy is unreadable, and returns whether it does.
@@ -185,8 +186,7 @@ impl CommitLog for ClusterLog {
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
         self.wait_unless_local(range.start).await?;
-        let frames = self.blocking(move |log| log.frames(range)).await;
-        frames.inspect_err(|error| _ = self.note_damage(error))
+        self.blocking(move |log| log.frames(range)).await
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {

@@ -81,7 +81,7 @@ impl PeersService {
         let log = replica.log(LogId(id)).ok_or_else(|| Status::not_found("it has no such log"))?;
         let read = spawn_blocking(move || replica.with_log(&log, read)).await;
         read.unwrap_or(Err(LogError::Panicked)).map_err(|error| {
-            if let LogError::Corrupt(_) = error {
+            if let LogError::Corrupt(_) | LogError::NodeDamaged { .. } = error {
                 member.links.damage.note(&error);
             }
             Status::data_loss(error.to_string())

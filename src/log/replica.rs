@@ -4,6 +4,7 @@
 //! - `round`, `wal_entry`: the commands, and how the WAL holds them
 //! - `applied_log`, `open_logs`, `apply`: one log, the limit of open ones, and the applier
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
+//! - `lost_files`: files and directories that vanish while the node runs
 //! - `snapshot`: copying records from a peer, and installing them
 //! - `config`, `open`, `migrate`, `create`, `inspect`: the start, and what is done to a stopped node
 //!
@@ -19,6 +20,7 @@ mod checkpointing;
 mod config;
 mod create;
 mod inspect;
+mod lost_files;
 mod migrate;
 mod open;
 mod open_logs;

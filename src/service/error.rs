@@ -212,9 +212,11 @@ impl ServiceError {
             }
             ServiceError::Failed(LogError::CatchingUp) => "use another node, or retry later",
             ServiceError::Failed(LogError::Removed) => "use another node",
-            ServiceError::Failed(LogError::TakesNoPart { .. }) => {
-                "use another node; `proglog cluster status` says what this one needs"
-            }
+            ServiceError::Failed(
+                LogError::TakesNoPart { .. }
+                | LogError::NodeDamaged { .. }
+                | LogError::MemberDamaged { .. },
+            ) => "use another node; `proglog cluster status` says what this one needs",
             ServiceError::Failed(LogError::DiskHangs { .. }) => {
                 "use another node; this one resumes once its disk accepts writes again: if it is full, free some \
                  space"

@@ -1,6 +1,7 @@
 //! Several nodes of a cluster, over real sockets.
 //!
 //! - `bootstrap`: how nodes find or bootstrap a cluster
+//! - `damage`: files and directories that vanish while a node runs
 //! - `directories`: nodes that have lost files, and idle ones
 //! - `failures`: what happens to appends when a node is gone
 //! - `logs`, `retries`: named logs, cursors and idempotent appends, through any node
@@ -18,6 +19,7 @@
 
 mod appends;
 mod bootstrap;
+mod damage;
 mod directories;
 mod failures;
 mod logs;

@@ -93,11 +93,12 @@ impl<'a> Diagnosis<'a> {
                 "its disk is {percent} % full, so it takes no more records: free some space"
             ));
         }
-        if !info.unavailable_reason.is_empty() {
-            return Some(format!("it is unavailable: {}", info.unavailable_reason));
+        // Damage may also make a node unavailable, and then a restart doesn't help.
+        if !info.damage.is_empty() {
+            return Some(format!("{}; {}", info.damage, self.replacement(node)));
         }
-        let damage = Some(&info.damage).filter(|damage| !damage.is_empty())?;
-        Some(format!("{damage}; {}", self.replacement(node)))
+        let reason = Some(&info.unavailable_reason).filter(|reason| !reason.is_empty())?;
+        Some(format!("it is unavailable: {reason}"))
     }
 
     /// How to replace a node, if the others can do without it.

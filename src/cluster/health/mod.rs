@@ -4,8 +4,9 @@
 //! - `monitor`: the task that publishes this node's health, from `rejection` (appends) and `readiness` (`/readyz`)
 //! - `status`, `diagnosis`, `voters`: `proglog cluster status`, with problems and advice
 //! - `events`, `leader_changes`: log lines for the operator
-//! - `disk_monitor`, `lag_monitor`, `metrics`: measurements
+//! - `damage_monitor`, `disk_monitor`, `lag_monitor`, `metrics`: measurements
 
+pub(super) mod damage_monitor;
 pub(super) mod diagnosis;
 pub(super) mod disk_monitor;
 pub(super) mod events;

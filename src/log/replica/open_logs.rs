@@ -29,10 +29,10 @@ impl Replica {
             let files = log.files();
             log.check_exists()?;
             if let Files::Open(open) = &*files {
-                return work(open);
+                return work(open).map_err(|error| self.explain_loss(log, error));
             }
             drop(files);
-            self.open_log(log)?;
+            self.open_log(log).map_err(|error| self.explain_loss(log, error))?;
         }
     }
 

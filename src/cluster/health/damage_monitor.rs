@@ -1,0 +1,22 @@
+//! Looks for damage that no read of a client reports: lost directories, and damage that has stopped the applier.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::cluster::member::local_member::Member;
+use crate::cluster::runtime::machine::spawn_blocking;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs forever.
+pub(crate) async fn watch(member: Member) {
+    loop {
+        sleep(INTERVAL).await;
+        let replica = Arc::clone(member.consensus.replica());
+        if let Ok(Some(damage)) = spawn_blocking(move || replica.find_damage()).await {
+            member.links.damage.note(&damage);
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Files and directories that vanish while a node runs are damage, and the status says how to replace that node.
+
+use std::fs;
+use std::path::PathBuf;
+
+use rustix::process::Signal;
+
+use crate::nodes::until;
+use crate::servers::{NAMES, Servers};
+
+/// Three nodes with the log `orders`, whose two records have a segment each; a follower; and that log's directory there.
+async fn with_orders() -> (Servers, usize, PathBuf) {
+    let servers = Servers::start().await;
+    let leader = servers.leader().await;
+    servers.run(leader, "logs create orders --segment-bytes 1KiB").await.expect("a log");
+    for _ in 0..2 {
+        append(&servers, leader).await;
+    }
+    let hurt = (leader + 1) % 3;
+    servers.wait_for_status(hurt, "/v1/logs/orders/records/1", 200).await;
+    let mut entries = servers.log_dir(hurt).join("logs").read_dir().expect("a folder");
+    let dir = entries.next().expect("a log").expect("a name").path();
+    (servers, hurt, dir)
+}
+
+async fn append(servers: &Servers, number: usize) {
+    until("an append", async || {
+        let value = "x".repeat(900);
+        let response = servers.call(number, "POST /v1/logs/orders/records", "", &value).await;
+        response.filter(|(status, _)| *status == 201)
+    })
+    .await;
+}
+
+async fn assert_is_damaged(servers: &Servers, hurt: usize, finding: &str) {
+    let replace = format!("`proglog cluster replace {}`", NAMES[hurt]);
+    for seen_by in [hurt, (hurt + 1) % 3] {
+        let said = servers.wait_for_problem(seen_by, &replace).await;
+        assert!(said.contains("is damaged") && said.contains(finding), "{said}");
+    }
+    assert!(!servers.said(hurt).contains("a bug"), "{}", servers.said(hurt));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_directory_that_vanishes_stops_its_node() {
+    let (servers, hurt, dir) = with_orders().await;
+    fs::remove_dir_all(dir).expect("removed");
+    assert_is_damaged(&servers, hurt, "log orders").await;
+    append(&servers, (hurt + 1) % 3).await;
+    servers.wait_for_status(hurt, "/readyz", 503).await;
+    assert_is_damaged(&servers, hurt, "log orders").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wal_that_vanishes_is_damage() {
+    let (servers, hurt, _) = with_orders().await;
+    fs::rename(servers.log_dir(hurt).join("wal"), servers.log_dir(hurt).join("gone"))
+        .expect("moved");
+    assert_is_damaged(&servers, hurt, "its WAL is missing").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_records_of_a_segment_that_vanishes_come_from_a_peer() {
+    let (mut servers, hurt, dir) = with_orders().await;
+    // The node has to open the segment again.
+    assert!(servers.end(hurt, Signal::TERM));
+    servers.start_one(hurt);
+    servers.wait_for_status(hurt, "/readyz", 200).await;
+    servers.wait_for_status(hurt, "/v1/logs/orders/records/1", 200).await;
+    fs::remove_file(dir.join("0.store")).expect("removed");
+    servers.wait_for_status(hurt, "/v1/logs/orders/records/0", 200).await;
+    assert_is_damaged(&servers, hurt, "0.store").await;
+}
