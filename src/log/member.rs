@@ -71,6 +71,8 @@ struct RaftFiles {
     /// The disk-full error that interrupted a journaled removal. Entries appended now would be removed at the next
     /// start.
     interruption: Option<LogError>,
+    /// The bytes of the stores that were purged since the log was opened.
+    purged_bytes: u64,
 }
 
 impl MemberLog {

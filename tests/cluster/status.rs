@@ -2,7 +2,9 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
+use proglog::client::{Client, ClientConfig};
 use rustix::process::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -157,4 +159,39 @@ async fn failed_handshakes_on_the_peer_port_are_logged_once() {
     }
     servers.end(0, Signal::TERM);
     assert_eq!(servers.said(0).matches("TLS handshake on the peer port").count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lag_includes_what_the_wal_has_purged() {
+    // The same node has to lead all the time, also on a busy machine.
+    let mut servers = Servers::start_with(&["--wal-bytes=1MiB", "--election-timeout=4s"]).await;
+    let leader = servers.leader().await;
+    let stopped = (leader + 1) % 3;
+    let lag_bytes = async |servers: &Servers| {
+        let series = format!("proglog_raft_peer_lag_bytes{{peer=\"{}\"}} ", NAMES[stopped]);
+        let metrics = servers.get(leader, "/metrics").await?.1;
+        metrics.lines().find_map(|line| line.strip_prefix(&series)?.parse::<f64>().ok())
+    };
+    until("the leader has measured a lag", async || lag_bytes(&servers).await).await;
+    servers.end(stopped, Signal::TERM);
+    servers.append(&["the oldest record that it lacks"]).await;
+    let appended = Instant::now();
+    let behind = async |servers: &Servers| {
+        let client = Client::lazy(&servers.grpc[leader], ClientConfig::default()).ok()?;
+        client.cluster().await.ok()?.servers[stopped].lag_ms.map(Duration::from_millis)
+    };
+    until("it is behind", async || behind(&servers).await.filter(|lag| lag.as_secs() >= 1)).await;
+    let value = "x".repeat(500_000);
+    for _ in 0..8 {
+        servers.append(&[&value]).await;
+    }
+    let oldest = servers.log_dir(leader).join("wal/0.store");
+    until("the WAL is purged", async || (!oldest.exists()).then_some(())).await;
+    // Only a measurement after the purge counts this record.
+    servers.append(&[&value]).await;
+    let bytes =
+        until("all is counted", async || lag_bytes(&servers).await.filter(|n| *n > 4.5e6)).await;
+    assert!(bytes < 4.6e6, "{bytes}");
+    let elapsed = appended.elapsed();
+    assert!(behind(&servers).await >= Some(elapsed - Duration::from_millis(1)), "{elapsed:?}");
 }

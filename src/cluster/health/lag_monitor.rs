@@ -1,5 +1,8 @@
 //! Measures the replication lag of each peer once a second. That reads the log and may block, so status and metrics use
 //! the last result.
+//!
+//! Once the WAL is purged beyond a peer, the bytes and the age of its lag continue from the measurement before. Without
+//! one, as after a restart, the age is unknown and the bytes are those of the WAL.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,13 +10,32 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use crate::cluster::member::local_member::Member;
-use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::member::Lag;
+use crate::cluster::runtime::machine::{now_us, spawn_blocking};
+use crate::log::member::{Lag, MemberLog};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// For each peer: the index after its last entry, and the records that all logs had got by then.
-type Positions = BTreeMap<u64, (u64, u64)>;
+/// Where a peer's log ends.
+#[derive(Clone, Copy)]
+struct Position {
+    /// The index after its last entry.
+    end: u64,
+    /// The records that all logs had got by then.
+    n_appended: u64,
+    /// The same place in this node's WAL, if that had it.
+    in_wal: Option<WalPosition>,
+    is_purged: bool,
+}
+
+#[derive(Clone, Copy)]
+struct WalPosition {
+    /// The value of [`MemberLog::written_bytes`] up to there.
+    written_bytes: u64,
+    /// When the next entry was appended; if there was none yet, when that was measured.
+    timestamp_us: u64,
+}
+
+type Positions = BTreeMap<u64, Position>;
 
 /// Runs forever.
 pub(crate) async fn watch(member: Member) {
@@ -38,13 +60,40 @@ fn measure(member: &Member, before: &Positions) -> (BTreeMap<u64, Lag>, Position
             member.links.peer_table.get(id).and_then(|peer| peer.gossip).map(|(info, _)| info);
         // Without a match index, as on a follower, its gossip is used.
         let end = matched.get(&id).copied().flatten().or_else(|| gossip.as_ref()?.next_index)?;
-        let remembered = || before.get(&id).filter(|(then, _)| *then == end).map(|(_, n)| *n);
+        let before = before.get(&id);
+        let remembered = || before.filter(|then| then.end == end).map(|then| then.n_appended);
         let n_appended =
             replica.n_appended_before(end).or_else(remembered).or_else(|| gossip?.n_appended)?;
-        let in_wal =
-            replica.wal().start_of(end).and_then(|start| replica.wal().lag_from(start)).ok()?;
+        let (in_wal, position) = locate(replica.wal(), end, n_appended, before)?;
         let lag = Lag { n_records: replica.n_appended().saturating_sub(n_appended), ..in_wal };
-        Some(((id, lag), (id, (end, n_appended))))
+        Some(((id, lag), (id, position)))
     };
     others.filter_map(lag).unzip()
+}
+
+/// Measures the lag in the WAL of a peer that has the entries before `end`. `None` if the WAL can't be read.
+fn locate(
+    wal: &MemberLog,
+    end: u64,
+    n_appended: u64,
+    before: Option<&Position>,
+) -> Option<(Lag, Position)> {
+    let written_bytes = wal.written_bytes();
+    let mut lag = wal.start_of(end).and_then(|start| wal.lag_from(start)).ok()?;
+    let is_purged = wal.boundary().last.is_some_and(|purged| purged.index >= end);
+    let in_wal = if is_purged {
+        // A peer may advance between two measurements, but a snapshot takes it too far for an estimate.
+        let before = before.filter(|then| then.end == end || then.end < end && !then.is_purged);
+        let then = before.and_then(|then| then.in_wal);
+        let n_bytes = then.map_or(0, |then| written_bytes.saturating_sub(then.written_bytes));
+        lag.store_bytes = lag.store_bytes.max(n_bytes);
+        lag.oldest_us = then.map(|then| then.timestamp_us);
+        then
+    } else {
+        Some(WalPosition {
+            written_bytes: written_bytes.saturating_sub(lag.store_bytes),
+            timestamp_us: lag.oldest_us.unwrap_or_else(now_us),
+        })
+    };
+    Some((lag, Position { end, n_appended, in_wal, is_purged }))
 }

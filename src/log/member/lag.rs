@@ -10,6 +10,16 @@ impl MemberLog {
         Ok(self.log.view().summary(offset)?.and_then(|record| record.timestamp_us))
     }
 
+    pub(super) fn store_bytes(&self) -> u64 {
+        self.log.view().segments().iter().map(|segment| segment.extent().end).sum()
+    }
+
+    /// The bytes of all stores, with those that were purged since the log was opened.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        let files = self.files();
+        files.purged_bytes + self.store_bytes()
+    }
+
     /// The lag of a follower that has all records below `offset`.
     ///
     /// # Errors

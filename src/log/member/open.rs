@@ -143,7 +143,14 @@ impl MemberLog {
         let durable_file =
             DurableFile::create(&raft, identity, Watermark { vote_term, ..watermark })?;
         let index = EntryIndex::new(journal.state().clone(), snapshot.last);
-        let files = RaftFiles { dir: raft, journal, vote, failure: None, interruption: None };
+        let files = RaftFiles {
+            dir: raft,
+            journal,
+            vote,
+            failure: None,
+            interruption: None,
+            purged_bytes: 0,
+        };
         let mut member = MemberLog {
             records: log.committed(),
             log,

@@ -3,7 +3,7 @@
 
 use super::{MemberLog, RaftFiles};
 use crate::log::raft::{Boundary, Keep, Pending};
-use crate::log::types::{EntryId, LogError};
+use crate::log::types::{EntryId, LogError, Offset};
 
 impl MemberLog {
     /// Truncates the tail: removes the entries after `index`, or all of them if it is `None`. Returns once the removal
@@ -51,7 +51,7 @@ impl MemberLog {
         let installed = self.boundary();
         if installed.last.is_some_and(|last| last.index >= id.index) {
             // Some older records may still be there, if removing them has failed.
-            return self.log.truncate_before(installed.next_offset).map(drop);
+            return self.purge_before(installed.next_offset, &mut files);
         }
         if self.id_at(id.index)? == Some(id) {
             // The snapshot implies that all entries up to it were durable here.
@@ -60,8 +60,7 @@ impl MemberLog {
             self.index().begin_removal(files.journal.state().clone());
             self.raise_watermark();
             self.commit(id.index)?;
-            self.log.truncate_before(snapshot.next_offset)?;
-            return Ok(());
+            return self.purge_before(snapshot.next_offset, &mut files);
         }
         files.check(&self.log)?;
         {
@@ -73,6 +72,13 @@ impl MemberLog {
             entries.reset();
         }
         self.finish_removal(&mut files)
+    }
+
+    fn purge_before(&self, offset: Offset, files: &mut RaftFiles) -> Result<(), LogError> {
+        let before = self.store_bytes();
+        let purged = self.log.truncate_before(offset);
+        files.purged_bytes += before.saturating_sub(self.store_bytes());
+        purged.map(drop)
     }
 
     /// Finishes the removal that the journal has recorded. Until then entries are rejected: records that are still
