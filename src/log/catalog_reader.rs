@@ -75,7 +75,7 @@ impl CatalogReader {
     /// Like [`CatalogReader::path_of`], but checks that a named log's segments are there.
     ///
     /// # Errors
-    /// [`CatalogError::LogMissing`], or an I/O error.
+    /// [`CatalogError::LogMissing`], in a node's directory `NodeDamaged`; or an I/O error.
     pub fn locate(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
         Ok(existing_dir(&self.file.folder, log)?.path)
     }
@@ -147,7 +147,12 @@ pub(in crate::log) fn existing_dir(
     match dir.list() {
         Ok(listing) if !listing.segments.is_empty() => Ok(dir),
         Ok(_) | Err(LogError::NoSuchLog { .. } | LogError::DanglingLink { .. }) => {
-            Err(CatalogError::LogMissing { name: log.name.to_string(), dir: dir.path }.into())
+            let missing = CatalogError::LogMissing { name: log.name.to_string(), dir: dir.path };
+            if RaftDir::of(&folder.root).is_member()? {
+                let finding = missing.to_string();
+                return Err(LogError::NodeDamaged { dir: folder.root.path.clone(), finding });
+            }
+            Err(missing.into())
         }
         Err(error) => Err(error),
     }

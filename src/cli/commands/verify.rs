@@ -14,7 +14,6 @@ use crate::cli::reporting::log_failure::replace_node;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::progress;
 use crate::cli::system::{log_dir, named_log};
-use crate::log::member::MemberLog;
 use crate::log::{self, Finding, FindingKind, Report, Verdict};
 
 const DETAILS: &str = "\
@@ -156,14 +155,17 @@ fn advise(report: &Report, context: &Context) {
     if report.findings.iter().any(|finding| finding.kind == FindingKind::IncompleteCopy) {
         return context.note(&log_dir::finish_copy(&context.root));
     }
-    let is_of_cluster = MemberLog::exists_in(&context.dir).unwrap_or(false)
+    let node = log_dir::node_of(&context.dir);
+    let is_of_cluster = node.is_some()
         || report.findings.iter().any(|finding| finding.kind == FindingKind::MemberFile);
     context.note(match report.verdict() {
         Verdict::Sound if report.findings.is_empty() => return,
         Verdict::Sound => "move files that aren't the log's out of its directory",
         Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
         Verdict::NeedsRecovery => "the next append recovers it, and so does `proglog repair --yes`",
-        Verdict::Damaged if is_of_cluster => return context.note(&replace_node(&context.dir)),
+        Verdict::Damaged if is_of_cluster => {
+            return context.note(&replace_node(node.unwrap_or(&context.dir)));
+        }
         Verdict::Damaged => "intact records stay readable; `proglog repair` shows what can be done",
     });
 }

@@ -26,6 +26,18 @@ pub(crate) fn is_standalone(dir: &Path) -> bool {
     is_log(dir) && !MemberLog::exists_in(dir).unwrap_or(true)
 }
 
+/// The directory of the node that has this log: as its default log, as a named one, or as its WAL.
+pub(crate) fn node_of(log: &Path) -> Option<&Path> {
+    let is_member = |dir: &Path| MemberLog::exists_in(dir).unwrap_or(false);
+    let above = match log.parent() {
+        Some(folder) if folder.ends_with("logs") && !is_member(log) => folder.parent(),
+        node if log.ends_with("wal") => node,
+        _ => None,
+    };
+    let above = above.map(|dir| if dir.as_os_str().is_empty() { Path::new(".") } else { dir });
+    above.into_iter().chain([log]).find(|dir| is_member(dir) || is_member(&dir.join("wal")))
+}
+
 /// Fails if a directory has no segment. Every log has one, because the writer that starts it creates the first at once.
 pub(crate) fn check(log: &LogReader, dir: &Path) -> Result<(), Failure> {
     if has_log(log) { Ok(()) } else { Err(failure(dir)) }

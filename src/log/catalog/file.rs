@@ -48,7 +48,21 @@ impl CatalogFile {
             return Ok(Checkpoint::load(&raft)?.catalog);
         }
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        Ok(self.read(&mut last)?.unwrap_or_default())
+        let read = self.read(&mut last);
+        // A node that has lost `raft/id` or its checkpoint has no catalog file either, and must not be told to make one.
+        let is_node = match &read {
+            Ok(Some(_)) => false,
+            Ok(None) => raft.has(FileKind::Checkpoint)?,
+            Err(_) => {
+                let wal = RaftDir::of(&self.folder.root.wal());
+                self.read_bytes()?.is_none()
+                    && (raft.has(FileKind::Checkpoint)? || raft.is_member()? || wal.is_member()?)
+            }
+        };
+        if is_node {
+            return Ok(Checkpoint::load(&raft)?.catalog);
+        }
+        Ok(read?.unwrap_or_default())
     }
 
     fn read(&self, last: &mut (Vec<u8>, Arc<Catalog>)) -> Result<Option<Arc<Catalog>>, LogError> {

@@ -35,7 +35,7 @@ impl RaftDir {
         Ok(self.has(FileKind::Id)? && self.has(FileKind::Checkpoint)?)
     }
 
-    fn has(&self, kind: FileKind) -> Result<bool, LogError> {
+    pub(in crate::log) fn has(&self, kind: FileKind) -> Result<bool, LogError> {
         let path = self.path(kind);
         match self.dir.fs.is_dir(&path) {
             Ok(is_dir) => Ok(!is_dir),

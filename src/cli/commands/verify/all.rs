@@ -6,6 +6,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stderr;
+use crate::cli::system::log_dir;
 use crate::log::{CatalogReader, LogEntry, LogError, LogReader};
 
 /// Checks each log with `verify_one`, even after one has failed. The exit code is the worst one.
@@ -31,11 +32,12 @@ pub(super) fn verify<W: Write>(
             Err(None) => Exit::Failed,
         });
     }
+    let advice = match log_dir::node_of(&context.root) {
+        Some(_) => "isn't in the node's checkpoint, and wasn't checked; leave it to the node",
+        None => "isn't in the catalog; --dir reads it, and you may remove it",
+    };
     for path in reader.unlisted()? {
-        context.note(&format!(
-            "{} isn't in the catalog; --dir reads it, and you may remove it",
-            path.display()
-        ));
+        context.note(&format!("{} {advice}", path.display()));
     }
     let worst = [Exit::Damaged, Exit::Failed, Exit::NeedsRecovery]
         .into_iter()
