@@ -105,33 +105,35 @@ fn remove(place: &Place, names: &[&str]) {
     }
 }
 
-/// Runs the steps that `cluster recover` prints for a damaged directory, and returns what the new cluster holds.
-fn follow_advice(place: &Place) -> String {
+/// Runs the steps that `cluster recover` prints for a damaged directory, and returns the new cluster.
+fn follow_advice(place: &Place) -> Place {
     let said = place.run(RECOVER);
     assert_rejected(&said, 3, &["nothing was changed", "keep it"]);
-    let (saved, new) = (Place::new(), Place::new());
+    let saved = Place::new();
+    let new = Place::new();
     let program = Path::new(env!("CARGO_BIN_EXE_proglog")).parent().expect("a directory");
     let search = format!("{}:{}", program.display(), std::env::var("PATH").expect("a path"));
-    let mut serving: Option<Serving> = None;
     for step in said.stderr.lines().filter_map(|line| line.strip_prefix("  ")) {
-        if let Some(flags) = step.strip_prefix("proglog -d NEW serve ") {
-            serving = Some(new.serve_with(&format!("{flags} --peer-addr 127.0.0.1:0")));
-            continue;
-        }
-        let address = serving.as_ref().map(|serving| serving.grpc.to_string());
-        let step = step.replace("HOST:PORT", &address.unwrap_or_default());
         let step = step.replace("SAVED", "\"$SAVED\"").replace("NEW", "\"$NEW\"");
         let mut shell = Command::new("sh");
-        shell
-            .args(["-c", &step])
-            .env("PATH", &search)
-            .env("SAVED", saved.log())
-            .env("NEW", new.log());
+        shell.args(["-ec", &step]).env("PATH", &search);
+        shell.env("SAVED", saved.log()).env("NEW", new.log());
         RunOutput::of(shell.output().expect("a shell")).success();
     }
-    assert_eq!(serving.expect("a step starts it").stop(Signal::TERM).0, Some(0));
-    new.run("verify").success();
-    new.run("read --offset 10").success()
+    let serving = new.serve_with("--peer-addr 127.0.0.1:0");
+    new.run(&format!("info --server {}", serving.grpc)).success();
+    assert_eq!(serving.stop(Signal::TERM).0, Some(0));
+    new.run("verify --all").success();
+    new
+}
+
+/// The offsets of a log's records. Each has to have its offset as its value.
+fn offsets(place: &Place, log: &str) -> Vec<u64> {
+    let read = |flags: &str| place.run(&format!("--log {log} read{flags}")).success();
+    let offsets = read(" --format %o\\n");
+    let offsets = Vec::from_iter(offsets.lines().map(|offset| offset.parse().expect("a number")));
+    assert_eq!(read(""), lines(offsets.iter().copied()), "records were renumbered");
+    offsets
 }
 
 #[test]
@@ -159,7 +161,7 @@ fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
         assert_rejected(&started, 3, &[&[finding], &advice[..]].concat());
         assert!(!started.stderr.contains("proglog repair"), "{}", started.stderr);
         assert_rejected(&place.run("cluster forget"), 3, &[finding]);
-        assert_eq!(follow_advice(&place), lines(left.into_iter()), "{names:?}");
+        assert_eq!(offsets(&follow_advice(&place), "@default"), left, "{names:?}");
     }
 }
 
@@ -172,9 +174,104 @@ fn recover_finds_a_damaged_record_that_a_start_does_not_read() {
     fs::write(&path, &store).expect("written");
     let id = fs::read(place.log().join("raft/id")).expect("a file");
     assert_rejected(&place.run("cluster recover"), 3, &["offset 21", "20.store"]);
-    assert_eq!(follow_advice(&place), lines((10..21).chain(22..40)));
+    assert_eq!(offsets(&follow_advice(&place), "@default"), Vec::from_iter((10..21).chain(22..40)));
     assert_eq!(fs::read(place.log().join("raft/id")).expect("a file"), id);
     assert_eq!(fs::read(&path).expect("a store"), store);
+}
+
+/// A stopped cluster of one with the logs `hurt` and `intact`. Each has a setting, the records 10 to 39, and a cursor.
+fn with_named_logs() -> Place {
+    let place = Place::new();
+    place.run("cluster init --node-name a").success();
+    let serving = place.serve_with("--peer-addr 127.0.0.1:0");
+    let run = |words: String| place.run(&format!("{words} --server {}", serving.grpc)).success();
+    for log in ["hurt", "intact"] {
+        run(format!("logs create {log} --segment-bytes 4KiB --retain-age 7d"));
+        for first in [0, 10, 20, 30] {
+            append(&place, &serving, &format!("--log {log}"), &lines(first..first + 10));
+        }
+        run(format!("--log {log} truncate --before 10"));
+        run(format!("--log {log} cursors set mailer 35"));
+    }
+    assert_eq!(serving.stop(Signal::TERM).0, Some(0));
+    place
+}
+
+/// The directory of the log `hurt`, relative to that of its node.
+fn hurt_dir(place: &Place) -> String {
+    let entries = place.log().join("logs").read_dir().expect("a folder").flatten();
+    let mut names = entries.map(|entry| entry.file_name().into_string().expect("text"));
+    format!("logs/{}", names.find(|name| name.starts_with("hurt@")).expect("a directory"))
+}
+
+#[track_caller]
+fn assert_advises_as_for_a_node(place: &Place, commands: &[&str]) {
+    let recover = format!("`proglog -d {} cluster recover`", place.log().display());
+    for words in commands {
+        let said = place.run(words);
+        assert_rejected(&said, 3, &["don't delete the directory", &recover]);
+        for advice in ["logs delete", "logs create", "repair"] {
+            assert!(!said.stderr.contains(advice), "{words}: {}", said.stderr);
+        }
+    }
+}
+
+#[track_caller]
+fn assert_has_setting_and_cursor(place: &Place, log: &str) {
+    let logs = place.run("logs list").success();
+    assert!(logs.lines().any(|line| line.starts_with(log) && line.contains("7d")), "{logs}");
+    let serving = place.serve_with("--peer-addr 127.0.0.1:0");
+    let list = format!("--log {log} cursors list --output json --server {}", serving.grpc);
+    let cursors = place.run(&list).success();
+    assert_eq!(serving.stop(Signal::TERM).0, Some(0));
+    assert!(cursors.contains(r#""offset":35"#), "{cursors}");
+}
+
+#[test]
+fn a_damaged_named_log_is_salvaged_with_its_offsets_settings_and_cursors() {
+    let place = with_named_logs();
+    let path = place.log().join(hurt_dir(&place)).join("20.store");
+    let mut store = fs::read(&path).expect("a store");
+    store[400] ^= 1;
+    fs::write(&path, &store).expect("written");
+    assert_advises_as_for_a_node(&place, &["verify --all", "--log hurt verify"]);
+    for lost in [&[][..], &["raft/id"]] {
+        remove(&place, lost);
+        let new = follow_advice(&place);
+        assert_eq!(offsets(&new, "hurt"), Vec::from_iter((10..21).chain(22..40)));
+        assert_eq!(offsets(&new, "intact"), Vec::from_iter(10..40));
+        assert_has_setting_and_cursor(&new, "hurt");
+        assert_has_setting_and_cursor(&new, "intact");
+    }
+}
+
+#[test]
+fn a_lost_log_is_damage_of_its_node_and_the_others_are_salvaged() {
+    let place = with_named_logs();
+    remove(&place, &[&hurt_dir(&place)]);
+    let commands =
+        ["verify --all", "--log hurt verify", "--log hurt read", "--log hurt info", SERVE];
+    assert_advises_as_for_a_node(&place, &commands);
+    remove(&place, &["0.store", "0.index"]);
+    assert_rejected(&place.run(RECOVER), 3, &["has lost all records"]);
+    let new = follow_advice(&place);
+    assert!(offsets(&new, "hurt").is_empty());
+    assert_eq!(offsets(&new, "intact"), Vec::from_iter(10..40));
+    assert_has_setting_and_cursor(&new, "intact");
+}
+
+#[test]
+fn named_logs_are_salvaged_without_a_checkpoint() {
+    let place = with_named_logs();
+    for lost in ["raft/checkpoint", "raft"] {
+        remove(&place, &[lost]);
+        assert_advises_as_for_a_node(&place, &["verify", "verify --all", "logs list", SERVE]);
+        assert_rejected(&place.run(RECOVER), 3, &["Settings and cursors are lost"]);
+        let new = follow_advice(&place);
+        for log in ["hurt", "intact"] {
+            assert_eq!(offsets(&new, log), Vec::from_iter(10..40), "{lost}");
+        }
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod forget;
 pub(super) mod hints;
 mod init;
 mod recover;
+mod salvage;
 
 use std::io::{self, Write};
 use std::time::Duration;

@@ -7,6 +7,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::hints::{not_done, start_line};
+use super::salvage;
 use crate::cli::commands::verify::with_progress;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::context::Context;
@@ -14,7 +15,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, quoted};
 use crate::cluster::{Peer, StoppedServer, parse_name};
-use crate::log::{LogError, LogReader};
+use crate::log::LogError;
 
 const DETAILS: &str = "\
 Without --accept-loss --yes it only shows what the node has. Inspect all surviving nodes, and choose the one whose
@@ -139,26 +140,7 @@ fn explain(error: &LogError, dir: &Path) -> Failure {
         | LogError::NodeDamaged { .. }
         | LogError::EntryMissing { .. }
         | LogError::Corrupt(_)
-        | LogError::Damaged { .. } => Failure::from(error).hint(salvage(dir)),
+        | LogError::Damaged { .. } => Failure::from(error).hint(salvage::advice(dir)),
         _ => not_done(error),
     }
-}
-
-/// How to get a cluster with the intact records of a damaged directory, which stays as it is. They are read from a copy
-/// without the folder `raft`, which may be damaged itself, and hides the records that weren't known to be committed.
-fn salvage(dir: &Path) -> String {
-    let first = LogReader::open(dir).map_or(0, |log| log.lowest_offset().0);
-    format!(
-        "nothing was changed. If another node's directory is intact, recover that one, and keep this one. If this is the \
-         last copy, keep it, and copy its intact records to a new cluster; those after a gap get lower offsets, and \
-         after a crash the newest may be missing. Each directory in SAVED/logs is a named log: copy it in the same way. \
-         SAVED and NEW are new directories:
-  cp -R {}/. SAVED
-  rm -rf SAVED/raft SAVED/wal
-  proglog -d NEW cluster init --node-name NAME --first-offset {first}
-  proglog -d NEW serve --max-record-bytes 8MiB
-  proglog -d SAVED read --skip-corrupt --format json | proglog append --format json --expect-offset {first} \
-         --server HOST:PORT",
-        quoted(dir.as_os_str())
-    )
 }
