@@ -40,7 +40,7 @@ pub(crate) fn run(
                 Failure::from(&error).hint(THROUGH_SERVER)
             }
             LogError::ClusterMember { .. } => {
-                Failure::from(&error).hint("a cluster has only its default log")
+                Failure::from(&error).hint("start the node, and add --server HOST:PORT")
             }
             _ => Failure::from(&error),
         })?,

@@ -108,7 +108,7 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::DiskFull { .. } => "free some space and retry",
         LogError::Failed { .. } => "retry once the cause is gone",
         LogError::ClusterMember { .. } => {
-            "append through that node, with --server; the cluster removes old records by itself, and `proglog verify` \
+            "append and truncate through the cluster, with --server HOST:PORT; a node isn't repaired, and `proglog verify` \
              says what to do about damage"
         }
         LogError::NodeDamaged { dir, .. } => return Some(replace_node(dir)),

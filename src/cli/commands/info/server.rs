@@ -19,7 +19,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
     })?;
     // With several addresses, the one that responded.
     let responder = server.block_on(server.client.server());
-    // A cluster, and a server of version 0.1, list none.
+    // A server of version 0.1.0 lists none.
     let logs = log.is_default().then(|| server.block_on(server.client.list_logs()).ok()).flatten();
     let other_logs = logs.iter().flatten().filter(|log| !log.name.is_default()).count() as u64;
     Ok(Info {
