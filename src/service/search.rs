@@ -1,6 +1,7 @@
 //! Searches: a scan that returns only the records which match a filter. There is no index.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use tokio::task::spawn_blocking;
 
@@ -9,6 +10,12 @@ use crate::text::filter::RecordFilter;
 
 /// The memory of the records that one step of a search reads, unless its only record is longer.
 pub(crate) const SEARCH_STEP_BYTES: usize = 1 << 20;
+
+/// When a step with a slow pattern ends early. A step can't be cancelled, and other readers may wait for it.
+const MAX_STEP_TIME: Duration = Duration::from_millis(250);
+
+/// The memory of the records that are matched between two looks at the clock.
+const CLOCK_BYTES: usize = 8 << 10;
 
 /// Scans, or with a filter takes one step of a search: its chunk may be empty before the end of the log, and says in
 /// `next` how far it has come.
@@ -22,17 +29,30 @@ pub(crate) async fn search(
     let step = ScanLimits { max_records: usize::MAX, max_bytes: SEARCH_STEP_BYTES, ..limits };
     let chunk = log.scan(from, step).await?;
     // A pattern may be slow, so it holds up neither a storage thread nor the runtime.
-    let selected = spawn_blocking(move || select(chunk, &filter, &limits)).await;
+    let selected = spawn_blocking(move || select(chunk, &filter, &limits, MAX_STEP_TIME)).await;
     selected.map_err(|error| ServiceError::Internal { message: error.to_string() })
 }
 
-fn select(mut chunk: Chunk, filter: &RecordFilter, limits: &ScanLimits) -> Chunk {
-    let (mut records, mut n_bytes) = (Vec::<Record>::new(), 0);
-    for record in chunk.records.into_iter().filter(|record| filter.matches(&record.borrowed())) {
-        n_bytes += record.memory_bytes();
-        if !records.is_empty()
-            && (records.len() >= limits.max_records || n_bytes > limits.max_bytes)
-        {
+fn select(
+    mut chunk: Chunk,
+    filter: &RecordFilter,
+    limits: &ScanLimits,
+    max_time: Duration,
+) -> Chunk {
+    let deadline = Instant::now() + max_time;
+    let mut records = Vec::<Record>::new();
+    let mut selected_bytes = 0;
+    let mut untimed_bytes = 0;
+    for record in chunk.records {
+        let is_late = untimed_bytes >= CLOCK_BYTES && Instant::now() >= deadline;
+        let n_bytes = record.memory_bytes();
+        untimed_bytes = n_bytes + if untimed_bytes >= CLOCK_BYTES { 0 } else { untimed_bytes };
+        if !is_late && !filter.matches(&record.borrowed()) {
+            continue;
+        }
+        selected_bytes += n_bytes;
+        let is_full = records.len() >= limits.max_records || selected_bytes > limits.max_bytes;
+        if is_late || (is_full && !records.is_empty()) {
             chunk.next = record.offset;
             chunk.missing.retain(|missing| missing.offsets.start < record.offset);
             break;
@@ -40,4 +60,31 @@ fn select(mut chunk: Chunk, filter: &RecordFilter, limits: &ScanLimits) -> Chunk
         records.push(record);
     }
     Chunk { records, ..chunk }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_step_ends_early_and_skips_no_record() {
+        let record = |offset| Record {
+            offset: Offset(offset),
+            value: vec![b'x'; CLOCK_BYTES].into(),
+            key: None,
+            headers: Vec::new(),
+            timestamp_us: None,
+            term: 0,
+            record_type: 0,
+        };
+        let limits =
+            ScanLimits { end: None, max_records: 9, max_bytes: 1 << 20, skips_corrupt: false };
+        let filter = RecordFilter::default().grep("x").expect("a pattern");
+        for (max_time, n_records) in [(Duration::ZERO, 1), (Duration::from_secs(3600), 5)] {
+            let records = (0..5).map(record).collect();
+            let chunk = Chunk { records, missing: Vec::new(), next: Offset(5) };
+            let chunk = select(chunk, &filter, &limits, max_time);
+            assert_eq!((chunk.records.len() as u64, chunk.next.0), (n_records, n_records));
+        }
+    }
 }
