@@ -34,6 +34,7 @@ use super::connection::slot_holder::SlotHolder;
 use super::grpc::{self, Calls, LongCalls, N_SHORT_CALLS};
 use super::http::{Client, Router};
 use super::kafka::{self, Broker, Endpoint};
+use super::limits::response_budget::OverflowLimit;
 use super::rejection_log::ClientAddress;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
 use crate::security::tls::{self, Alpn};
@@ -186,7 +187,8 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let open_calls = slots.requests.clone();
     let call_counter = open_calls.clone();
     let long_calls = LongCalls::new(config.max_concurrent_streams);
-    let client = grpc::Client { address, certificate, long_calls };
+    let client =
+        grpc::Client { address, certificate, long_calls, overflow_limit: OverflowLimit::default() };
     let coalescer = Coalescer::default();
     let bodies = coalescer.clone();
     let service = service_fn(move |request: Request<Incoming>| {

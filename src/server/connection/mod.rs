@@ -10,7 +10,7 @@
 
 pub(super) mod accept_loop;
 mod address_slots;
-mod connection_slots;
+pub(super) mod connection_slots;
 pub(super) mod head_deadline;
 pub(super) mod incomplete_response;
 pub(super) mod open_calls;

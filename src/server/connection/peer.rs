@@ -36,6 +36,10 @@ impl PeerStream {
 }
 
 impl Peer {
+    pub(crate) fn has_hung_up(&self) -> bool {
+        has_hung_up(&self.0)
+    }
+
     /// Waits until the client has half-closed. Never returns if the client has already sent its next request, since the
     /// end can't be seen past that.
     pub(crate) async fn gone(&self) {

@@ -27,11 +27,12 @@ use super::log_service::{LogService, ResponseSummary};
 use super::long_calls::LongCalls;
 use super::messages::{MessageLimits, MessageMemory};
 use super::rejections::AppendCall;
+use super::response_memory::ResponseMemory;
 use super::status::status;
 use crate::server::admission::{
     Access, Action, Admission, Caller, Certificate, Denial, subject_of,
 };
-use crate::server::limits::response_budget::ReservationSlot;
+use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget};
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::LogRegistry;
 use crate::wire::LOG_NAME;
@@ -57,6 +58,7 @@ pub(in crate::server) struct Calls {
     pub(super) others: Router,
     pub(super) admission: Admission,
     pub(super) limits: Arc<MessageLimits>,
+    pub(super) response_budget: Arc<ResponseBudget>,
     pub(super) metrics: CallMetrics,
     pub(super) rejections: Arc<RejectionLog>,
 }
@@ -67,6 +69,7 @@ pub(in crate::server) struct Client {
     pub(in crate::server) address: Option<ClientAddress>,
     pub(in crate::server) certificate: Option<Certificate>,
     pub(in crate::server) long_calls: LongCalls,
+    pub(in crate::server) overflow_limit: OverflowLimit,
 }
 
 /// The response of a service, none of which returns an error.
@@ -78,7 +81,7 @@ struct Admitted {
     deadline: Deadline,
     /// Only if it has credentials.
     caller: Option<Box<Caller>>,
-    slot: Option<ReservationSlot>,
+    response_memory: Option<ResponseMemory>,
     _memory: Option<Arc<MessageMemory>>,
 }
 
@@ -143,12 +146,12 @@ impl Calls {
         };
         match_compression(request.headers_mut());
         let (mut request, memory) = self.limits.apply(request, access, caller.lease());
-        // Extensions take allocations, so a call gets only those that it may need.
-        let slot = (access == Access::Needs(Action::Consume)).then(ReservationSlot::default);
-        if let Some(slot) = &slot {
-            request.extensions_mut().insert(slot.clone());
-        }
-        if AppendCall::of(request.uri().path()) != Some(AppendCall::Unary) {
+        // Extensions take allocations. A unary append needs neither of these, since its response has a few bytes.
+        let path = request.uri().path();
+        let response_memory = (AppendCall::of(path) != Some(AppendCall::Unary))
+            .then(|| ResponseMemory::new(&self.response_budget, &client.overflow_limit, path));
+        if let Some(response_memory) = &response_memory {
+            request.extensions_mut().insert(response_memory.clone());
             request.extensions_mut().insert(client.long_calls.clone());
         }
         if !caller.is_plain() {
@@ -166,7 +169,7 @@ impl Calls {
                 .boxed()
         };
         let caller = caller.has_identity().then(|| Box::new(caller));
-        (responding, Admitted { deadline, caller, slot, _memory: Some(memory) })
+        (responding, Admitted { deadline, caller, response_memory, _memory: Some(memory) })
     }
 
     /// The error is the response.
@@ -210,8 +213,8 @@ impl Calls {
 impl Admitted {
     /// Subjects the body of a response to the call's memory, permission and deadline.
     fn guard(self, mut response: Response) -> Response {
-        if let Some(slot) = self.slot {
-            response = response.map(|body| slot.attach_to(body));
+        if let Some(memory) = self.response_memory {
+            response = response.map(|body| memory.attach_to(body));
         }
         if let Some(caller) = self.caller {
             response = caller.guard_response(response, access::trailers);

@@ -4,15 +4,17 @@
 //! this backpressure, a stalled client costs the memory of one chunk, and slows nobody down. At the end of the log, a
 //! stream waits until records are appended.
 
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt, stream};
 use tonic::Status;
 
+use super::response_memory::ResponseMemory;
 use super::status::status;
 use crate::server::Shutdown;
-use crate::server::limits::response_budget::{ReservationSlot, ResponseBudget};
+use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
 use crate::text::filter::RecordFilter;
 use crate::wire::codec::bad_filter;
@@ -28,6 +30,10 @@ const DEFAULT_BATCH_RECORDS: u32 = 1000;
 const MAX_BATCH_BYTES: u32 = 3 << 20;
 const MAX_BATCH_RECORDS: u32 = 100_000;
 
+/// The budget for the buffers of all tailing readers, beyond [`CHUNK_BYTES`] each. tonic keeps a buffer as large as a
+/// stream's longest message, even while the stream waits at the end of the log.
+pub(super) const MAX_BUFFERS_BYTES: u64 = 64 << 20;
+
 /// The longest message that gRPC clients accept by default.
 const USUAL_MESSAGE_BYTES: usize = 4 << 20;
 
@@ -40,9 +46,9 @@ pub(super) type Records<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send
 /// What a stream needs to read from the log.
 pub(super) struct LogSource {
     pub(super) log: LogHandle,
-    pub(super) response_budget: Arc<ResponseBudget>,
-    /// Takes the reservation for each message.
-    pub(super) slot: ReservationSlot,
+    pub(super) memory: ResponseMemory,
+    /// See [`MAX_BUFFERS_BYTES`].
+    pub(super) buffer_budget: ByteBudget,
     pub(super) shutdown: Shutdown,
 }
 
@@ -53,6 +59,9 @@ struct ChunkReader {
     limits: ScanLimits,
     follows: bool,
     filter: Option<Arc<RecordFilter>>,
+    _filter_memory: Reservation,
+    buffer_memory: Reservation,
+    has_sent: bool,
 }
 
 /// Streams all records from `from` on, forever. If that offset is past the end of the log, waits for it, as the Go
@@ -64,7 +73,16 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::Consume
         max_bytes: CHUNK_BYTES,
         skips_corrupt: false,
     };
-    let reader = ChunkReader { source, next: from, limits, follows: true, filter: None };
+    let reader = ChunkReader {
+        source,
+        next: from,
+        limits,
+        follows: true,
+        filter: None,
+        _filter_memory: Reservation::default(),
+        buffer_memory: Reservation::default(),
+        has_sent: false,
+    };
     let message =
         |record: crate::service::Record| v1::ConsumeResponse { record: Some(record.into()) };
     Box::pin(reader.into_chunks().flat_map(move |chunk| match chunk {
@@ -80,6 +98,7 @@ pub(super) async fn in_batches(
     source: LogSource,
     request: &v1::ConsumeBatchRequest,
     filter: Option<RecordFilter>,
+    filter_memory: Reservation,
 ) -> Result<Records<v1::ConsumeBatchResponse>, ServiceError> {
     let or_default = |requested: u32, default: u32, max: u32| {
         (if requested == 0 { default } else { requested.min(max) }) as usize
@@ -97,7 +116,16 @@ pub(super) async fn in_batches(
         skips_corrupt: request.skip_corrupt,
     };
     let (is_search, filter) = (request.filter.is_some(), filter.map(Arc::new));
-    let reader = ChunkReader { source, next: at, limits, follows: request.follow, filter };
+    let reader = ChunkReader {
+        source,
+        next: at,
+        limits,
+        follows: request.follow,
+        filter,
+        _filter_memory: filter_memory,
+        buffer_memory: Reservation::default(),
+        has_sent: false,
+    };
     let message = move |chunk: Chunk| v1::ConsumeBatchResponse {
         next_offset: is_search.then_some(chunk.next.0),
         records: chunk.records.into_iter().map(v1::Record::from).collect(),
@@ -144,6 +172,24 @@ fn defer_large_record(mut chunk: Chunk) -> Chunk {
     chunk
 }
 
+/// Awaits a future, and is pending at least once. tonic then hands over the messages that it has buffered, and isn't
+/// polled again until the client reads. A stream that is left like that in the middle of a read would keep its place
+/// among the concurrent readers of all clients.
+async fn after_flush<T>(future: impl Future<Output = T>) -> T {
+    let mut future = pin!(future);
+    let mut was_pending = false;
+    let output = poll_fn(|context| {
+        let polled = future.as_mut().poll(context);
+        was_pending |= polled.is_pending();
+        polled
+    });
+    let output = output.await;
+    if !was_pending {
+        tokio::task::yield_now().await;
+    }
+    output
+}
+
 impl ChunkReader {
     /// Streams chunks up to the end of the range, or to the first error.
     fn into_chunks(self) -> impl Stream<Item = Result<Chunk, ServiceError>> + Send {
@@ -157,27 +203,59 @@ impl ChunkReader {
         })
     }
 
+    /// The size of the next chunk, which is less than the client has asked for while memory is short.
+    fn max_bytes(&self) -> usize {
+        let max_bytes = self.limits.max_bytes.min(self.source.memory.room());
+        if !self.follows {
+            return max_bytes;
+        }
+        let buffer_bytes = CHUNK_BYTES + self.buffer_memory.n_bytes();
+        max_bytes.min(buffer_bytes + self.source.buffer_budget.free_bytes() / 2)
+    }
+
+    fn count_buffer(&mut self, chunk: &Chunk) {
+        if self.follows {
+            let n_bytes = bytes_of(chunk).saturating_sub(CHUNK_BYTES);
+            let n_bytes = n_bytes.max(self.buffer_memory.n_bytes());
+            // A single long record is sent even if its buffer doesn't fit.
+            let _ = self.source.buffer_budget.resize(&mut self.buffer_memory, n_bytes);
+        }
+    }
+
+    /// Whether the log has the next record. A tailing reader waits for it.
+    async fn has_next(&mut self) -> Result<bool, ServiceError> {
+        if self.source.shutdown.is_requested() {
+            return Err(ServiceError::Closed);
+        }
+        let is_there = self.next < self.source.log.info().next;
+        if is_there || !self.follows {
+            return Ok(is_there);
+        }
+        tokio::select! {
+            () = self.source.shutdown.requested() => Err(ServiceError::Closed),
+            arrived = self.source.log.wait_for(self.next) => arrived.map(|()| true),
+        }
+    }
+
     async fn next_chunk(&mut self) -> Result<Option<Chunk>, ServiceError> {
         while self.limits.end.is_none_or(|end| self.next < end) {
-            if self.source.shutdown.is_requested() {
-                return Err(ServiceError::Closed);
+            if !after_flush(self.has_next()).await? {
+                return Ok(None);
             }
-            if self.next >= self.source.log.info().next {
-                if !self.follows {
-                    return Ok(None);
-                }
-                tokio::select! {
-                    () = self.source.shutdown.requested() => return Err(ServiceError::Closed),
-                    arrived = self.source.log.wait_for(self.next) => arrived?,
-                }
-            }
-            let scan = || search(&self.source.log, self.next, self.limits, self.filter.as_ref());
-            let (chunk, reservation) = self.source.response_budget.read(scan, bytes_of).await?;
-            let chunk = defer_large_record(chunk);
-            self.source.slot.put(reservation);
+            let scan = || {
+                let limits = ScanLimits { max_bytes: self.max_bytes(), ..self.limits };
+                search(&self.source.log, self.next, limits, self.filter.as_ref())
+            };
+            let chunk = match self.source.memory.read(scan, bytes_of).await {
+                // The stream's own last message may hold the memory, and a client may pause for as long as it likes.
+                Err(ServiceError::Busy { .. }) if self.has_sent => continue,
+                chunk => defer_large_record(chunk?),
+            };
             let has_searched = self.filter.is_some() && chunk.next > self.next;
             self.next = chunk.next;
             if has_searched || !chunk.records.is_empty() || !chunk.missing.is_empty() {
+                self.has_sent = true;
+                self.count_buffer(&chunk);
                 return Ok(Some(chunk));
             }
         }

@@ -13,13 +13,15 @@ use super::consume::{self, LogSource, Records};
 use super::long_calls::LongCall;
 use super::messages::MessageLimits;
 use super::produce::{self, Acknowledgements, AppendTarget};
+use super::response_memory::ResponseMemory;
 use super::status::{invalid, status, with_record_number};
 use super::target;
 use crate::server::Shutdown;
 use crate::server::addresses::GrpcEndpoint;
 use crate::server::admission::Admission;
+use crate::server::limits::byte_budget::ByteBudget;
+use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::record_check::check_records;
-use crate::server::limits::response_budget::{ReservationSlot, ResponseBudget};
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
     Batch, BatchSize, LogHandle, LogRegistry, Offset, Producer, Receipt, Record, ServerInfo,
@@ -38,7 +40,8 @@ const MAX_TIMES: usize = 1000;
 pub(super) struct LogService {
     pub(super) logs: Arc<LogRegistry>,
     pub(super) admission: Admission,
-    pub(super) response_budget: Arc<ResponseBudget>,
+    pub(super) filter_budget: FilterBudget,
+    pub(super) buffer_budget: ByteBudget,
     pub(super) limits: Arc<MessageLimits>,
     pub(super) timestamps: TimestampLimit,
     pub(super) endpoint: GrpcEndpoint,
@@ -64,19 +67,14 @@ impl LogService {
         appended.await.map_err(|error| status(&error))
     }
 
-    fn source<T>(&self, log: LogHandle, request: &Request<T>) -> LogSource {
-        LogSource {
+    fn source<T>(&self, log: LogHandle, request: &Request<T>) -> Result<LogSource, Status> {
+        Ok(LogSource {
             log,
-            response_budget: Arc::clone(&self.response_budget),
-            slot: slot_of(request),
+            memory: ResponseMemory::of(request)?,
+            buffer_budget: self.buffer_budget.clone(),
             shutdown: self.shutdown.clone(),
-        }
+        })
     }
-}
-
-/// The slot for the reservation of a call's response.
-pub(super) fn slot_of<T>(request: &Request<T>) -> ReservationSlot {
-    request.extensions().get::<ReservationSlot>().cloned().unwrap_or_default()
 }
 
 #[tonic::async_trait]
@@ -137,11 +135,11 @@ impl v1::log_server::Log for LogService {
         &self,
         request: Request<v1::ConsumeRequest>,
     ) -> Result<Response<v1::ConsumeResponse>, Status> {
-        let (log, slot) = (target::log(&self.logs, &request).await?, slot_of(&request));
+        let log = target::log(&self.logs, &request).await?;
+        let memory = ResponseMemory::of(&request)?;
         let offset = Offset(request.into_inner().offset);
-        let found = self.response_budget.read(|| log.read(offset), Record::memory_bytes).await;
-        let (record, reservation) = found.map_err(|error| status(&error))?;
-        slot.put(reservation);
+        let found = memory.read(|| log.read(offset), Record::memory_bytes).await;
+        let record = found.map_err(|error| status(&error))?;
         Ok(with_summary(Some(offset), v1::ConsumeResponse { record: Some(record.into()) }))
     }
 
@@ -150,7 +148,8 @@ impl v1::log_server::Log for LogService {
         request: Request<v1::ConsumeRequest>,
     ) -> Result<Response<Records<v1::ConsumeResponse>>, Status> {
         let log = target::log(&self.logs, &request).await?;
-        let (source, long) = (self.source(log, &request), LongCall::of(&request)?);
+        let source = self.source(log, &request)?;
+        let long = LongCall::of(&request)?;
         let from = Offset(request.into_inner().offset);
         Ok(Response::new(Box::pin(long.track(consume::one_by_one(source, from)))))
     }
@@ -160,10 +159,12 @@ impl v1::log_server::Log for LogService {
         request: Request<v1::ConsumeBatchRequest>,
     ) -> Result<Response<Records<v1::ConsumeBatchResponse>>, Status> {
         let log = target::log(&self.logs, &request).await?;
-        let source = self.source(log, &request);
+        let source = self.source(log, &request)?;
         let long = request.get_ref().follow.then(|| LongCall::of(&request)).transpose()?;
         let filter = consume::filter_of(request.get_ref())?;
-        let records = consume::in_batches(source, request.get_ref(), filter).await;
+        let filter_memory =
+            self.filter_budget.reserve(filter.as_ref()).map_err(|error| status(&error))?;
+        let records = consume::in_batches(source, request.get_ref(), filter, filter_memory).await;
         let records = records.map_err(|error| status(&error))?;
         Ok(Response::new(match long {
             Some(long) => Box::pin(long.track(records)),

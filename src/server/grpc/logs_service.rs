@@ -3,8 +3,9 @@
 use tonic::{Request, Response, Status, Streaming};
 
 use super::consume::Records;
-use super::log_service::{LogService, slot_of};
+use super::log_service::LogService;
 use super::produce::Acknowledgements;
+use super::response_memory::ResponseMemory;
 use super::status::{invalid, status};
 use super::{access, target};
 use crate::log::{
@@ -97,15 +98,12 @@ impl v1::logs_server::Logs for LogService {
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
         let read = || log.frames(Offset(message.offset)..Offset(message.end_offset));
-        let read = self.response_budget.read(read, |frames| frames.bytes.len()).await;
-        respond(read, |(frames, reservation)| {
-            slot_of(&request).put(reservation);
-            v1::ReadFramesResponse {
-                frames: frames.bytes.into(),
-                next_offset: frames.next.0,
-                starts_segment: frames.starts_segment,
-                previous_tag: frames.previous_tag,
-            }
+        let read = ResponseMemory::of(&request)?.read(read, |frames| frames.bytes.len()).await;
+        respond(read, |frames| v1::ReadFramesResponse {
+            frames: frames.bytes.into(),
+            next_offset: frames.next.0,
+            starts_segment: frames.starts_segment,
+            previous_tag: frames.previous_tag,
         })
     }
 

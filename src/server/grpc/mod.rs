@@ -4,6 +4,7 @@
 //! - `services`: assembles them
 //! - `call`: the path of every call
 //! - `access`, `deadline`, `long_calls`, `messages`: authorization, deadlines, stream limit, memory limit
+//! - `response_memory`: counts responses towards their budget
 //! - `call_metrics`, `rejections`, `early_response`, `status`: metrics, logging and errors
 //! - `target`: the log and the caller of a call
 //! - `log_service`, `logs_service`, `cluster_service`, `health`, `reflection`: the methods
@@ -27,6 +28,7 @@ mod messages;
 mod produce;
 mod reflection;
 mod rejections;
+mod response_memory;
 mod services;
 mod status;
 mod target;

@@ -8,12 +8,15 @@ use tonic::service::Routes;
 use super::call::Calls;
 use super::call_metrics::CallMetrics;
 use super::cluster_service::ClusterService;
+use super::consume::MAX_BUFFERS_BYTES;
 use super::health::HealthService;
 use super::log_service::LogService;
 use super::messages::MessageLimits;
 use super::reflection;
 use crate::server::addresses::GrpcEndpoint;
 use crate::server::admission::Admission;
+use crate::server::limits::byte_budget::ByteBudget;
+use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
@@ -48,7 +51,8 @@ pub(in crate::server) fn calls(
     let service = Arc::new(LogService {
         logs: Arc::clone(&logs),
         admission: admission.clone(),
-        response_budget,
+        filter_budget: FilterBudget::new(config),
+        buffer_budget: ByteBudget::new(MAX_BUFFERS_BYTES),
         limits: Arc::clone(&limits),
         timestamps,
         endpoint,
@@ -69,6 +73,7 @@ pub(in crate::server) fn calls(
             .into_axum_router(),
         admission,
         limits,
+        response_budget,
         metrics: CallMetrics::by(metrics),
         rejections: Arc::new(RejectionLog::new(Protocol::Grpc.as_str())),
     }

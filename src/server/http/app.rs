@@ -9,6 +9,7 @@ use super::origin::Origins;
 use crate::server::Shutdown;
 use crate::server::addresses::Addresses;
 use crate::server::admission::Admission;
+use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
@@ -25,6 +26,7 @@ pub(super) struct App {
     pub(super) rejections: RejectionLog,
     pub(super) timestamps: TimestampLimit,
     pub(super) response_budget: Arc<ResponseBudget>,
+    pub(super) filter_budget: FilterBudget,
     pub(super) shutdown: Shutdown,
     pub(super) metrics: Arc<Metrics>,
     /// Where clients reach the server.
@@ -50,7 +52,7 @@ impl App {
             Ok((write(&record)?, record.timestamp_us))
         };
         let ((body, timestamp_us), reservation) =
-            self.response_budget.read(read, |(body, _)| body.len()).await?;
+            self.response_budget.read(None, read, |(body, _)| body.len()).await?;
         Ok((reservation.attach_to(body), timestamp_us))
     }
 }

@@ -50,6 +50,13 @@ pub(super) struct RequestBody {
     reservation: Reservation,
 }
 
+impl RequestBody {
+    /// The bytes, which keep their memory reserved.
+    pub(super) fn into_bytes(self) -> Bytes {
+        self.reservation.attach_to(self.bytes)
+    }
+}
+
 impl BodyLimits {
     pub(super) fn new(config: &ServerConfig) -> BodyLimits {
         BodyLimits {

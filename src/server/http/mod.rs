@@ -1,7 +1,7 @@
 //! The HTTP interface: its routes, and what every request has in common.
 //!
 //! - `routes`, `resource`, `app`, `context`: routing and shared state
-//! - `router`, `origin`, `cors`, `path`: what every request passes
+//! - `router`, `origin`, `cors`, `path`, `response_memory`: what every request passes
 //! - `query`, `accept`, `producer`, `body`, `coding`, `inflate`: parse a request
 //! - `request_error`, `problem`, `document`: errors and JSON responses
 //! - `v1`, `original`, `health`, `metrics`, `welcome`, `console`: the handlers
@@ -27,6 +27,7 @@ mod producer;
 mod query;
 mod request_error;
 mod resource;
+mod response_memory;
 mod router;
 mod routes;
 mod schemas;

@@ -25,6 +25,7 @@ use utoipa::ToSchema;
 use super::context::{Context, note_offset};
 use super::problem::Problem;
 use super::request_error::RequestError;
+use super::response_memory::mark_reserved;
 use super::{producer, welcome};
 use crate::service::{Batch, NewRecord, Offset, Record};
 use crate::text::go_json::{self, BASE64};
@@ -86,7 +87,9 @@ pub(super) async fn consume(context: Context, request: Request) -> Result<Respon
         .read(&context.log().await?, offset, |record| Ok(record_json(record).into()))
         .await;
     let (document, _) = read.map_err(Problem::for_original_api)?;
-    Ok(json(offset, document))
+    let mut response = json(offset, document);
+    mark_reserved(&mut response);
+    Ok(response)
 }
 
 fn malformed(error: &serde_json::Error, body: &[u8], expected: &'static str) -> RequestError {

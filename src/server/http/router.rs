@@ -22,7 +22,7 @@ use super::context::{self, Context};
 use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
-use super::{cors, path, welcome};
+use super::{cors, path, response_memory, welcome};
 use crate::server::admission::{Access, Action, Caller, Certificate, subject_of};
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
@@ -70,7 +70,8 @@ impl Router {
             catch_unwind(begin).unwrap_or_else(|panic| (ready(panicked(panic)).boxed(), None));
         let responding = AssertUnwindSafe(responding).catch_unwind().instrument(span.clone());
         responding.map(move |outcome| {
-            let mut response = outcome.unwrap_or_else(panicked);
+            let response = outcome.unwrap_or_else(panicked);
+            let mut response = response_memory::count(&self.app.response_budget, response);
             if let Some(caller) = caller {
                 response = caller.guard_response(response, |_| None);
             }

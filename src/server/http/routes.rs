@@ -18,6 +18,7 @@ use super::router::Router;
 use super::{console, health, metrics, openapi, original, path, v1};
 use crate::server::addresses::Addresses;
 use crate::server::admission::{Access, Action, Admission};
+use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
@@ -95,6 +96,7 @@ fn app(parts: Parts<'_>) -> App {
             config.max_record_bytes,
             config.write_stall_timeout,
         )),
+        filter_budget: FilterBudget::new(config),
         shutdown,
         metrics: Arc::clone(metrics),
         addresses: Addresses::default(),

@@ -58,9 +58,10 @@ pub(in crate::server) struct Broker {
     pub(super) admission: Admission,
     pub(super) topics: TopicDefaults,
     pub(super) groups: Arc<Coordinator>,
-    /// The memory for requests, and for decoding their batches. A request holds its share of the first while it waits
-    /// for the second, so one budget for both could deadlock.
+    /// The memory for requests, for the elements of their arrays, and for decoding their batches. A request holds its
+    /// share of each while it waits for the next, so one budget for all could deadlock.
     pub(super) request_budget: ByteBudget,
+    pub(super) element_budget: ByteBudget,
     pub(super) decoding_budget: ByteBudget,
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
@@ -81,6 +82,7 @@ impl Broker {
             groups: Coordinator::new(Arc::clone(&logs)),
             admission: Admission::by(config.protection.guard.clone()),
             request_budget: ByteBudget::new(config.max_bodies_bytes),
+            element_budget: ByteBudget::new(config.max_bodies_bytes),
             decoding_budget: ByteBudget::new(config.max_bodies_bytes),
             response_budget: ResponseBudget::new(
                 config.max_record_bytes,

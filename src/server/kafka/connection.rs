@@ -18,17 +18,18 @@ use super::api;
 use super::api::produce::{self, Accepted};
 use super::broker::Broker;
 use super::call::{Call, Client};
+use super::decoded::DecodedRequest;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
 use super::login::Login;
 use super::protocol::api_key::ApiKey;
 use super::protocol::error_code::{BROKER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR, NONE};
-use super::protocol::reader::{Malformed, Reader};
 use super::protocol::request::{Header, Other, Request};
 use super::protocol::writer::Writer;
 use crate::server::Shutdown;
 use crate::server::connection::open_calls::OpenCall;
 use crate::server::connection::slot_holder::SlotHolder;
 use crate::server::limits::byte_budget::Reservation;
+use crate::server::limits::response_budget::ResponseReservation;
 use crate::server::rejection_log::RejectedRequest;
 
 /// The most produce requests of a connection that wait for their sync.
@@ -64,6 +65,9 @@ impl From<io::Error> for End {
 struct Open {
     api: ApiKey,
     started: Instant,
+    element_memory: Reservation,
+    /// Empty unless the handler has reserved it.
+    response_memory: ResponseReservation,
     _held: (OpenCall, Reservation),
 }
 
@@ -190,7 +194,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         Ok(())
     }
 
-    async fn finish(&mut self, open: Open, mut response: Writer, is_sent: bool) -> io::Result<()> {
+    /// Sends a response, which counts towards a budget meanwhile.
+    async fn finish(
+        &mut self,
+        mut open: Open,
+        mut response: Writer,
+        is_sent: bool,
+    ) -> io::Result<()> {
+        if is_sent && open.response_memory.is_empty() {
+            let n_bytes = response.bytes.len().saturating_sub(open.element_memory.n_bytes());
+            let Ok(memory) = self.broker.response_budget.try_reserve(None, n_bytes) else {
+                // The connection ends, and no later response may take this one's place.
+                self.in_flight.clear();
+                let reason = "unread responses leave no memory for another large one";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+            };
+            open.response_memory = memory;
+        }
         let metrics = self.broker.metrics(open.api);
         metrics.answered(response.main_error.name);
         metrics.took(open.started.elapsed());
@@ -221,17 +241,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if self.login.expects_bare_token {
             return self.authenticate_bare(&bytes).await;
         }
-        let (api, request) = self.decode(bytes)?;
+        let (DecodedRequest { api, request, .. }, mut element_memory) = self.admit(bytes).await?;
         // These wait for a whole rebalance, and what they keep counts in their group's memory.
         if matches!(api, ApiKey::JoinGroup | ApiKey::SyncGroup) {
             reservation = Reservation::default();
+            element_memory = Reservation::default();
         }
-        let open = Open { api, started, _held: (self.slots.requests.begin(), reservation) };
+        let mut open = Open {
+            api,
+            started,
+            element_memory,
+            response_memory: ResponseReservation::default(),
+            _held: (self.slots.requests.begin(), reservation),
+        };
         let mut out = Writer::response(self.header.correlation_id, self.header.version);
         if api != ApiKey::Produce {
             self.drain().await?;
         }
-        let (mut is_last, mut _response_memory) = (false, Reservation::default());
+        let mut is_last = false;
         match request {
             Request::ApiVersions => api::versions(&mut out),
             Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
@@ -249,7 +276,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 return Ok(());
             }
             Request::Other(request) => {
-                _response_memory = Box::pin(self.respond(request, &mut out)).await?
+                open.response_memory = Box::pin(self.respond(request, &mut out)).await?
             }
         }
         self.finish(open, out, true).await?;
@@ -257,21 +284,35 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if is_last { Err(End::Quiet) } else { Ok(()) }
     }
 
-    fn decode(&mut self, bytes: Bytes) -> Result<(ApiKey, Request), End> {
-        let mut reader = Reader::new(bytes);
-        let malformed =
-            |Malformed(reason)| End::Violation(format!("a request is malformed: {reason}"));
-        self.header = Header::decode(&mut reader).map_err(malformed)?;
-        let Header { api_key, version, .. } = self.header;
+    /// Decodes a request, and reserves memory for its elements. While it waits for that, only its bytes are kept.
+    async fn admit(&mut self, bytes: Bytes) -> Result<(DecodedRequest, Reservation), End> {
+        let budget = &self.broker.element_budget;
         let decoded =
-            self.header.api().and_then(|api| Ok((api, Request::decode(api, &mut reader)?)));
-        decoded.map_err(|Malformed(reason)| {
-            End::Violation(format!("API {api_key} in version {version}: {reason}"))
-        })
+            DecodedRequest::of(bytes.clone(), &mut self.header).map_err(End::Violation)?;
+        let DecodedRequest { api, element_bytes, .. } = decoded;
+        if let Ok(memory) = budget.try_reserve(element_bytes) {
+            return Ok((decoded, memory));
+        }
+        drop(decoded);
+        let started = Instant::now();
+        // The connection's own requests may hold the memory.
+        self.drain().await?;
+        let memory = tokio::select! {
+            memory = budget.reserve(element_bytes) => memory,
+            // A producer with `acks=0` doesn't stay for a response.
+            () = self.frames.closed(&mut self.stream), if api != ApiKey::Produce => return Err(End::Quiet),
+            () = self.shutdown.requested() => return Err(End::Quiet),
+        };
+        let decoded = DecodedRequest::of(bytes, &mut self.header).map_err(End::Violation)?;
+        Ok((decoded.after(started.elapsed()), memory))
     }
 
     /// A request that waits is given up with its connection. Any other is completed.
-    async fn respond(&mut self, request: Other, out: &mut Writer) -> Result<Reservation, End> {
+    async fn respond(
+        &mut self,
+        request: Other,
+        out: &mut Writer,
+    ) -> Result<ResponseReservation, End> {
         let may_wait = matches!(
             request,
             Other::Fetch(_) | Other::ListOffsets(_) | Other::JoinGroup(..) | Other::SyncGroup(..)
@@ -343,3 +384,6 @@ async fn first_response(in_flight: &mut VecDeque<InFlight>) -> Writer {
         None => pending().await,
     }
 }
+
+#[cfg(test)]
+mod tests;

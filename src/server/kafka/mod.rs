@@ -9,6 +9,7 @@
 //! broker          what all connections share
 //! call            one request: its caller, and the topics that it may use
 //! api             the handlers
+//! decoded         a decoded request, and the memory for its elements
 //! frames, login   a connection's input, and its SASL exchange
 //! connection      serves requests in order
 //! ```
@@ -23,6 +24,7 @@ mod api;
 mod broker;
 mod call;
 mod connection;
+mod decoded;
 mod failure;
 mod frames;
 mod groups;

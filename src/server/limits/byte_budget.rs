@@ -2,6 +2,8 @@
 //!
 //! A thousand clients that send slowly, or request much and read nothing, must not exhaust memory. So requests and
 //! responses reserve their bytes from a budget that all clients share, and release them when they are done.
+//!
+//! Large reservations leave an eighth of a budget to small ones, so a few stuck clients can't take all of it.
 
 use std::sync::Arc;
 
@@ -10,23 +12,35 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::service::ServiceError;
 
+/// The largest reservation that counts as small.
+const MAX_SMALL_BYTES: usize = 2 << 20;
+
 /// The bytes that may be reserved at a time. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct ByteBudget {
-    /// One permit for each free byte. It is never closed.
+    /// One permit for each free byte. Neither semaphore is ever closed.
     free: Arc<Semaphore>,
+    /// Large reservations need these permits, too. They queue here, where they hold up no small one.
+    free_for_large: Arc<Semaphore>,
     max_bytes: usize,
 }
 
 /// Bytes reserved from a budget, and released when this is dropped. The default reserves none.
 #[derive(Debug, Default)]
-pub(crate) struct Reservation(Option<OwnedSemaphorePermit>);
+pub(crate) struct Reservation {
+    bytes: Permits,
+    large_bytes: Permits,
+}
 
 impl ByteBudget {
     pub(crate) fn new(max_bytes: u64) -> ByteBudget {
         let max_bytes = usize::try_from(max_bytes).unwrap_or(usize::MAX);
         let max_bytes = max_bytes.min(Semaphore::MAX_PERMITS);
-        ByteBudget { free: Arc::new(Semaphore::new(max_bytes)), max_bytes }
+        ByteBudget {
+            free: Arc::new(Semaphore::new(max_bytes)),
+            free_for_large: Arc::new(Semaphore::new(max_large_bytes(max_bytes))),
+            max_bytes,
+        }
     }
 
     /// Caps a size at the whole budget, so that anything larger can still be served, alone.
@@ -34,13 +48,30 @@ impl ByteBudget {
         usize::try_from(n_bytes).unwrap_or(usize::MAX).min(self.max_bytes)
     }
 
+    /// The permits that `n_bytes` take of `free` and of `free_for_large`.
+    fn permits_for(&self, n_bytes: usize) -> (usize, usize) {
+        let n_bytes = n_bytes.min(self.max_bytes).min(u32::MAX as usize);
+        if n_bytes <= MAX_SMALL_BYTES {
+            return (n_bytes, 0);
+        }
+        let n_bytes = n_bytes.min(max_large_bytes(self.max_bytes));
+        (n_bytes, n_bytes)
+    }
+
     /// Waits until `n_bytes` are free, and reserves them.
     pub(crate) async fn reserve(&self, n_bytes: usize) -> Reservation {
-        let n_bytes = u32::try_from(n_bytes.min(self.max_bytes)).unwrap_or(u32::MAX);
-        if n_bytes == 0 {
-            return Reservation::default();
-        }
-        Reservation(Arc::clone(&self.free).acquire_many_owned(n_bytes).await.ok())
+        let (n_bytes, n_large_bytes) = self.permits_for(n_bytes);
+        let large_bytes = Permits::acquire(&self.free_for_large, n_large_bytes).await;
+        Reservation { bytes: Permits::acquire(&self.free, n_bytes).await, large_bytes }
+    }
+
+    /// Reserves `n_bytes` without waiting.
+    ///
+    /// # Errors
+    /// [`ServiceError::Busy`] if too few bytes are free.
+    pub(crate) fn try_reserve(&self, n_bytes: usize) -> Result<Reservation, ServiceError> {
+        let mut reservation = Reservation::default();
+        self.resize(&mut reservation, n_bytes).map(|()| reservation)
     }
 
     /// Makes a reservation larger or smaller, without waiting.
@@ -52,14 +83,16 @@ impl ByteBudget {
         reservation: &mut Reservation,
         n_bytes: usize,
     ) -> Result<(), ServiceError> {
-        let n_reserved = reservation.n_bytes();
-        if n_bytes <= n_reserved {
-            drop(reservation.0.as_mut().and_then(|permit| permit.split(n_reserved - n_bytes)));
-            return Ok(());
+        let (n_bytes, n_large_bytes) = self.permits_for(n_bytes);
+        let Reservation { bytes, large_bytes } = reservation;
+        let n_large_before = large_bytes.count();
+        if !large_bytes.resize(&self.free_for_large, n_large_bytes) {
+            return Err(self.busy());
         }
-        let missing = u32::try_from(n_bytes - n_reserved).ok();
-        let missing = missing.and_then(|n| Arc::clone(&self.free).try_acquire_many_owned(n).ok());
-        reservation.merge(Reservation(Some(missing.ok_or_else(|| self.busy())?)));
+        if !bytes.resize(&self.free, n_bytes) {
+            large_bytes.resize(&self.free_for_large, n_large_before);
+            return Err(self.busy());
+        }
         Ok(())
     }
 
@@ -72,7 +105,7 @@ impl ByteBudget {
         reservation: &mut Reservation,
         n_bytes: usize,
     ) -> Result<(), ServiceError> {
-        self.resize(reservation, reservation.n_bytes().saturating_add(n_bytes).min(self.max_bytes))
+        self.resize(reservation, reservation.n_bytes().saturating_add(n_bytes))
     }
 
     /// The error for a client whose bytes don't fit.
@@ -80,43 +113,78 @@ impl ByteBudget {
         ServiceError::Busy { waiting_bytes: self.reserved_bytes() as u64 }
     }
 
-    pub(crate) fn reserved_bytes(&self) -> usize {
-        self.max_bytes - self.free.available_permits()
+    pub(crate) fn free_bytes(&self) -> usize {
+        self.free.available_permits()
     }
+
+    pub(crate) fn reserved_bytes(&self) -> usize {
+        self.max_bytes - self.free_bytes()
+    }
+}
+
+const fn max_large_bytes(max_bytes: usize) -> usize {
+    max_bytes - max_bytes / 8
 }
 
 impl Reservation {
-    fn n_bytes(&self) -> usize {
-        self.0.as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
-    }
-
-    /// Adds another reservation from the same budget.
-    pub(crate) fn merge(&mut self, other: Reservation) {
-        match (&mut self.0, other.0) {
-            (_, None) => {}
-            (Some(permit), Some(other)) => permit.merge(other),
-            (none, other) => *none = other,
-        }
+    pub(crate) fn n_bytes(&self) -> usize {
+        self.bytes.count()
     }
 
     /// Ties the reservation to `bytes`: it ends when their last clone is dropped.
-    pub(crate) fn attach_to(self, bytes: impl Into<Bytes>) -> Bytes {
-        let bytes = bytes.into();
-        match self.0 {
-            None => bytes,
-            Some(permit) => Bytes::from_owner(ReservedBytes { bytes, _permit: permit }),
-        }
+    pub(crate) fn attach_to(self, bytes: Bytes) -> Bytes {
+        if self.n_bytes() == 0 { bytes } else { attach(self, bytes) }
     }
 }
 
-struct ReservedBytes {
-    bytes: Bytes,
-    _permit: OwnedSemaphorePermit,
+/// Keeps `held` until the last clone of `bytes` is dropped.
+pub(crate) fn attach(held: impl Send + 'static, bytes: Bytes) -> Bytes {
+    Bytes::from_owner(Attached { bytes, _held: held })
 }
 
-impl AsRef<[u8]> for ReservedBytes {
+struct Attached<T> {
+    bytes: Bytes,
+    _held: T,
+}
+
+impl<T> AsRef<[u8]> for Attached<T> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
+    }
+}
+
+/// Up to `u32::MAX` permits of one semaphore.
+#[derive(Debug, Default)]
+struct Permits(Option<OwnedSemaphorePermit>);
+
+impl Permits {
+    async fn acquire(semaphore: &Arc<Semaphore>, count: usize) -> Permits {
+        if count == 0 {
+            return Permits(None);
+        }
+        Permits(Arc::clone(semaphore).acquire_many_owned(count as u32).await.ok())
+    }
+
+    fn count(&self) -> usize {
+        self.0.as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
+    }
+
+    /// Returns false if the semaphore has too few permits.
+    fn resize(&mut self, semaphore: &Arc<Semaphore>, count: usize) -> bool {
+        let n_held = self.count();
+        if count <= n_held {
+            drop(self.0.as_mut().and_then(|permit| permit.split(n_held - count)));
+            return true;
+        }
+        let Ok(missing) = Arc::clone(semaphore).try_acquire_many_owned((count - n_held) as u32)
+        else {
+            return false;
+        };
+        match &mut self.0 {
+            Some(permit) => permit.merge(missing),
+            none => *none = Some(missing),
+        }
+        true
     }
 }
 
@@ -140,12 +208,27 @@ mod tests {
         assert_eq!(budget.reserved_bytes(), 0);
     }
 
+    #[tokio::test]
+    async fn large_reservations_leave_memory_for_small_ones() {
+        let budget = ByteBudget::new(64 << 20);
+        let stuck = budget.try_reserve(usize::MAX).expect("it is served alone");
+        budget.try_reserve(MAX_SMALL_BYTES + 1).expect_err("the rest is for small ones");
+        let mut large = std::pin::pin!(budget.reserve(32 << 20));
+        assert!(futures_util::FutureExt::now_or_never(large.as_mut()).is_none());
+        let mut small = budget.try_reserve(MAX_SMALL_BYTES).expect("it passes the queue");
+        budget.grow(&mut small, 1).expect_err("it would be large");
+        drop((stuck, small));
+        drop(large.await);
+        assert_eq!(budget.free_for_large.available_permits(), 56 << 20);
+        assert_eq!(budget.reserved_bytes(), 0);
+    }
+
     #[test]
     fn attached_bytes_end_the_reservation() {
         let budget = ByteBudget::new(10);
         let mut reservation = Reservation::default();
         budget.resize(&mut reservation, 4).expect("all are free");
-        let bytes = reservation.attach_to(vec![1, 2, 3]);
+        let bytes = reservation.attach_to(vec![1, 2, 3].into());
         assert_eq!((&bytes[..], budget.reserved_bytes()), (&[1, 2, 3][..], 4));
         drop(bytes);
         assert_eq!(budget.reserved_bytes(), 0);

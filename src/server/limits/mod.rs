@@ -2,10 +2,14 @@
 //!
 //! - `byte_budget`: memory that all clients share
 //! - `response_budget`: that budget for responses
+//! - `filter_budget`: that budget for the filters of searches
 //! - `record_check`, `timestamps`: validate records before they reach the log
 //! - `warnings`: rate-limited warnings about the connection limits
 
 pub(super) mod byte_budget;
+pub(super) mod filter_budget;
+#[cfg(test)]
+pub(super) mod large_logs;
 pub(super) mod record_check;
 pub(super) mod response_budget;
 pub(super) mod timestamps;

@@ -249,6 +249,7 @@ mod tests {
         let limits = ReadLimits {
             filter: None,
             max_steps: usize::MAX,
+            client: None,
             from: Offset(0),
             start_time_us: None,
             end: None,

@@ -31,7 +31,7 @@ pub(super) async fn read(
         Err(error) => return Err(bodies.reject(request, error).await),
     };
     let body = coding.read_body(bodies, request.into()).await?;
-    Ok((charset::without_byte_order_mark(&body.bytes)?, query))
+    Ok((charset::without_byte_order_mark(&body.into_bytes())?, query))
 }
 
 /// Parses an object. `expected` describes it, with an example.

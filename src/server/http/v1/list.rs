@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
+use http_body_util::BodyExt;
 use tokio::time::sleep;
 
 use super::super::accept::{self, EVENTS, JSON, NDJSON};
@@ -11,7 +13,7 @@ use super::super::app::App;
 use super::super::context::Context;
 use super::super::problem::Problem;
 use super::list_query::ListQuery;
-use super::range_reader::ReadLimits;
+use super::range_reader::{ReadLimits, SearchClient};
 use super::{events, ndjson, page};
 use crate::server::connection::peer::{self, Peer};
 use crate::service::{LogHandle, ServiceError};
@@ -61,6 +63,25 @@ const TEXT: &str = "text/plain; charset=utf-8";
 )]
 pub(super) async fn list(context: Context, request: Request) -> Result<Response, Problem> {
     let query = ListQuery::of(&request)?;
+    let filter_memory = context.app.filter_budget.reserve(query.filter.as_deref())?;
+    let response = respond(context, request, query).await?;
+    if filter_memory.n_bytes() == 0 {
+        return Ok(response);
+    }
+    // A stream keeps its filter until its body is dropped.
+    Ok(response.map(|body| {
+        Body::new(body.map_err(move |error| {
+            let _ = &filter_memory;
+            error
+        }))
+    }))
+}
+
+async fn respond(
+    context: Context,
+    request: Request,
+    query: ListQuery,
+) -> Result<Response, Problem> {
     if query.media_type == EVENTS {
         return events::respond(context, query).await;
     }
@@ -75,6 +96,7 @@ pub(super) async fn list(context: Context, request: Request) -> Result<Response,
     // Records that are appended from now on are left to the next request.
     let next = log.info().next.max(limits.from);
     limits.end = Some(limits.end.map_or(next, |end| end.min(next)));
+    limits.client = limits.filter.as_ref().and(context.peer.clone()).map(SearchClient::new);
     if query.media_type == JSON {
         (limits.max_records, limits.max_bytes) = page::size(query.limit, query.max_bytes);
         return page::respond(app, log, limits).await;

@@ -59,7 +59,7 @@ pub(super) struct ListQuery {
     pub(super) has_tags: bool,
     /// The last record that the client has, and its tag.
     previous: Option<(Offset, Tag)>,
-    filter: Option<Arc<RecordFilter>>,
+    pub(super) filter: Option<Arc<RecordFilter>>,
 }
 
 impl ListQuery {
@@ -128,6 +128,7 @@ impl ListQuery {
             skips_corrupt: self.skips_corrupt,
             has_tags: self.has_tags,
             filter: self.filter.clone(),
+            client: None,
             max_steps: if self.media_type == EVENTS {
                 usize::MAX
             } else {

@@ -4,11 +4,14 @@ use axum::body::Body;
 use axum::response::Response;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, VARY};
 
+use super::super::response_memory::mark_reserved;
 use crate::service::ServiceError;
 
-/// A response that no cache may keep: the log may have more records a moment later.
+/// A response that no cache may keep: the log may have more records a moment later. The memory of `body` has to be
+/// reserved.
 pub(super) fn response(media_type: &'static str, body: Body) -> Response {
     let mut response = Response::new(body);
+    mark_reserved(&mut response);
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));

@@ -41,21 +41,22 @@ pub(super) async fn respond(
     limits: ReadLimits,
 ) -> Result<Response, Problem> {
     // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could deadlock.
-    let (page, reservation) =
-        app.response_budget.read(|| read(log, limits.clone()), Vec::len).await?;
+    let budget = &app.response_budget;
+    let read = || read(log, limits.clone(), budget.room());
+    let (page, reservation) = budget.read(None, read, Vec::len).await?;
     Ok(response(JSON, Body::from(reservation.attach_to(page))))
 }
 
-async fn read(log: &LogHandle, limits: ReadLimits) -> Result<Vec<u8>, ServiceError> {
+async fn read(log: &LogHandle, limits: ReadLimits, room: usize) -> Result<Vec<u8>, ServiceError> {
     let deadline = limits.filter.as_ref().map(|_| Instant::now() + MAX_SEARCH_TIME);
     let (has_tags, mut reader) = (limits.has_tags, RangeReader::new(log, limits));
     let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
     let next = loop {
         let from = reader.at();
-        let chunk = reader.next().await?.filter(|chunk| chunk.next > from);
+        let chunk = reader.next(room).await?.filter(|chunk| chunk.next > from);
         let Some(chunk) = chunk else { break reader.at() };
-        let left_out = write_records(&chunk, has_tags, &mut page)?;
+        let left_out = write_records(&chunk, has_tags, room.min(MAX_JSON_BYTES), &mut page)?;
         missing.extend(chunk.missing);
         if let Some(next) = left_out {
             missing.retain(|missing| missing.offsets.start < next);
@@ -77,6 +78,7 @@ async fn read(log: &LogHandle, limits: ReadLimits) -> Result<Vec<u8>, ServiceErr
 fn write_records(
     chunk: &Chunk,
     has_tags: bool,
+    max_bytes: usize,
     page: &mut Vec<u8>,
 ) -> Result<Option<Offset>, ServiceError> {
     page.reserve(text_bytes(chunk));
@@ -87,7 +89,7 @@ fn write_records(
             page.push(b',');
         }
         write_record(record, has_tags, page)?;
-        if !is_first && page.len() > MAX_JSON_BYTES {
+        if !is_first && page.len() > max_bytes {
             page.truncate(before);
             return Ok(Some(record.offset));
         }

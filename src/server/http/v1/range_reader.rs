@@ -1,11 +1,12 @@
 //! Reads the records for a response chunk by chunk, so that a response of any length needs little memory.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
 use super::tag::Tag;
+use crate::server::connection::peer::Peer;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
 use crate::text::filter::RecordFilter;
@@ -36,6 +37,28 @@ pub(super) struct ReadLimits {
     pub(super) filter: Option<Arc<RecordFilter>>,
     /// The most steps of a search with that filter.
     pub(super) max_steps: usize,
+    /// The client whose disconnect ends that search.
+    pub(super) client: Option<SearchClient>,
+}
+
+/// The client of a search. Without a match nothing is written, so no write would tell that it has gone.
+#[derive(Clone, Debug)]
+pub(super) struct SearchClient {
+    peer: Peer,
+    since: Instant,
+}
+
+impl SearchClient {
+    /// How long a search continues for a client that has hung up. It may only have half-closed (`nc -N`).
+    const GRACE: Duration = Duration::from_secs(1);
+
+    pub(super) fn new(peer: Peer) -> SearchClient {
+        SearchClient { peer, since: Instant::now() }
+    }
+
+    fn has_gone(&self) -> bool {
+        self.since.elapsed() >= Self::GRACE && self.peer.has_hung_up()
+    }
 }
 
 impl ReadLimits {
@@ -107,8 +130,8 @@ impl RangeReader {
     }
 
     /// Reads the next chunk. `None` if all that was asked for has been read. The chunk is empty at the current end of
-    /// the log, and after a step of a search without a match.
-    pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ServiceError> {
+    /// the log, and after a step of a search without a match. `room` is what the budget has for its text.
+    pub(super) async fn next(&mut self, room: usize) -> Result<Option<Chunk>, ServiceError> {
         let is_at_start = self.left.seek_start(&self.log).await?;
         if self.time_left() == Some(Duration::ZERO)
             && let Some(time_us) = self.left.end_time_us.take()
@@ -124,12 +147,16 @@ impl RangeReader {
         let scan_limits = ScanLimits {
             end: self.left.end,
             max_records: self.left.max_records.min(CHUNK_RECORDS) as usize,
-            max_bytes: self.left.max_bytes.min(CHUNK_BYTES) as usize,
+            // The text is usually less than twice as long as its records.
+            max_bytes: (self.left.max_bytes.min(CHUNK_BYTES) as usize).min(room / 2),
             skips_corrupt: self.left.skips_corrupt,
         };
         let mut chunk =
             search(&self.log, self.left.from, scan_limits, self.left.filter.as_ref()).await?;
         self.left.max_steps -= usize::from(self.left.filter.is_some());
+        if self.left.client.as_ref().is_some_and(SearchClient::has_gone) {
+            self.left.max_steps = 0;
+        }
         self.subtract(&mut chunk);
         Ok(Some(chunk))
     }
@@ -144,12 +171,12 @@ impl RangeReader {
         // If there is no memory, the chunk is dropped and read again.
         let read = || async {
             let mut ahead = self.clone();
-            let text =
-                ahead.next().await?.map(|chunk| write(&chunk, self.left.has_tags)).transpose()?;
+            let chunk = ahead.next(budget.room()).await?;
+            let text = chunk.map(|chunk| write(&chunk, self.left.has_tags)).transpose()?;
             Ok((ahead, text))
         };
         let ((ahead, text), reservation) =
-            budget.read(read, |(_, text)| text.as_ref().map_or(0, Vec::len)).await?;
+            budget.read(None, read, |(_, text)| text.as_ref().map_or(0, Vec::len)).await?;
         *self = ahead;
         Ok(text.map(|text| reservation.attach_to(text)))
     }
@@ -187,5 +214,50 @@ impl RangeReader {
         }
         self.left.max_records -= (chunk.records.len() as u64).min(self.left.max_records);
         self.left.from = chunk.next;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::{TcpListener, TcpStream};
+
+    use super::*;
+    use crate::server::connection::peer::PeerStream;
+    use crate::server::limits::large_logs::LargeLogs;
+
+    /// Searches without a match, and returns whether that has reached the end of the log.
+    async fn completes(log: &LogHandle, peer: &Peer, since: Instant) -> bool {
+        let limits = ReadLimits {
+            from: Offset(0),
+            start_time_us: None,
+            end: Some(log.info().next),
+            end_time_us: None,
+            max_records: u64::MAX,
+            max_bytes: u64::MAX,
+            skips_corrupt: false,
+            has_tags: false,
+            filter: Some(Arc::new(RecordFilter::default().key("none"))),
+            max_steps: usize::MAX,
+            client: Some(SearchClient { peer: peer.clone(), since }),
+        };
+        let mut reader = RangeReader::new(log, limits);
+        while reader.next(usize::MAX).await.expect("a step").is_some() {}
+        reader.at() == log.info().next
+    }
+
+    #[tokio::test]
+    async fn an_abandoned_search_stops() {
+        let logs = LargeLogs::new().await;
+        let log = logs.registry.default_log().expect("the log");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let client = TcpStream::connect(listener.local_addr().expect("an address")).await;
+        let peer = PeerStream::new(listener.accept().await.expect("a client").0).peer();
+        let long_ago = Instant::now() - SearchClient::GRACE;
+        assert!(completes(log, &peer, long_ago).await);
+        drop(client);
+        peer.gone().await;
+        assert!(!completes(log, &peer, long_ago).await);
+        let within_grace = Instant::now() + Duration::from_secs(3600);
+        assert!(completes(log, &peer, within_grace).await);
     }
 }

@@ -10,6 +10,7 @@ use super::super::context::{Context, note_offset};
 use super::super::problem::Problem;
 use super::super::query::{Query, number, truth};
 use super::super::request_error::RequestError;
+use super::super::response_memory::mark_reserved;
 use super::chunk::write_record;
 use super::entity::Entity;
 use crate::service::{Offset, Record, ServiceError};
@@ -56,6 +57,7 @@ pub(super) async fn single(context: Context, request: Request) -> Result<Respons
     let entity = Entity { media_type, bytes, timestamp_us: timestamp_us.unwrap_or_default() };
     let mut response = entity.respond(request.method(), request.headers())?;
     note_offset(&mut response, offset);
+    mark_reserved(&mut response);
     Ok(response)
 }
 

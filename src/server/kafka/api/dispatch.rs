@@ -8,7 +8,7 @@ use crate::server::kafka::protocol::api_key::ApiKey;
 use crate::server::kafka::protocol::error_code::{NONE, UNSUPPORTED_VERSION};
 use crate::server::kafka::protocol::request::Other;
 use crate::server::kafka::protocol::writer::Writer;
-use crate::server::limits::byte_budget::Reservation;
+use crate::server::limits::response_budget::ResponseReservation;
 
 /// Responds to ApiVersions. A version that isn't offered gets the form of version 0, which every client reads.
 pub(in crate::server::kafka) fn versions(out: &mut Writer) {
@@ -34,7 +34,7 @@ pub(in crate::server::kafka) async fn respond(
     call: &Call<'_>,
     request: Other,
     out: &mut Writer,
-) -> Option<Reservation> {
+) -> Option<ResponseReservation> {
     match request {
         Other::Fetch(request) => return fetch::fetch(call, &request, out).await,
         Other::Metadata { topics, may_create } => {
@@ -68,5 +68,5 @@ pub(in crate::server::kafka) async fn respond(
         Other::DeleteRecords(topics) => topics::delete_records(call, topics, out).await,
         Other::DescribeConfigs(resources) => configs::describe(call, resources, out).await,
     }
-    Some(Reservation::default())
+    Some(ResponseReservation::default())
 }

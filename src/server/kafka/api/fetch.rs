@@ -14,13 +14,13 @@ use crate::server::kafka::protocol::fetched::{write_abort_marker, write_batch};
 use crate::server::kafka::protocol::reader::Topics;
 use crate::server::kafka::protocol::request::{Fetch, FetchPartition};
 use crate::server::kafka::protocol::writer::Writer;
-use crate::server::limits::byte_budget::Reservation;
+use crate::server::limits::response_budget::ResponseReservation;
 use crate::service::{Chunk, LogHandle, LogInfo, Record, ScanLimits, ServiceError};
 
 /// The most bytes of records in a response, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;
 
-const MAX_WAIT: Duration = Duration::from_secs(30);
+pub(in crate::server::kafka) const MAX_WAIT: Duration = Duration::from_secs(30);
 
 /// How much earlier than its `max_wait_ms` a fetch may expire.
 const MAX_SLACK: Duration = Duration::from_millis(100);
@@ -53,10 +53,10 @@ pub(super) async fn fetch(
     call: &Call<'_>,
     request: &Fetch,
     out: &mut Writer,
-) -> Option<Reservation> {
+) -> Option<ResponseReservation> {
     if request.is_incremental {
         out.throttle(0).error(code::FETCH_SESSION_ID_NOT_FOUND).i32(0).count(0);
-        return Some(Reservation::default());
+        return Some(ResponseReservation::default());
     }
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
@@ -73,7 +73,7 @@ pub(super) async fn fetch(
     loop {
         let read = || async { Ok(read_all(call, &topics, request, out.clone()).await) };
         let (attempt, memory) =
-            call.broker.response_budget.read(read, |it| it.out.bytes.len()).await.ok()?;
+            call.broker.response_budget.read(None, read, |it| it.out.bytes.len()).await.ok()?;
         if attempt.is_final
             || attempt.n_batch_bytes >= request.min_bytes.max(0) as usize
             || !may_wait
@@ -88,7 +88,7 @@ pub(super) async fn fetch(
         let waited = timeout_at(deadline, wait_for_any(&awaited, n_bytes > 0)).await;
         if let (Err(_), Some(response)) = (&waited, unchanged) {
             *out = response;
-            return Some(Reservation::default());
+            return Some(ResponseReservation::default());
         }
         may_wait = matches!(waited, Ok(Ok(()))) && Instant::now() < deadline;
     }
@@ -129,6 +129,7 @@ async fn read_all(
         awaited: Vec::new(),
     };
     let max_bytes = (fetch.max_bytes.max(0) as usize).min(MAX_BYTES);
+    let max_bytes = max_bytes.min(call.broker.response_budget.room());
     attempt
         .out
         .throttle(0)

@@ -2,7 +2,7 @@
 
 mod configs;
 mod dispatch;
-mod fetch;
+pub(super) mod fetch;
 mod group_admin;
 mod list_offsets;
 mod membership;

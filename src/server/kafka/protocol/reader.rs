@@ -37,6 +37,11 @@ impl Reader {
         Reader { rest, version: 0, n_elements: 0 }
     }
 
+    /// The elements of all arrays that were read.
+    pub(crate) const fn n_elements(&self) -> usize {
+        self.n_elements
+    }
+
     pub(crate) fn i8(&mut self) -> Decoded<i8> {
         self.rest.try_get_i8().map_err(|_| TRUNCATED)
     }

@@ -1,0 +1,182 @@
+//! The memory of requests that wait and of responses that aren't read, for every API.
+
+use std::sync::Arc;
+
+use tokio::io::{AsyncReadExt, DuplexStream, duplex};
+use tokio::task::JoinHandle;
+
+use super::*;
+use crate::log::LogSettings;
+use crate::server::connection::connection_slots::ConnectionSlots;
+use crate::server::kafka::broker::{Endpoint, TopicDefaults};
+use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
+use crate::server::{ShutdownTrigger, shutdown};
+use crate::telemetry::Metrics;
+
+struct Server {
+    broker: Arc<Broker>,
+    shutdown: Shutdown,
+    _held: (LargeLogs, ShutdownTrigger),
+}
+
+/// A connection that has sent one request.
+struct Sent {
+    stream: DuplexStream,
+    served: JoinHandle<()>,
+}
+
+impl Server {
+    async fn start() -> Server {
+        let mut logs = LargeLogs::new().await;
+        logs.config.write_stall_timeout = Duration::ZERO;
+        let topics = TopicDefaults {
+            n_partitions: 1,
+            auto_create: false,
+            settings: LogSettings::default(),
+            max_logs: 10,
+        };
+        let config = Arc::new(logs.config.clone());
+        let broker = Broker::new(Arc::clone(&logs.registry), config, topics, &Metrics::default());
+        let broker = Arc::new(broker);
+        let leading = Arc::clone(&broker);
+        tokio::spawn(async move { leading.follow_leadership().await });
+        let (trigger, shutdown) = shutdown();
+        Server { broker, shutdown, _held: (logs, trigger) }
+    }
+
+    /// Sends a request in the oldest version of its API, on a new connection.
+    async fn send(&self, api: ApiKey, body: &Writer) -> Sent {
+        let (mut stream, other_end) = duplex(4096);
+        let slots = ConnectionSlots::new(2, 0);
+        let slots = SlotHolder::new(slots.claim().slot().await, slots.claim().slot().await);
+        let broker = Arc::clone(&self.broker);
+        let shutdown = self.shutdown.clone();
+        let served = tokio::spawn(async move {
+            let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };
+            let client =
+                Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
+            serve(other_end, &broker, &client, &slots, shutdown).await;
+        });
+        let mut request = Writer::bare();
+        request.i32(0).i16(api.number()).i16(*api.versions().start()).i32(1).string("test");
+        // Zeros are empty strings and arrays, for the fields that the body leaves out.
+        request.raw(&body.bytes).raw(&[0; 64]);
+        stream.write_all(request.finish()).await.expect("the server reads");
+        Sent { stream, served }
+    }
+}
+
+impl Sent {
+    /// The length of the response, without reading it; `None` if the connection was closed.
+    async fn length(&mut self) -> Option<usize> {
+        let length = timeout(PATIENCE, self.stream.read_u32()).await.expect("in time");
+        length.ok().map(|length| length as usize)
+    }
+
+    async fn close(self) {
+        drop(self.stream);
+        timeout(PATIENCE, self.served).await.expect("in time").expect("no panic");
+    }
+}
+
+/// A fetch that names the first partition of the large log `n_partitions` times.
+fn fetch(offset: i64, n_partitions: usize, max_wait_ms: i32) -> Writer {
+    let mut body = Writer::bare();
+    body.i32(-1).i32(max_wait_ms).i32(1).i32(50 << 20).i8(0).count(1).string(LOG);
+    body.array(0..n_partitions, |out, _| out.i32(0).i64(offset).i32(1 << 20));
+    body
+}
+
+/// A request with a large response, if its API has one that needs no group.
+fn largest(api: ApiKey) -> (Writer, Size) {
+    let mut body = Writer::bare();
+    // Responses repeat names. `rest` are the bytes of the other fields of each element.
+    let names = |body: &mut Writer, rest: usize| {
+        let name = |number: usize| format!("{number:x<30000}");
+        body.array(0..10, |out, number| out.string(&name(number)).raw(&vec![0; rest]));
+    };
+    match api {
+        ApiKey::Fetch => body = fetch(0, 1, 0),
+        ApiKey::Metadata | ApiKey::DescribeGroups | ApiKey::DeleteGroups | ApiKey::DeleteTopics => {
+            names(&mut body, 0);
+        }
+        ApiKey::Produce => names(body.i16(1).i32(0), 4),
+        ApiKey::ListOffsets => names(body.i32(-1), 4),
+        ApiKey::OffsetCommit => names(body.string("group").i32(-1).string(""), 4),
+        ApiKey::OffsetFetch => names(body.string("group"), 4),
+        ApiKey::DeleteRecords => names(&mut body, 4),
+        ApiKey::CreateTopics => names(&mut body, 14),
+        ApiKey::CreatePartitions => names(&mut body, 8),
+        ApiKey::DescribeConfigs => {
+            body.array(0..10, |out, number| {
+                out.i8(2).string(&format!("{number:x<30000}")).count(0)
+            });
+        }
+        ApiKey::FindCoordinator
+        | ApiKey::JoinGroup
+        | ApiKey::Heartbeat
+        | ApiKey::LeaveGroup
+        | ApiKey::SyncGroup
+        | ApiKey::ListGroups
+        | ApiKey::SaslHandshake
+        | ApiKey::SaslAuthenticate
+        | ApiKey::ApiVersions
+        | ApiKey::InitProducerId => return (body, Size::Small),
+    }
+    (body, Size::Large)
+}
+
+#[tokio::test]
+async fn every_api_counts_its_unread_response() {
+    let server = Server::start().await;
+    let budget = &server.broker.response_budget;
+    for &api in ApiKey::ALL {
+        let (body, size) = largest(api);
+        let mut sent = server.send(api, &body).await;
+        size.check(api.name(), sent.length().await.expect(api.name()), budget);
+        sent.close().await;
+        assert_eq!(budget.reserved_bytes(), 0, "{}", api.name());
+    }
+}
+
+#[tokio::test]
+async fn without_memory_only_large_responses_close_their_connection() {
+    let server = Server::start().await;
+    let _all = server.broker.response_budget.exhaust();
+    for &api in ApiKey::ALL {
+        let (body, size) = largest(api);
+        let length = server.send(api, &body).await.length().await;
+        assert_eq!(length.is_none(), size == Size::Large, "{}", api.name());
+    }
+}
+
+#[tokio::test]
+async fn stuck_consumers_hold_up_no_other() {
+    let server = Server::start().await;
+    let mut stuck = Vec::new();
+    for _ in 0..50 {
+        let mut sent = server.send(ApiKey::Fetch, &fetch(1, 4, 0)).await;
+        assert!(sent.length().await > Some(1000), "{} are stuck", stuck.len());
+        stuck.push(sent);
+    }
+}
+
+#[tokio::test]
+async fn waiting_fetches_count_their_partitions() {
+    const END: i64 = 2001;
+    let server = Server::start().await;
+    let budget = &server.broker.element_budget;
+    let waiting = server.send(ApiKey::Fetch, &fetch(END, 40_000, 30_000)).await;
+    let is_counted = async {
+        while budget.reserved_bytes() < 28 << 20 {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(PATIENCE, is_counted).await.expect("the fetch reserves memory");
+    let mut queued = server.send(ApiKey::Fetch, &fetch(END, 40_000, 0)).await;
+    let mut small = server.send(ApiKey::Fetch, &fetch(END, 1000, 0)).await;
+    assert!(small.length().await.is_some());
+    assert!(queued.length().now_or_never().is_none(), "there is no memory for two");
+    waiting.close().await;
+    assert!(queued.length().await.is_some());
+}

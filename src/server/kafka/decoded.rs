@@ -1,0 +1,51 @@
+//! Decodes a request, and estimates the memory that serving it takes.
+//!
+//! A partition has a few bytes in a request, but hundreds while a fetch waits for it.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::api::fetch::MAX_WAIT;
+use super::protocol::api_key::ApiKey;
+use super::protocol::reader::{Malformed, Reader};
+use super::protocol::request::{Header, Other, Request};
+
+/// The most memory that an element of an array takes while its request is served, its part of the response included.
+const ELEMENT_BYTES: usize = 768;
+
+/// The elements that need no reservation, so that heartbeats and small fetches never wait for memory.
+const N_FREE_ELEMENTS: usize = 64;
+
+pub(super) struct DecodedRequest {
+    pub(super) api: ApiKey,
+    pub(super) request: Request,
+    /// What the request has to reserve for its elements.
+    pub(super) element_bytes: usize,
+}
+
+impl DecodedRequest {
+    /// Sets `header` even if the rest is malformed. The error says what is.
+    pub(super) fn of(bytes: Bytes, header: &mut Header) -> Result<DecodedRequest, String> {
+        let mut reader = Reader::new(bytes);
+        *header = Header::decode(&mut reader)
+            .map_err(|Malformed(reason)| format!("a request is malformed: {reason}"))?;
+        let Header { api_key, version, .. } = *header;
+        let (api, request) = header
+            .api()
+            .and_then(|api| Ok((api, Request::decode(api, &mut reader)?)))
+            .map_err(|Malformed(reason)| format!("API {api_key} in version {version}: {reason}"))?;
+        let element_bytes = reader.n_elements().saturating_sub(N_FREE_ELEMENTS) * ELEMENT_BYTES;
+        Ok(DecodedRequest { api, request, element_bytes })
+    }
+
+    /// Counts the wait for memory towards a fetch's own wait. Otherwise queued fetches would each wait in turn.
+    pub(super) fn after(mut self, waited: Duration) -> DecodedRequest {
+        if let Request::Other(Other::Fetch(fetch)) = &mut self.request {
+            let waited_ms = i32::try_from(waited.as_millis()).unwrap_or(i32::MAX);
+            fetch.max_wait_ms =
+                fetch.max_wait_ms.min(MAX_WAIT.as_millis() as i32).saturating_sub(waited_ms);
+        }
+        self
+    }
+}
