@@ -74,6 +74,7 @@ impl ClusterLog {
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
+        self.frontend.member.check_not_diverged()?;
         let (replica, log) =
             (Arc::clone(self.frontend.member.consensus.replica()), Arc::clone(&self.log));
         let read = move || replica.with_log(&log, |log| work(&log.committed()));

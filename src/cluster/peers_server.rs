@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::{Stream, StreamExt, stream};
 use tonic::{Request, Response, Status, Streaming};
 
+use super::member::divergence::committed_in;
 use super::member::local_member::Member;
 use super::member::node_state::NodeState;
 use super::member::outcome::to_rejection;
@@ -53,9 +54,11 @@ impl PeersService {
         Ok(member)
     }
 
-    /// Like `member`, and checks that the disk can accept the leader's entries.
+    /// Like `member`, and checks that the leader's entries fit this node's, and its disk.
     fn receive(&self, request: &peers::AppendEntriesRequest) -> Result<&Member, Status> {
         let member = self.member(request.route)?;
+        let route = request.route.unwrap_or_default();
+        member.check_committed(route.from, committed_in(request))?;
         // While the disk is stalled, the leader's retries would only fill the memory.
         if !request.entries.is_empty()
             && let Some(wait) = member.consensus.disk_stall()
@@ -64,7 +67,6 @@ impl PeersService {
         }
         let reserved = member.disk.reserve(|| records_bytes(&request.entries));
         reserved.map_err(|rejection| Status::resource_exhausted(rejection.to_string()))?;
-        let route = request.route.unwrap_or_default();
         self.state.peer_table.follow(route.from, route.highest_protocol);
         Ok(member)
     }

@@ -3,6 +3,7 @@
 //!
 //! - `round`, `wal_entry`: the commands, and how the WAL holds them
 //! - `applied_log`, `open_logs`, `apply`: one log, the limit of open ones, and the applier
+//! - `fingerprint`: what nodes compare to detect divergence
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
 //! - `lost_files`: files and directories that vanish while the node runs
 //! - `snapshot`: copying records from a peer, and installing them
@@ -19,6 +20,7 @@ mod apply;
 mod checkpointing;
 mod config;
 mod create;
+mod fingerprint;
 mod inspect;
 mod lost_files;
 mod migrate;
@@ -37,6 +39,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
 pub(crate) use self::applied_log::AppliedLog;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, ReplicaConfig};
+pub(crate) use self::fingerprint::Fingerprint;
 pub(crate) use self::round::{Command, Round};
 pub(crate) use self::snapshot::LogCopy;
 pub(crate) use self::wal_entry::{EntryKind, WalEntry};
@@ -88,8 +91,8 @@ struct State {
     deleted: Vec<Arc<AppliedLog>>,
     /// The index after the last entry that has created, deleted or trimmed a log.
     reshaped_before: u64,
-    /// `n_appended` after each of the newest entries.
-    history: VecDeque<u64>,
+    /// The fingerprint after each of the newest entries.
+    history: VecDeque<Fingerprint>,
     durable: Arc<Checkpoint>,
 }
 
@@ -145,9 +148,7 @@ impl Replica {
 
     /// The same before the entry `index`, if that is a recent one.
     pub(crate) fn n_appended_before(&self, index: u64) -> Option<u64> {
-        let state = self.state();
-        let n_later = usize::try_from(state.next_index().saturating_sub(index)).ok()?;
-        state.history.iter().rev().nth(n_later).copied()
+        self.fingerprint_before(index).map(|fingerprint| fingerprint.n_appended)
     }
 
     /// The checkpoint that is on the disk.

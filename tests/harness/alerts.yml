@@ -12,7 +12,9 @@ tests:
       - {series: 'proglog_raft_peer_lag_records{job="log", instance="a", peer="b"}', values: '7 3 9 2 9 8 1 5 4 6 3 7 8 2 9 1 4 5 8 2 6 3 9 7 5 1 8 2 4 6 3 7 9 2 5 8 1 6 4 3 7 3 9 2 9'}
       - {series: 'proglog_raft_leader_changes_total{job="log", instance="a"}', values: '0x20 1x60'}
       - {series: 'proglog_raft_peer_shut_out{job="log", instance="a", peer="b"}', values: '0x80'}
+      - {series: 'proglog_raft_diverged_nodes{job="log", instance="a"}', values: '0x80'}
     alert_rule_test: &quiet
+      - {eval_time: 11m, alertname: ProglogDiverged}
       - {eval_time: 11m, alertname: ProglogNoLeader}
       - {eval_time: 11m, alertname: ProglogNoMajority}
       - {eval_time: 11m, alertname: ProglogPeerSilent}
@@ -58,6 +60,7 @@ tests:
       - {series: 'proglog_raft_peer_lag_records{job="log", instance="a", peer="b"}', values: '3+2x80'}
       - {series: 'proglog_raft_leader_changes_total{job="log", instance="a"}', values: '0+1x80'}
       - {series: 'proglog_raft_peer_shut_out{job="log", instance="a", peer="c"}', values: '1x80'}
+      - {series: 'proglog_raft_diverged_nodes{job="log", instance="a"}', values: '1x80'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 11m
@@ -68,6 +71,7 @@ tests:
           - {labels: '{alertname="ProglogPeerStuck"}', value: 1}
           - {labels: '{alertname="ProglogLeaderChanges"}', value: 1}
           - {labels: '{alertname="ProglogPeerShutOut"}', value: 1}
+          - {labels: '{alertname="ProglogDiverged"}', value: 1}
   - name: only a cursor that lags and doesn't move raises an alert
     interval: 1m
     input_series:

@@ -75,11 +75,13 @@ impl<'a> Diagnosis<'a> {
         if let Some(reason) = peer.fence_reason() {
             return Some(format!("{reason}; {}", self.replacement(node)));
         }
+        // Of two nodes that differ, the fenced one has the problem.
+        let blocked = peer.block_reason().filter(|_| !self.state.peer_table.is_fenced(self.me.id));
         let is_old = silence.is_some() && !self.member.is_upgraded(node.id);
         self.unreachable(node, &peer, silence)
             .or_else(|| is_old.then(|| OLD_VERSION.to_owned()))
             .or_else(|| self.own_problem(node, &info))
-            .or_else(|| peer.block_reason().map(str::to_owned))
+            .or_else(|| blocked.map(str::to_owned))
             .or_else(|| slow_round_trip(peer.round_trip()?, self.state.config.timing.heartbeat))
             .or_else(|| wrong_clock(clock_ms?, &self.me.name))
             .or_else(|| self.reported_by_leader(node))

@@ -1,4 +1,4 @@
-//! Gossip: each second, this node exchanges its state with every peer.
+//! Gossip: each second, this node exchanges its state with every peer, and compares the two.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +37,12 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
         // A stalled disk must not block gossip.
         if saving.as_ref().is_none_or(JoinHandle::is_finished) {
             let (peer_table, file) = (Arc::clone(&state.peer_table), state.peer_table_file());
-            saving = Some(spawn_blocking(move || peer_table.save(&file)));
+            let member = member.clone();
+            saving = Some(spawn_blocking(move || {
+                // By now this node has applied what the peers have gossiped, unless it lags.
+                member.compare_with_peers();
+                peer_table.save(&file);
+            }));
         }
     }
 }

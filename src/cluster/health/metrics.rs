@@ -18,7 +18,10 @@ use crate::wire::peers;
 
 /// Registers this node's view of its cluster.
 pub(crate) fn watch(metrics: &Metrics, state: &Arc<NodeState>, health: watch::Receiver<Health>) {
-    let (state, started) = (Arc::downgrade(state), Instant::now());
+    let started = Instant::now();
+    let state = Arc::downgrade(state);
+    let same_state = state.clone();
+    metrics.watch_divergence(move || Some(n_diverged(same_state.upgrade()?.member()?)));
     metrics.watch_raft(move || {
         let state = state.upgrade()?;
         let n_leader_changes = health.borrow().n_leader_changes;
@@ -77,6 +80,14 @@ pub(crate) fn watch_logs(
     });
 }
 
+/// The members that differ from this node or from the quorum.
+fn n_diverged(member: &Member) -> u64 {
+    let peer_table = &member.links.peer_table;
+    let ids = member.consensus.status().members.into_iter().map(|other| other.id);
+    ids.filter(|id| peer_table.has_diverged(*id) || peer_table.is_fenced_as_diverged(*id)).count()
+        as u64
+}
+
 fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
     let status = member.consensus.status();
     let is_leader = status.leader == Some(member.id());
@@ -89,7 +100,9 @@ fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
             .get(other.id)
             .filter(|_| is_leader)
             .map(|lag| LagFigures { n_records: lag.n_records, store_bytes: lag.store_bytes }),
-        is_shut_out: member.links.peer_table.is_fenced(other.id),
+        // The alert for this one advises an empty directory, which would lose a diverged node's records.
+        is_shut_out: member.links.peer_table.is_fenced(other.id)
+            && !member.links.peer_table.is_fenced_as_diverged(other.id),
     };
     let mut others: Vec<&peers::Member> =
         status.members.iter().filter(|other| other.id != member.id()).collect();

@@ -4,6 +4,7 @@
 //! - `local_member`, `membership_guard`: membership changes, leadership transfer, truncation
 //! - `request`, `sequencer`, `decider`, `outcome`: the write path, which turns requests into Raft entries
 //! - `checkpoints`, `snapshot_copy`, `receiving`: compacting the WAL, and catching up without it
+//! - `divergence`: compares what the nodes have executed
 //! - `disk`, `clock`, `lags`: disk watermarks, clock skew, replication lag
 
 pub(super) mod checkpoints;
@@ -11,6 +12,7 @@ pub(super) mod clock;
 pub(super) mod config;
 mod decider;
 pub(super) mod disk;
+pub(super) mod divergence;
 pub(super) mod lags;
 pub(super) mod local_member;
 pub(super) mod membership_guard;

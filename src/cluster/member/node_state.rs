@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout};
 use tonic::Status;
 
 use super::config::{NodeConfig, NodeLimits};
+use super::divergence;
 use super::local_member::Member;
 use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::{Channels, Lane};
@@ -219,6 +220,7 @@ impl NodeState {
             next_offset: visible.next_offset.0,
             next_index: Some(visible.next_index),
             n_appended: Some(member.consensus.replica().n_appended()),
+            fingerprint: member.consensus.replica().fingerprint().map(divergence::to_message),
             unavailable_reason,
             disk_percent,
             disk_low_percent,

@@ -49,6 +49,7 @@ pub(crate) enum FenceReason {
     OldDisk,
     CopiedDisk,
     LostEntries,
+    Diverged,
 }
 
 impl FenceReason {
@@ -61,6 +62,10 @@ impl FenceReason {
             FenceReason::LostEntries => {
                 "it is fenced, since it has lost entries that it had acknowledged"
             }
+            FenceReason::Diverged => {
+                "it is fenced, since it has diverged from the quorum, and may hold acknowledged records that the \
+                 others lack: to save them, stop it and run `proglog -d DIR backup DEST`"
+            }
         }
     }
 
@@ -70,6 +75,7 @@ impl FenceReason {
             Fence::OldDisk => Some(FenceReason::OldDisk),
             Fence::CopiedDisk => Some(FenceReason::CopiedDisk),
             Fence::LostEntries => Some(FenceReason::LostEntries),
+            Fence::Diverged => Some(FenceReason::Diverged),
         }
     }
 }
@@ -118,6 +124,7 @@ impl FencingState {
             Some(FenceReason::OldDisk) => Fence::OldDisk,
             Some(FenceReason::CopiedDisk) => Fence::CopiedDisk,
             Some(FenceReason::LostEntries) => Fence::LostEntries,
+            Some(FenceReason::Diverged) => Fence::Diverged,
         }
     }
 

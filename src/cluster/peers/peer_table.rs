@@ -1,5 +1,7 @@
 //! The peer table: each peer's last gossip, its liveness, and whether it is fenced.
 
+mod divergence;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,6 +22,10 @@ pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
 /// How long the last messages of a stopped incarnation may be in flight. One that still sends after that runs beside a
 /// copy of its disk.
 const MAX_MESSAGE_DELAY: Duration = Duration::from_secs(60);
+
+/// Why a node blocks a peer that has executed something else, while no quorum agrees with either.
+pub(crate) const DIVERGED: &str = "it has diverged from the node that you ask, and each may hold records that the other \
+                                   lacks: keep both directories, and start the other voters, which decide";
 
 /// How many round trips are kept for each peer. The shortest counts, so that a busy moment doesn't.
 const N_ROUND_TRIPS: usize = 5;
@@ -56,6 +62,8 @@ pub(crate) struct PeerState {
     failure: Option<(CallFailure, Instant)>,
     round_trips: VecDeque<Duration>,
     fencing: FencingState,
+    /// Whether it has executed something else than this node.
+    has_diverged: bool,
 }
 
 /// Why a call didn't reach a peer.
@@ -94,7 +102,7 @@ impl PeerState {
         self.fencing.fence_reason()
     }
 
-    /// Why traffic with it is blocked, if it is: it is fenced, or its version is incompatible.
+    /// Why traffic with it is blocked, if it is: it is fenced, has diverged, or its version is incompatible.
     pub(crate) fn block_reason(&self) -> Option<&'static str> {
         let is_incompatible = || {
             let gossip = self.gossip.as_ref().map(|(gossip, _)| gossip);
@@ -102,7 +110,8 @@ impl PeerState {
                 !is_compatible(gossip.lowest_protocol, gossip.highest_protocol)
             })
         };
-        self.fence_reason().or_else(|| is_incompatible().then_some(INCOMPATIBLE))
+        let diverged = self.has_diverged.then_some(DIVERGED);
+        self.fence_reason().or(diverged).or_else(|| is_incompatible().then_some(INCOMPATIBLE))
     }
 }
 
@@ -165,15 +174,16 @@ impl PeerTable {
         }
     }
 
-    /// What others should know of a member: that it is fenced, or can't be reached.
+    /// What others should know of a member: that it is fenced, has diverged, or can't be reached.
     pub(crate) fn report(&self, member: &peers::Member) -> Option<PeerReport> {
         let all = self.all_locked();
         let peer = all.get(&member.id)?;
         let (fence, outage) = (peer.fencing.fence(), peer.outage());
-        (fence != Fence::Unspecified || outage.is_some()).then(|| PeerReport {
+        (fence != Fence::Unspecified || peer.has_diverged || outage.is_some()).then(|| PeerReport {
             id: member.id,
             name: member.name.clone(),
             fence: fence.into(),
+            has_diverged: peer.has_diverged,
             error: outage.map(|(failure, _)| failure.error.clone()).unwrap_or_default(),
         })
     }

@@ -14,9 +14,6 @@ use crate::log::system::dir::LogDir;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
 use crate::log::writing::writer::WriteBuffer;
 
-/// For how many entries the number of records is remembered, to measure a follower's lag.
-const MAX_HISTORY: usize = 1 << 16;
-
 impl Replica {
     /// Applies the next entry, and calls `changed` for each log that comes, grows or goes. `entry` is `None` for a blank
     /// entry or a membership. Returns `false` if it is a round that was skipped, since another one came between.
@@ -52,11 +49,7 @@ impl Replica {
         applier.n_executed = 0;
         let mut state = self.state();
         (state.applied, state.last_round) = (Some(id), round.map_or(last_round, |round| round.id));
-        if state.history.len() == MAX_HISTORY {
-            state.history.pop_front();
-        }
-        let n_appended = state.n_appended;
-        state.history.push_back(n_appended);
+        state.note_fingerprint();
         Ok(!is_skipped)
     }
 

@@ -214,7 +214,7 @@ impl Replica {
 
 impl State {
     pub(super) fn at(durable: Arc<Checkpoint>, logs: BTreeMap<LogId, Arc<AppliedLog>>) -> State {
-        State {
+        let mut state = State {
             applied: durable.last,
             last_round: durable.last_round,
             n_appended: durable.n_appended,
@@ -222,8 +222,10 @@ impl State {
             logs,
             deleted: Vec::new(),
             reshaped_before: 0,
-            history: VecDeque::from([durable.n_appended]),
+            history: VecDeque::new(),
             durable,
-        }
+        };
+        state.note_fingerprint();
+        state
     }
 }

@@ -94,6 +94,23 @@ impl Collector for RaftCollector {
     }
 }
 
+/// Collects the number of diverged nodes, which the released `RaftFigures` can't take.
+pub(super) struct DivergenceCollector(pub(super) Probe<Option<u64>>);
+
+impl fmt::Debug for DivergenceCollector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("DivergenceCollector")
+    }
+}
+
+impl Collector for DivergenceCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(n_nodes) = (self.0)() else { return Ok(()) };
+        let help = "Nodes that have executed something else than this node or the quorum";
+        gauge(&mut encoder, "proglog_raft_diverged_nodes", help, n_nodes as f64)
+    }
+}
+
 fn encode_peers(encoder: &mut DescriptorEncoder<'_>, peers: &[PeerFigures]) -> fmt::Result {
     let mut put = |name, help, value: &dyn Fn(&PeerFigures) -> Option<f64>| {
         peer_gauge(encoder, name, help, peers, value)

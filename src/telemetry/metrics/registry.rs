@@ -15,7 +15,7 @@ use super::exposition::{ExpositionFormat, to_classic};
 use super::log::LogMetrics;
 use super::log_set::{LogCollector, LogProbes, LogSetStats};
 use super::process::ProcessCollector;
-use super::raft::{RaftCollector, RaftFigures};
+use super::raft::{DivergenceCollector, RaftCollector, RaftFigures};
 use super::requests::RequestMetrics;
 
 /// The metrics of one server. Share it in an `Arc`.
@@ -89,6 +89,14 @@ impl Metrics {
     #[doc(hidden)]
     pub fn watch_raft(&self, stats: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
         self.collect(RaftCollector(Box::new(stats)));
+    }
+
+    /// Exports how many nodes have diverged, while this one belongs to a cluster.
+    pub(crate) fn watch_divergence(
+        &self,
+        n_nodes: impl Fn() -> Option<u64> + Send + Sync + 'static,
+    ) {
+        self.collect(DivergenceCollector(Box::new(n_nodes)));
     }
 
     /// Exports the numbers of unauthorized and unauthenticated requests.

@@ -152,6 +152,12 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has changed its leader {{ $value | humanize }} times in 15 minutes"
           description: "Heartbeats arrive too late. Look for slow syncs, overloaded machines and a bad network between the nodes. If disks stall now and then, raise --election-timeout on all nodes."
+      - alert: ProglogDiverged
+        expr: max by (job) (proglog_raft_diverged_nodes) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} have diverged: one may hold acknowledged records that the others lack"
+          description: "Delete no directory. `proglog cluster status` names the node, and says how to save its records."
       - alert: ProglogPeerShutOut
         expr: max by (job, peer) (proglog_raft_peer_shut_out) == 1
         labels: {severity: critical}

@@ -1,0 +1,71 @@
+//! Fingerprints of the applied state, by which nodes detect divergence. Raft rules that out, but only as long as no disk
+//! goes back in time.
+
+use super::{Replica, State};
+use crate::log::types::EntryId;
+
+/// For how many entries the fingerprint is remembered.
+const MAX_HISTORY: usize = 1 << 16;
+
+/// What a node has executed up to an entry. At equal entries it is the same on all nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fingerprint {
+    /// The last applied entry.
+    pub(crate) applied: Option<EntryId>,
+    /// Round ids are random and chained, so this one stands for all rounds that were executed.
+    pub(crate) last_round: u64,
+    /// The records that all logs together have ever got.
+    pub(crate) n_appended: u64,
+}
+
+impl EntryId {
+    /// Whether no Raft log can have both entries, since terms never decrease along a log.
+    pub(crate) const fn contradicts(self, other: EntryId) -> bool {
+        self.index <= other.index && self.term > other.term
+            || self.index >= other.index && self.term < other.term
+    }
+}
+
+impl State {
+    /// Remembers the fingerprint of the entry that was just applied.
+    pub(super) fn note_fingerprint(&mut self) {
+        if self.history.len() == MAX_HISTORY {
+            self.history.pop_front();
+        }
+        self.history.push_back(Fingerprint {
+            applied: self.applied,
+            last_round: self.last_round,
+            n_appended: self.n_appended,
+        });
+    }
+}
+
+impl Replica {
+    /// The fingerprint after the last entry that was applied in full.
+    pub(crate) fn fingerprint(&self) -> Option<Fingerprint> {
+        self.state().history.back().copied()
+    }
+
+    /// The fingerprint before the entry `index`, if that is a recent one. For a later entry it is the newest.
+    pub(crate) fn fingerprint_before(&self, index: u64) -> Option<Fingerprint> {
+        let state = self.state();
+        let n_later = usize::try_from(state.next_index().saturating_sub(index)).ok()?;
+        state.history.iter().rev().nth(n_later).copied()
+    }
+
+    /// Whether a node with this fingerprint has certainly executed something else than this one. May read the WAL.
+    pub(crate) fn has_diverged_from(&self, other: Fingerprint) -> bool {
+        let Some((own, theirs)) = self.applied().zip(other.applied) else { return false };
+        if own.contradicts(theirs) {
+            return true;
+        }
+        if theirs.index > own.index {
+            return false;
+        }
+        match self.fingerprint_before(theirs.index + 1) {
+            Some(own) => own != other,
+            // A purged or unreadable entry proves nothing.
+            None => matches!(self.wal.id_at(theirs.index), Ok(Some(own)) if own != theirs),
+        }
+    }
+}
