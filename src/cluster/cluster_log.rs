@@ -43,12 +43,14 @@ impl ClusterLog {
         self.frontend.member.consensus.leader() == Some(self.frontend.member.id())
     }
 
-    /// Starts to monitor the disk. While it is nearly full, this node rejects records and transfers its leadership.
+    /// Replaces the way in which the disk is monitored, from the next measurement on. While it is nearly full, this node
+    /// rejects records and transfers its leadership.
     ///
     /// # Errors
-    /// The system can't start a thread.
+    /// None.
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
-        self.frontend.watch_disk(watch)
+        self.frontend.member.disk.set_watch(watch);
+        Ok(())
     }
 
     /// Starts to remove the old segments of all logs whenever this node is the leader; the removal is replicated.

@@ -4,13 +4,12 @@
 use std::io;
 use std::sync::Arc;
 
-use tokio::runtime::Handle;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::health::monitor::{self, Health};
-use super::health::{disk_monitor, metrics, rejection};
+use super::health::{metrics, rejection};
 use super::member::local_member::Member;
 use super::member::node_state::NodeState;
 use super::member::outcome::no_leader;
@@ -20,7 +19,7 @@ use super::requests::router::{LEADER_WAIT, Router, Submission};
 use super::runtime::machine::spawn_blocking;
 use crate::log::LogError;
 use crate::service::{
-    Background, DiskWatch, LocalLogConfig, Meter, Queue, RETENTION_TICK, Retention, ServiceError,
+    Background, LocalLogConfig, Meter, Queue, RETENTION_TICK, Retention, ServiceError,
 };
 use crate::telemetry::Metrics;
 use crate::wire::peers;
@@ -35,7 +34,7 @@ pub(super) struct Frontend {
     /// Ends when the last request has its outcome.
     router: Mutex<Option<JoinHandle<()>>>,
     tasks: [JoinHandle<()>; 2],
-    /// The threads for retention and for the disk monitor.
+    /// The thread for retention.
     threads: Background,
 }
 
@@ -60,12 +59,6 @@ impl Frontend {
         }
         let (read_index, threads) = (ReadIndex::new(member.clone()), Background::default());
         Frontend { state, member, queue, health, meters, read_index, router, tasks, threads }
-    }
-
-    pub(super) fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
-        let (member, runtime, pause) = (self.member.clone(), Handle::current(), watch.pause);
-        let work = move || disk_monitor::check(&member, &watch, &runtime);
-        self.threads.start("proglog-disk", pause, work)
     }
 
     pub(super) fn retain(&self, retention: Retention) -> io::Result<()> {

@@ -11,7 +11,7 @@ use super::cluster_log::ClusterLog;
 use super::cluster_log_set::ClusterLogSet;
 use super::frontend::Frontend;
 use super::health::gossip::run_gossip;
-use super::health::{damage_monitor, lag_monitor};
+use super::health::{damage_monitor, disk_monitor, lag_monitor};
 use super::member::config::{NodeConfig, NodeLimits, PeerTls};
 use super::member::node_state::NodeState;
 use super::member::sequencer::MAX_RECORD_BYTES;
@@ -87,6 +87,7 @@ impl Node {
             tasks.spawn(client.reload_every(RELOAD_INTERVAL));
         }
         tasks.spawn(checkpoints::run(Arc::clone(&state)));
+        tasks.spawn(disk_monitor::run(Arc::clone(&state)));
         let member = state.find_cluster().await?;
         tasks.spawn(run_gossip(Arc::clone(&state)));
         tasks.spawn(damage_monitor::watch(member.clone()));

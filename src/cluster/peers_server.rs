@@ -55,7 +55,7 @@ impl PeersService {
     }
 
     /// Like `member`, and checks that the leader's entries fit this node's, and its disk.
-    fn receive(&self, request: &peers::AppendEntriesRequest) -> Result<&Member, Status> {
+    async fn receive(&self, request: &peers::AppendEntriesRequest) -> Result<&Member, Status> {
         let member = self.member(request.route)?;
         let route = request.route.unwrap_or_default();
         member.check_committed(route.from, committed_in(request))?;
@@ -65,7 +65,7 @@ impl PeersService {
         {
             return Err(Status::unavailable(format!("its disk has been stalled for {wait:?}")));
         }
-        let reserved = member.disk.reserve(|| records_bytes(&request.entries));
+        let reserved = reserve_entries(member, &request.entries).await;
         reserved.map_err(|rejection| Status::resource_exhausted(rejection.to_string()))?;
         self.state.peer_table.follow(route.from, route.highest_protocol);
         Ok(member)
@@ -93,16 +93,23 @@ impl PeersService {
 
 type Responses = Pin<Box<dyn Stream<Item = Result<peers::AppendEntriesResponse, Status>> + Send>>;
 
-/// The space that the records in these entries take: in the WAL, and in their logs.
-fn records_bytes(entries: &[peers::Entry]) -> u64 {
-    let bytes = |entry: &peers::Entry| match &entry.payload {
-        Some(entry::Payload::Frames(frames)) => frames.len() as u64,
-        Some(entry::Payload::Round(bytes)) => {
-            WalEntry { kind: EntryKind::Round, bytes }.frame_bytes()
-        }
-        _ => 0,
-    };
-    2 * entries.iter().map(bytes).sum::<u64>()
+/// Reserves the space for those entries that the WAL doesn't have yet.
+async fn reserve_entries(member: &Member, entries: &[peers::Entry]) -> Result<(), ServiceError> {
+    member.disk.release_entries(member.consensus.visible().borrow().next_index);
+    let last = member.consensus.wal().last();
+    for entry in entries {
+        let id = entry.id.unwrap_or_default();
+        let (kind, bytes) = match &entry.payload {
+            _ if last.is_some_and(|last| id.index <= last.index && id.term <= last.term) => {
+                continue;
+            }
+            Some(entry::Payload::Frames(frames)) => (EntryKind::Frames, frames),
+            Some(entry::Payload::Round(round)) => (EntryKind::Round, round),
+            _ => continue,
+        };
+        member.disk.reserve_entry(id.index, WalEntry { kind, bytes }.growth().into()).await?;
+    }
+    Ok(())
 }
 
 type AppendResponses = Pin<Box<dyn Stream<Item = Result<peers::ProposalResponse, Status>> + Send>>;
@@ -149,7 +156,7 @@ impl Peers for PeersService {
         request: Request<peers::AppendEntriesRequest>,
     ) -> Result<Response<peers::AppendEntriesResponse>, Status> {
         let request = request.into_inner();
-        let member = self.receive(&request)?;
+        let member = self.receive(&request).await?;
         let response = member.consensus.append_entries(request).await?;
         let incarnation = Some(member.links.incarnation);
         Ok(Response::new(peers::AppendEntriesResponse { incarnation, ..response }))
@@ -161,11 +168,14 @@ impl Peers for PeersService {
     ) -> Result<Response<Responses>, Status> {
         let member = self.own_member()?;
         let has_keepalive = keepalive::is_requested(&request);
-        let service = PeersService { state: Arc::clone(&self.state) };
-        let requests = request.into_inner().map(move |request| {
-            let request = request?;
-            service.receive(&request)?;
-            Ok(request)
+        let state = Arc::clone(&self.state);
+        let requests = request.into_inner().then(move |request| {
+            let service = PeersService { state: Arc::clone(&state) };
+            async move {
+                let request = request?;
+                service.receive(&request).await?;
+                Ok(request)
+            }
         });
         let incarnation = Some(member.links.incarnation);
         let mut responses = member.consensus.append_all(requests);

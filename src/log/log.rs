@@ -10,6 +10,7 @@ mod reset;
 mod server_access;
 mod tailing_readers;
 
+use std::path::Path;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -67,6 +68,10 @@ pub struct Log {
 }
 
 impl Log {
+    pub(crate) fn path(&self) -> &Path {
+        &self.dir.path
+    }
+
     pub(in crate::log) fn dir(&self) -> &LogDir {
         &self.dir
     }

@@ -6,6 +6,7 @@
 //! - `fingerprint`: what nodes compare to detect divergence
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
 //! - `lost_files`: files and directories that vanish while the node runs
+//! - `ballast`: space that is held back for a full disk
 //! - `snapshot`: copying records from a peer, and installing them
 //! - `config`, `open`, `migrate`, `create`, `inspect`: the start, and what is done to a stopped node
 //!
@@ -17,6 +18,7 @@
 
 mod applied_log;
 mod apply;
+mod ballast;
 mod checkpointing;
 mod config;
 mod create;
@@ -38,11 +40,12 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
 pub(crate) use self::applied_log::AppliedLog;
+use self::ballast::Ballast;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, ReplicaConfig};
 pub(crate) use self::fingerprint::Fingerprint;
 pub(crate) use self::round::{Command, Round};
 pub(crate) use self::snapshot::LogCopy;
-pub(crate) use self::wal_entry::{EntryKind, WalEntry};
+pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::member::MemberLog;
@@ -55,6 +58,7 @@ pub(crate) struct Replica {
     folder: LogsFolder,
     config: ReplicaConfig,
     default: Arc<AppliedLog>,
+    ballast: Ballast,
     /// Held during a checkpoint or an installation. Locked first.
     checkpointing: Mutex<()>,
     /// Held while an entry is applied. Locked before any log.
@@ -117,6 +121,15 @@ impl Replica {
 
     pub(crate) const fn default_log(&self) -> &Arc<AppliedLog> {
         &self.default
+    }
+
+    pub(crate) const fn ballast(&self) -> &Ballast {
+        &self.ballast
+    }
+
+    /// Restores the ballast, at this size. Does nothing once the node has stopped.
+    pub(crate) fn fill_ballast(&self, n_bytes: u64) -> Result<(), LogError> {
+        self.check_working().map_or(Ok(()), |()| self.ballast.fill(n_bytes))
     }
 
     pub(crate) fn log(&self, id: LogId) -> Option<Arc<AppliedLog>> {

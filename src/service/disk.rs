@@ -1,7 +1,9 @@
 //! Disk usage, and the watermarks at which appends are rejected.
 //!
 //! On a full disk nothing works that has to write there. Rejecting appends earlier leaves headroom for what frees
-//! space: retention, and operators.
+//! space: retention, and operators. Inodes count as bytes do.
+
+mod usage;
 
 use std::fmt;
 use std::io;
@@ -11,6 +13,7 @@ use std::time::Duration;
 use rustix::fs::statvfs;
 use thiserror::Error;
 
+pub(crate) use self::usage::Usage;
 use super::ServiceError;
 use crate::telemetry::DiskFigures;
 
@@ -29,8 +32,11 @@ impl DiskUse {
     /// The used share in percent, as `df` computes it, but rounded down.
     #[must_use]
     pub fn used_percent(&self) -> u8 {
-        let total = (u128::from(self.used_bytes) + u128::from(self.available_bytes)).max(1);
-        u8::try_from(u128::from(self.used_bytes) * 100 / total).unwrap_or(100)
+        self.bytes().percent()
+    }
+
+    pub(crate) const fn bytes(&self) -> Usage {
+        Usage { used: self.used_bytes, available: self.available_bytes }
     }
 
     /// Measures the file system that holds a directory.
@@ -51,14 +57,20 @@ impl DiskUse {
     #[must_use]
     #[doc(hidden)]
     pub fn figures(&self, watermarks: Option<Watermarks>) -> DiskFigures {
-        let total_bytes = self.used_bytes.saturating_add(self.available_bytes).max(1);
         DiskFigures {
             free_bytes: self.available_bytes,
             size_bytes: self.size_bytes,
-            used_ratio: self.used_bytes as f64 / total_bytes as f64,
+            used_ratio: self.bytes().ratio(),
             high_ratio: watermarks.map(|watermarks| f64::from(watermarks.high) / 100.0),
         }
     }
+}
+
+/// The metrics of the file system that holds a directory. Its used ratio is what the watermarks are compared with.
+pub(crate) fn disk_figures(dir: &Path, watermarks: Option<Watermarks>) -> Option<DiskFigures> {
+    let figures = DiskUse::measure(dir).ok()?.figures(watermarks);
+    let inodes_ratio = Usage::of_inodes(dir).map_or(0.0, Usage::ratio);
+    Some(DiskFigures { used_ratio: figures.used_ratio.max(inodes_ratio), ..figures })
 }
 
 /// The disk usage at which appends stop and resume. The two differ for hysteresis, so that the state doesn't flap.
@@ -91,20 +103,18 @@ impl Watermarks {
     }
 
     /// Whether appends are to be rejected. Between the watermarks, that stays as it was.
-    fn is_over(self, was_over: bool, disk: DiskUse) -> bool {
-        disk.used_percent() >= if was_over { self.low } else { self.high }
+    fn is_over(self, was_over: bool, used_percent: u8) -> bool {
+        used_percent >= if was_over { self.low } else { self.high }
     }
 
-    /// How much essential writes may still use above the high watermark: half of that space, so that some always stays
-    /// free.
-    pub(crate) fn spare_bytes(self, disk: DiskUse) -> u64 {
-        let total_bytes = u128::from(disk.used_bytes) + u128::from(disk.available_bytes);
-        let kept_bytes = total_bytes * u128::from(100 - self.high) / 200;
-        disk.available_bytes.saturating_sub(u64::try_from(kept_bytes).unwrap_or(u64::MAX))
+    /// The bytes or inodes above the high watermark.
+    pub(crate) fn headroom(self, usage: Usage) -> u64 {
+        let headroom = u128::from(usage.total()) * u128::from(100 - self.high) / 100;
+        u64::try_from(headroom).unwrap_or(u64::MAX)
     }
 
-    fn refusal(self, disk: DiskUse) -> ServiceError {
-        ServiceError::DiskNearlyFull { used_percent: disk.used_percent(), low_percent: self.low }
+    pub(crate) const fn rejection(self, used_percent: u8) -> ServiceError {
+        ServiceError::DiskNearlyFull { used_percent, low_percent: self.low }
     }
 }
 
@@ -112,21 +122,35 @@ impl Watermarks {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskLevel {
     pub(crate) usage: Option<DiskUse>,
+    pub(crate) inodes: Option<Usage>,
     /// Why appends are rejected before they reach a log, if they are: the disk is nearly full.
     pub(crate) rejection: Option<ServiceError>,
 }
 
 impl DiskLevel {
+    /// The used share of the bytes or of the inodes, whichever is higher.
+    pub(crate) fn used_percent(&self) -> Option<u8> {
+        self.usage.map(|usage| usage.used_percent()).max(self.inodes.map(Usage::percent))
+    }
+
     /// Applies the watermarks to a measurement. Returns whether appends have stopped or resumed, and logs that.
-    pub(crate) fn note(&mut self, usage: DiskUse, watermarks: Option<Watermarks>) -> bool {
+    pub(crate) fn note(
+        &mut self,
+        usage: DiskUse,
+        inodes: Option<Usage>,
+        watermarks: Option<Watermarks>,
+    ) -> bool {
         let was_over = self.rejection.is_some();
-        let over = watermarks.filter(|watermarks| watermarks.is_over(was_over, usage));
-        *self = DiskLevel { usage: Some(usage), rejection: over.map(|marks| marks.refusal(usage)) };
-        let used_percent = usage.used_percent();
+        self.usage = Some(usage);
+        self.inodes = inodes;
+        let used_percent = self.used_percent().unwrap_or_default();
+        let over = watermarks.filter(|watermarks| watermarks.is_over(was_over, used_percent));
+        self.rejection = over.map(|watermarks| watermarks.rejection(used_percent));
+        let cause = if used_percent > usage.used_percent() { " by its inodes" } else { "" };
         match (was_over, over) {
             (false, Some(Watermarks { low, .. })) => tracing::warn!(
                 used_percent,
-                "READ-ONLY: the disk is {used_percent} % full; appends are accepted again below {low} %"
+                "READ-ONLY: the disk is {used_percent} % full{cause}; appends are accepted again below {low} %"
             ),
             (true, None) => tracing::info!(
                 used_percent,
@@ -216,16 +240,18 @@ mod tests {
             (90, true, true),
             (89, true, false),
         ] {
-            let disk = disk(percent, 100 - percent);
-            assert_eq!(marks.is_over(was_over, disk), is_over, "{percent}, {was_over}");
+            assert_eq!(marks.is_over(was_over, percent), is_over, "{percent}, {was_over}");
         }
     }
 
     #[test]
-    fn half_of_what_is_above_the_high_mark_is_spare() {
-        let marks = Watermarks::new(90, 80).expect("good ones");
-        for (used, spare) in [(900, 50), (930, 20), (950, 0), (1000, 0)] {
-            assert_eq!(marks.spare_bytes(disk(used, 1000 - used)), spare, "{used}");
+    fn inodes_count_as_bytes_do() {
+        let mut level = DiskLevel::default();
+        for (n_used, used_percent) in [(10, None), (96, Some(96)), (91, Some(91)), (89, None)] {
+            let inodes = Usage { used: n_used, available: 100 - n_used };
+            level.note(disk(20, 80), Some(inodes), Watermarks::new(95, 90).ok());
+            let found = level.rejection.as_ref().map(|rejection| rejection.numbers()[0].1);
+            assert_eq!(found, used_percent, "{n_used}");
         }
     }
 

@@ -238,7 +238,7 @@ impl ServiceError {
                 "records can still be read; free some space: the server then resumes by itself, or its log says why not"
             }
             ServiceError::DiskNearlyFull { .. } => {
-                "records can still be read; free some space, or remove old records: the server then resumes by itself"
+                "records can still be read; free some space or inodes, or remove old records: the server then resumes by itself"
             }
             ServiceError::Io(_) => "look at the server's log and at its disk",
             ServiceError::AnswerLost => {

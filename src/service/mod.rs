@@ -46,7 +46,7 @@ pub(crate) use chunk::read as read_chunk;
 pub use chunk::{Chunk, Missing, ScanLimits};
 pub use cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 pub use commit_log::CommitLog;
-pub(crate) use disk::DiskLevel;
+pub(crate) use disk::{DiskLevel, Usage, disk_figures};
 pub use disk::{DiskUse, DiskWatch, WatermarkError, Watermarks};
 pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};

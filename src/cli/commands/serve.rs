@@ -226,8 +226,7 @@ async fn serve(
             let (limits, metrics) =
                 (NodeLimits::of(&limits, args.logs.wal_bytes), Arc::clone(&metrics));
             let kafka = kafka_args::addresses(&ports.kafka);
-            let opener =
-                ClusterOpener { listener, config, limits, metrics, disk, retention, kafka };
+            let opener = ClusterOpener { listener, config, limits, metrics, retention, kafka };
             LogOpener::Cluster(Box::new(opener))
         }
         None => {

@@ -15,9 +15,8 @@ use crate::cluster::member::node_state::{GOSSIP_INTERVAL, NodeState};
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::{Peer, to_members, to_peers};
 use crate::cluster::runtime::directory::random_id;
-use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::{LogError, Offset};
-use crate::service::{DiskUse, ProgressNote};
+use crate::service::ProgressNote;
 use crate::wire::peers::{self, NodeInfo, PromiseRequest, Role};
 
 /// The backoff between queries of a node that has no cluster yet.
@@ -42,7 +41,6 @@ impl NodeState {
         let mut pause = MIN_BACKOFF;
         loop {
             if let Some(member) = self.member() {
-                self.measure_disk(member).await;
                 if self.is_settled(member, &mut discovery).await {
                     return Ok(member.clone());
                 }
@@ -66,14 +64,6 @@ impl NodeState {
                 None => sleep(pause).await,
             }
             pause = (pause * 2).min(MAX_BACKOFF);
-        }
-    }
-
-    /// Catching up on a long log may fill the disk.
-    async fn measure_disk(&self, member: &Member) {
-        let dir = self.config.dir.clone();
-        if let Ok(Ok(usage)) = spawn_blocking(move || DiskUse::measure(&dir)).await {
-            member.disk.note_use(usage, self.config.watermarks);
         }
     }
 

@@ -92,7 +92,7 @@ impl<'a> Diagnosis<'a> {
         if info.disk_percent > 0 {
             let percent = info.disk_percent;
             return Some(format!(
-                "its disk is {percent} % full, so it takes no more records: free some space"
+                "its disk is {percent} % full, so it takes no more records: free some space or inodes"
             ));
         }
         // Damage may also make a node unavailable, and then a restart doesn't help.

@@ -1,14 +1,42 @@
 //! Checks the disk watermarks of this node and of the quorum.
 
-use crate::cluster::member::local_member::Member;
-use crate::service::DiskWatch;
+use std::sync::Arc;
+use std::time::Duration;
 
-/// Measures this node's disk once, and transfers leadership if it is over the high watermark.
-pub(crate) fn check(member: &Member, watch: &DiskWatch, runtime: &tokio::runtime::Handle) {
-    member.disk.measure(watch);
-    if member.disk.rejection().is_some() {
-        runtime.block_on(member.transfer_to_eligible());
+use tokio::time::sleep;
+
+use crate::cluster::member::local_member::Member;
+use crate::cluster::member::node_state::NodeState;
+use crate::cluster::runtime::machine::spawn_blocking;
+
+const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Measures this node's disk, and transfers leadership while it is over the high watermark. Runs forever, also while a
+/// new node catches up.
+pub(crate) async fn run(state: Arc<NodeState>) {
+    loop {
+        let mut interval = None;
+        if let Some(member) = state.member() {
+            let measured = member.clone();
+            interval = spawn_blocking(move || measure(&measured)).await.unwrap_or_default();
+            if member.disk.rejection().is_some() {
+                member.transfer_to_eligible().await;
+            }
+        }
+        sleep(interval.unwrap_or(DEFAULT_INTERVAL)).await;
     }
+}
+
+/// Measures the disk and restores the ballast. Returns the time until the next measurement.
+fn measure(member: &Member) -> Option<Duration> {
+    member.disk.release_entries(member.consensus.visible().borrow().next_index);
+    let interval = member.disk.measure();
+    if let Some(n_bytes) = member.disk.ballast_bytes()
+        && let Err(error) = member.consensus.replica().fill_ballast(n_bytes)
+    {
+        tracing::debug!(%error, "the ballast is incomplete");
+    }
+    interval
 }
 
 /// On the leader, checks whether a quorum has free space for records.

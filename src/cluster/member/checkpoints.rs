@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::local_member::Member;
 use super::node_state::NodeState;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::LogError;
@@ -17,11 +18,12 @@ pub(crate) async fn run(state: Arc<NodeState>) {
     loop {
         sleep(INTERVAL).await;
         let Some(member) = state.member() else { continue };
-        let replica = Arc::clone(member.consensus.replica());
+        let looking = member.clone();
         let looked = spawn_blocking(move || {
+            let replica = looking.consensus.replica();
             // The next start replays the WAL up to there, before it has a leader.
             let saved = replica.wal().save_committed();
-            (replica.needs_checkpoint(now_us()), replica.purge_limit(now_us()), saved)
+            (replica.needs_checkpoint(now_us()), purge_limit(&looking), saved)
         });
         let Ok((is_due, limit, saved)) = looked.await else { continue };
         member.consensus.compact(is_due, limit.clone().unwrap_or_default()).await;
@@ -34,4 +36,16 @@ pub(crate) async fn run(state: Arc<NodeState>) {
             }
         }
     }
+}
+
+/// The last entry that is to be purged.
+fn purge_limit(member: &Member) -> Result<Option<u64>, LogError> {
+    let replica = member.consensus.replica();
+    // Such a follower can't reach the deletions that follow the records which it lacks. A snapshot skips those.
+    if member.consensus.leader() == Some(member.id())
+        && member.any_peer(|info| info.is_out_of_space)
+    {
+        return Ok(replica.durable().last.map(|last| last.index));
+    }
+    replica.purge_limit(now_us())
 }

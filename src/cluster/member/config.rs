@@ -35,8 +35,7 @@ pub struct NodeConfig {
     pub timing: Timing,
     /// Receives the reason why the node still waits for its cluster.
     pub progress: ProgressNote,
-    /// The disk watermarks while the node catches up at its start. Afterwards, those of [`ClusterLog::watch_disk`]
-    /// apply.
+    /// The disk watermarks, until [`ClusterLog::watch_disk`] replaces them.
     ///
     /// [`ClusterLog::watch_disk`]: crate::cluster::ClusterLog::watch_disk
     pub watermarks: Option<Watermarks>,

@@ -1,55 +1,222 @@
-//! Disk watermarks. A node whose disk is nearly full doesn't lead, and accepts replicated records only within a
-//! reserve. So its storage never runs out of space, votes can still be written, and the other nodes continue.
+//! Disk watermarks, and admission by free space. A node whose disk is nearly full doesn't lead, and if no quorum has
+//! free space, the leader rejects appends.
 //!
-//! If no quorum has free space, the leader rejects appends. The reserve then holds the entries in flight, so that all
-//! nodes can still learn which old records to remove.
+//! Much can arrive between two measurements, so records and new logs also reserve their space. The leader leaves half
+//! of the headroom above the high watermark free, and a follower a quarter. So followers with equal disks store all
+//! that the leader accepts, and every node has space for votes, deletions and checkpoints.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::collections::BTreeMap;
+use std::ops::{Add, Sub};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use crate::service::{DiskLevel, DiskUse, DiskWatch, ServiceError, Watermarks};
+use tokio::time::{Instant, timeout};
 
-/// This node's disk usage at the last measurement.
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::log::replica::Growth;
+use crate::service::{DiskLevel, DiskUse, DiskWatch, ServiceError, Usage, Watermarks};
+
+/// The largest ballast.
+const MAX_BALLAST_BYTES: u64 = 16 << 20;
+
+/// How long a reservation waits for a measurement of a disk that may hang.
+const MEASURE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// For how long a follower counts as out of space after it has rejected entries. The leader retries more often.
+const OUT_OF_SPACE_TIME: Duration = Duration::from_secs(3);
+
+/// An amount of disk space.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Space {
+    pub(crate) n_bytes: u64,
+    pub(crate) n_inodes: u64,
+}
+
+impl Space {
+    /// A new log: its directory, a store and an index.
+    pub(crate) const LOG: Space = Space { n_bytes: 16 << 10, n_inodes: 3 };
+}
+
+impl From<Growth> for Space {
+    /// Records are written twice: to the WAL, and to their log.
+    fn from(Growth { frame_bytes, n_logs }: Growth) -> Space {
+        let n_bytes = 2 * frame_bytes + n_logs * Space::LOG.n_bytes;
+        Space { n_bytes, n_inodes: n_logs * Space::LOG.n_inodes }
+    }
+}
+
+impl Add for Space {
+    type Output = Space;
+
+    fn add(self, other: Space) -> Space {
+        Space { n_bytes: self.n_bytes + other.n_bytes, n_inodes: self.n_inodes + other.n_inodes }
+    }
+}
+
+impl Sub for Space {
+    type Output = Space;
+
+    fn sub(self, other: Space) -> Space {
+        Space { n_bytes: self.n_bytes - other.n_bytes, n_inodes: self.n_inodes - other.n_inodes }
+    }
+}
+
+/// Who reserves space, and so how much of the headroom stays free.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Claimant {
+    Leader,
+    Follower,
+}
+
+/// This node's disk usage at the last measurement, and the reservations since.
 #[derive(Debug, Default)]
-pub(crate) struct Disk(Mutex<DiskState>);
+pub(crate) struct Disk {
+    dir: PathBuf,
+    /// Held during a measurement, which may block.
+    watch: Mutex<Option<DiskWatch>>,
+    state: Arc<Mutex<DiskState>>,
+    /// The reservations of replicated entries that aren't applied yet, by index.
+    entries: Mutex<BTreeMap<u64, Reservation>>,
+}
 
 #[derive(Debug, Default)]
 struct DiskState {
     level: DiskLevel,
-    /// How many bytes of replicated records it still accepts until the next measurement.
-    spare_bytes: u64,
+    watermarks: Option<Watermarks>,
+    /// Reserved, and not written yet.
+    pending: Space,
+    /// Written since the last measurement began.
+    written: Space,
     /// Set if no quorum has free space.
     quorum_rejection: Option<ServiceError>,
+    /// When replicated entries were last rejected.
+    rejected_at: Option<Instant>,
+}
+
+/// Space that is about to be written. Drop it once a measurement would show it.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    state: Arc<Mutex<DiskState>>,
+    space: Space,
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        let mut state = locked(&self.state);
+        state.pending = state.pending - self.space;
+        state.written = state.written + self.space;
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl DiskState {
+    /// Rejects space that doesn't fit beside the other reservations.
+    fn check(&self, space: Space, claimant: Claimant) -> Result<(), ServiceError> {
+        let Some((marks, usage)) = self.watermarks.zip(self.level.usage) else { return Ok(()) };
+        let spare = |usage: Usage| match claimant {
+            Claimant::Leader => usage.available.saturating_sub(marks.headroom(usage) / 2),
+            Claimant::Follower => usage.available.saturating_sub(marks.headroom(usage) / 4),
+        };
+        let needed = space + self.pending + self.written;
+        let has_inodes = self.level.inodes.is_none_or(|inodes| needed.n_inodes < spare(inodes));
+        if space == Space::default() || has_inodes && needed.n_bytes <= spare(usage.bytes()) {
+            return Ok(());
+        }
+        Err(marks.rejection(self.level.used_percent().unwrap_or_default()))
+    }
 }
 
 impl Disk {
-    fn state(&self) -> MutexGuard<'_, DiskState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn new(dir: PathBuf, watermarks: Option<Watermarks>) -> Disk {
+        let watch = Mutex::new(Some(DiskWatch::of_dir(dir.clone(), watermarks)));
+        Disk { dir, watch, ..Disk::default() }
+    }
+
+    pub(crate) fn set_watch(&self, watch: DiskWatch) {
+        *locked(&self.watch) = Some(watch);
     }
 
     pub(crate) fn usage(&self) -> Option<DiskUse> {
-        self.state().level.usage
+        locked(&self.state).level.usage
+    }
+
+    /// The used share of the bytes or of the inodes, whichever is higher.
+    pub(crate) fn used_percent(&self) -> Option<u8> {
+        locked(&self.state).level.used_percent()
     }
 
     pub(crate) fn rejection(&self) -> Option<ServiceError> {
-        self.state().level.rejection.clone()
+        locked(&self.state).level.rejection.clone()
     }
 
     /// Why this node would reject appends as the leader.
     pub(crate) fn rejection_as_leader(&self) -> Option<ServiceError> {
-        let state = self.state();
+        let state = locked(&self.state);
         state.level.rejection.clone().or_else(|| state.quorum_rejection.clone())
     }
 
-    /// Reserves space for replicated records. Their size is asked for only on a nearly full disk.
+    /// Whether this node rejects the leader's entries for lack of space.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        locked(&self.state).rejected_at.is_some_and(|at| at.elapsed() < OUT_OF_SPACE_TIME)
+    }
+
+    /// The size of the ballast, if there are watermarks and space for it.
+    pub(crate) fn ballast_bytes(&self) -> Option<u64> {
+        let state = locked(&self.state);
+        let headroom = state.watermarks?.headroom(state.level.usage?.bytes());
+        let n_bytes = (headroom / 4).min(MAX_BALLAST_BYTES);
+        state.check(Space { n_bytes, n_inodes: 0 }, Claimant::Leader).is_ok().then_some(n_bytes)
+    }
+
+    fn try_reserve(&self, space: Space, claimant: Claimant) -> Result<Reservation, ServiceError> {
+        let mut state = locked(&self.state);
+        state.check(space, claimant)?;
+        state.pending = state.pending + space;
+        Ok(Reservation { state: Arc::clone(&self.state), space })
+    }
+
+    /// Reserves space for records or logs.
     ///
     /// # Errors
-    /// The reserve is used up.
-    pub(crate) fn reserve(&self, bytes: impl FnOnce() -> u64) -> Result<(), ServiceError> {
-        let mut state = self.state();
-        let Some(rejection) = &state.level.rejection else { return Ok(()) };
-        let left = state.spare_bytes.checked_sub(bytes()).ok_or_else(|| rejection.clone())?;
-        state.spare_bytes = left;
+    /// They don't fit, also by a new measurement.
+    pub(crate) async fn reserve(
+        self: &Arc<Disk>,
+        space: Space,
+        claimant: Claimant,
+    ) -> Result<Reservation, ServiceError> {
+        if let Ok(reservation) = self.try_reserve(space, claimant) {
+            return Ok(reservation);
+        }
+        let disk = Arc::clone(self);
+        // Without a result, the last measurement decides.
+        let _ = timeout(MEASURE_TIMEOUT, spawn_blocking(move || disk.measure())).await;
+        self.try_reserve(space, claimant)
+    }
+
+    /// Reserves space for a replicated entry, until it is applied. An entry that is sent again counts once.
+    pub(crate) async fn reserve_entry(
+        self: &Arc<Disk>,
+        index: u64,
+        space: Space,
+    ) -> Result<(), ServiceError> {
+        locked(&self.entries).remove(&index);
+        let reserved = self.reserve(space, Claimant::Follower).await;
+        let reservation =
+            reserved.inspect_err(|_| locked(&self.state).rejected_at = Some(Instant::now()))?;
+        locked(&self.entries).insert(index, reservation);
         Ok(())
+    }
+
+    /// Ends the reservations of the entries before this one.
+    pub(crate) fn release_entries(&self, next_index: u64) {
+        let mut entries = locked(&self.entries);
+        while let Some(first) = entries.first_entry().filter(|first| *first.key() < next_index) {
+            first.remove();
+        }
     }
 
     /// Records, for each voter, whether its disk makes it reject records.
@@ -57,7 +224,7 @@ impl Disk {
         let n_with_space = rejections.iter().filter(|rejection| rejection.is_none()).count();
         let full =
             rejections.iter().flatten().next().filter(|_| n_with_space <= rejections.len() / 2);
-        let mut state = self.state();
+        let mut state = locked(&self.state);
         match (&state.quorum_rejection, full) {
             (None, Some(_)) => {
                 tracing::warn!("no quorum has free disk space: appends are rejected");
@@ -70,85 +237,22 @@ impl Disk {
         state.quorum_rejection = full.cloned();
     }
 
-    /// Measures the disk once.
-    pub(crate) fn measure(&self, watch: &DiskWatch) {
+    /// Measures the disk once, and returns the time until the next measurement. Blocks.
+    pub(crate) fn measure(&self) -> Option<Duration> {
+        let watch = locked(&self.watch);
+        let watch = watch.as_ref()?;
+        let written = locked(&self.state).written;
         // Without a measurement nothing changes.
         if let Ok(usage) = (watch.gauge)() {
-            self.note_use(usage, watch.watermarks);
+            let inodes = Usage::of_inodes(&self.dir);
+            let mut state = locked(&self.state);
+            state.level.note(usage, inodes, watch.watermarks);
+            state.watermarks = watch.watermarks;
+            state.written = state.written - written;
         }
-    }
-
-    /// Applies the watermarks to a measurement.
-    pub(crate) fn note_use(&self, usage: DiskUse, watermarks: Option<Watermarks>) {
-        let mut state = self.state();
-        state.level.note(usage, watermarks);
-        state.spare_bytes = watermarks.map_or(0, |watermarks| watermarks.spare_bytes(usage));
+        Some(watch.pause)
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicU64, Ordering};
-    use std::time::Duration;
-
-    use super::*;
-
-    #[test]
-    fn records_are_rejected_between_the_watermarks_until_there_is_space() {
-        let percent = Arc::new(AtomicU64::new(0));
-        let gauge = Arc::clone(&percent);
-        let watch = DiskWatch {
-            gauge: Box::new(move || {
-                let used_bytes = gauge.load(Ordering::Relaxed);
-                let available_bytes = 100 - used_bytes;
-                Ok(DiskUse { used_bytes, available_bytes, size_bytes: 100 })
-            }),
-            watermarks: Watermarks::new(95, 90).ok(),
-            pause: Duration::from_secs(1),
-        };
-        let disk = Disk::default();
-        for (used, is_rejected) in [(94, false), (95, true), (91, true), (89, false)] {
-            percent.store(used, Ordering::Relaxed);
-            disk.measure(&watch);
-            assert_eq!(disk.rejection().is_some(), is_rejected, "{used}");
-        }
-    }
-
-    #[test]
-    fn a_nearly_full_disk_has_space_for_what_is_in_flight() {
-        let watch = |used_bytes| DiskWatch {
-            gauge: Box::new(move || {
-                let available_bytes = 1000 - used_bytes;
-                Ok(DiskUse { used_bytes, available_bytes, size_bytes: 1000 })
-            }),
-            watermarks: Watermarks::new(90, 80).ok(),
-            pause: Duration::from_secs(1),
-        };
-        let disk = Disk::default();
-        disk.measure(&watch(500));
-        disk.reserve(|| 10_000).expect("nothing is counted yet");
-        disk.measure(&watch(900));
-        disk.reserve(|| 30).expect("some space");
-        let rejected = disk.reserve(|| 30).expect_err("it is used up");
-        assert_eq!(rejected.code(), "disk_nearly_full");
-        disk.reserve(|| 0).expect("entries without records");
-    }
-
-    #[test]
-    fn the_leader_needs_a_quorum_with_space() {
-        let full = Some(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 });
-        let disk = Disk::default();
-        for (rejections, is_rejected) in [
-            (vec![None, None, full.clone()], false),
-            (vec![None, full.clone(), full.clone()], true),
-            (vec![None, None, full.clone(), full.clone()], true),
-            (vec![None], false),
-            (vec![], false),
-        ] {
-            disk.note_voters(&rejections);
-            assert_eq!(disk.rejection_as_leader().is_some(), is_rejected, "{rejections:?}");
-            assert!(disk.rejection().is_none());
-        }
-    }
-}
+mod tests;

@@ -16,6 +16,7 @@ use super::request::{LogRef, Request};
 use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
+use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::raft::{COMMIT_TIMEOUT, ChangeError, Changed, Consensus, Links, RaftStatus};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::Offset;
@@ -210,6 +211,12 @@ impl Member {
             }
             _ => self.consensus.is_stalled(),
         }
+    }
+
+    /// Whether the recent gossip of any other member has this property.
+    pub(crate) fn any_peer(&self, has_it: impl Fn(&peers::NodeInfo) -> bool) -> bool {
+        let gossip = self.links.peer_table.recent_gossip(GOSSIP_MAX_AGE);
+        gossip.iter().any(|info| has_it(info) && self.consensus.peer(info.id).is_some())
     }
 
     /// Whether a node's disk is nearly full, according to its last gossip.

@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout};
 use tonic::Status;
 
 use super::config::{NodeConfig, NodeLimits};
+use super::disk::Disk;
 use super::divergence;
 use super::local_member::Member;
 use super::sequencer::Sequencer;
@@ -145,7 +146,11 @@ impl NodeState {
         let started = Consensus::start(replica, links.clone(), self.config.timing, thread).await;
         let consensus =
             started.map_err(|error| failed("start Raft in", &self.config.dir, error))?;
-        let (disk, max_record_bytes) = (Arc::default(), self.config.log.max_record_bytes);
+        let disk = Arc::new(Disk::new(self.config.dir.clone(), self.config.watermarks));
+        // The leader's first entries may come before the monitor's first measurement.
+        let measured = Arc::clone(&disk);
+        spawn_blocking(move || measured.measure()).await.map_err(|_| LogError::Panicked)?;
+        let max_record_bytes = self.config.log.max_record_bytes;
         let sequencer =
             Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk));
         let (receiving, lags) = Default::default();
@@ -224,7 +229,8 @@ impl NodeState {
             unavailable_reason,
             disk_percent,
             disk_low_percent,
-            disk_used_percent: member.disk.usage().map(|disk| u32::from(disk.used_percent())),
+            disk_used_percent: member.disk.used_percent().map(u32::from),
+            is_out_of_space: member.disk.is_out_of_space(),
             damage: member.links.damage.first().unwrap_or_default(),
             reports,
             is_stalled: member.consensus.is_stalled(),

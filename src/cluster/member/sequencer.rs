@@ -19,11 +19,12 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::config::NodeLimits;
 use super::decider::Decider;
-use super::disk::Disk;
+use super::disk::{Claimant, Disk, Reservation};
 use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
 use crate::log::Change;
+use crate::log::replica::Growth;
 use crate::service::ServiceError;
 
 /// With this many rounds in flight, requests accumulate. A full round never waits.
@@ -65,6 +66,7 @@ struct Proposal {
     n_bytes: u64,
     outcome: oneshot::Sender<Outcome>,
     _pending: PendingBytes,
+    reservation: Option<Reservation>,
 }
 
 /// Counts the bytes of a batch until its outcome is known.
@@ -85,7 +87,8 @@ impl Sequencer {
         disk: Arc<Disk>,
     ) -> Sequencer {
         let (waiting, proposals) = mpsc::unbounded_channel();
-        consensus.spawn(Rounds::new(consensus.clone(), limits, max_record_bytes).run(proposals));
+        let rounds = Rounds::new(consensus.clone(), limits, max_record_bytes);
+        consensus.spawn(rounds.run(proposals, Arc::clone(&disk)));
         Sequencer { disk, waiting, pending_bytes: Arc::default() }
     }
 
@@ -104,7 +107,13 @@ impl Sequencer {
             self.pending_bytes.fetch_add(content_bytes, Ordering::Relaxed);
             let pending = PendingBytes(Arc::clone(&self.pending_bytes), content_bytes);
             // If the task has stopped, the outcome's sender is dropped with the proposal.
-            let _ = self.waiting.send(Proposal { request, n_bytes, outcome, _pending: pending });
+            let _ = self.waiting.send(Proposal {
+                request,
+                n_bytes,
+                outcome,
+                _pending: pending,
+                reservation: None,
+            });
         });
         async move {
             match proposed {
@@ -184,7 +193,7 @@ impl Rounds {
     }
 
     /// Runs until all senders are dropped.
-    async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Proposal>) {
+    async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Proposal>, disk: Arc<Disk>) {
         let mut checks = interval(MAX_WAIT);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -194,7 +203,7 @@ impl Rounds {
             tokio::select! {
                 biased;
                 proposal = waiting.recv() => match proposal {
-                    Some(proposal) => self.gather(proposal).await,
+                    Some(proposal) => self.gather(proposal, &disk).await,
                     None => return,
                 },
                 Some(failed) = self.in_flight.next() => {
@@ -207,7 +216,18 @@ impl Rounds {
         }
     }
 
-    async fn gather(&mut self, proposal: Proposal) {
+    async fn gather(&mut self, mut proposal: Proposal, disk: &Arc<Disk>) {
+        let growth = match *proposal.request {
+            Request::Append { .. } => Growth { frame_bytes: proposal.n_bytes, n_logs: 0 },
+            Request::Change(Change::Create { .. }) => Growth { frame_bytes: 0, n_logs: 1 },
+            _ => Growth::default(),
+        };
+        match disk.reserve(growth.into(), Claimant::Leader).await {
+            Ok(reservation) => proposal.reservation = Some(reservation),
+            Err(rejection) => {
+                return deliver(vec![proposal], Ok(vec![Outcome::Rejected(rejection)]));
+            }
+        }
         if self.gathered_bytes + proposal.n_bytes > SHARED_BYTES && !self.gathered.is_empty() {
             self.propose().await;
         }
@@ -303,7 +323,7 @@ mod tests {
             rounds.in_flight.push(Box::pin(pending()));
         }
         let (waiting, proposals) = mpsc::unbounded_channel();
-        let running = tokio::spawn(rounds.run(proposals));
+        let running = tokio::spawn(rounds.run(proposals, Arc::default()));
         let sequencer = Sequencer { disk: Arc::default(), waiting, pending_bytes: Arc::default() };
         let batch = Batch::of(NewRecord::new("a record"));
         let request = Request::Append { log: Default::default(), batch, producer: None };

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
+use super::disk::{Claimant, Space};
 use super::local_member::Member;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer_table::MAX_SILENCE;
@@ -119,7 +120,8 @@ impl Member {
         for peer in [leader].into_iter().chain(others) {
             match self.fetch_from(peer, id, &range).await {
                 Ok(fetched) => {
-                    let reserved = self.disk.reserve(|| fetched.frames.len() as u64);
+                    let space = Space { n_bytes: fetched.frames.len() as u64, n_inodes: 0 };
+                    let reserved = self.disk.reserve(space, Claimant::Follower).await;
                     reserved
                         .map_err(|rejection| Status::resource_exhausted(rejection.to_string()))?;
                     return Ok(Some(fetched));

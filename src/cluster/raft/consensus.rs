@@ -89,6 +89,7 @@ impl Consensus {
         };
         // Once openraft responds, its metrics have the membership.
         consensus.raft.is_initialized().await.map_err(stopped)?;
+        consensus.log.disk_full.allow_waits();
         consensus.lead_if_alone().await;
         Ok(consensus)
     }

@@ -62,7 +62,7 @@ impl Replica {
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         for log in logs.iter().filter(|log| log.stored().needs_sealing()) {
             // Removing the other segments may be what frees space. The sync below reports any other failure.
-            let _ = self.seal(log);
+            let _ = self.ballast.retry(|| self.seal(log));
         }
         let Some(Captured { checkpoint, logs, deleted }) = self.capture()? else { return Ok(()) };
         let durable = self.durable();
@@ -84,7 +84,8 @@ impl Replica {
     }
 
     pub(super) fn save(&self, checkpoint: Checkpoint) -> Result<(), LogError> {
-        let saved = checkpoint.save(&RaftDir::of(&self.folder.root));
+        let raft = RaftDir::of(&self.folder.root);
+        let saved = self.ballast.retry_checkpoint(|| checkpoint.save(&raft));
         saved.map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
         self.state().durable = Arc::new(checkpoint);
         Ok(())
@@ -128,7 +129,8 @@ impl Replica {
         if log.second_base().is_none_or(|second| second > before) {
             return Ok(());
         }
-        match self.with_log(log, |log| log.truncate_before(before)) {
+        let remove = || self.with_log(log, |log| log.truncate_before(before));
+        match self.ballast.retry_checkpoint(remove) {
             Err(_) if log.check_exists().is_err() => Ok(()),
             removed => removed.map(drop),
         }

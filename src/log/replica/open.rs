@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use super::applied_log::AppliedLog;
+use super::ballast::Ballast;
 use super::config::{READ_BYTES, ReplicaConfig};
 use super::rollback::roll_back;
 use super::wal_entry::WalEntry;
@@ -69,6 +70,10 @@ impl Replica {
     ) -> Result<Replica, LogError> {
         config.log.validate()?;
         let root = LogDir::open(fs, dir)?;
+        Ballast::of(&root).retry(|| Replica::open_dir(root.clone(), config.clone()))
+    }
+
+    fn open_dir(root: LogDir, config: ReplicaConfig) -> Result<Replica, LogError> {
         let raft = RaftDir::of(&root);
         if !raft.is_member()? {
             losses::check(&root)?;
@@ -116,6 +121,7 @@ impl Replica {
             folder,
             config,
             default,
+            ballast: Ballast::of(root),
             checkpointing,
             applier,
             state,
@@ -175,11 +181,7 @@ impl Replica {
     /// Applies the entries that are known to be committed.
     fn replay(&self) -> Result<(), LogError> {
         let end = self.wal.committed().map_or(0, |committed| committed.index + 1);
-        match self.for_each_entry(end, |id, entry| self.apply(id, entry, &mut |_| {}).map(drop)) {
-            // The running node waits for free space.
-            Err(error) if error.is_full_disk() => Ok(()),
-            replayed => replayed,
-        }
+        self.for_each_entry(end, |id, entry| self.apply(id, entry, &mut |_| {}).map(drop))
     }
 
     /// Reads the entries that aren't applied yet, up to `end`.

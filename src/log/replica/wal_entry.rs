@@ -20,6 +20,13 @@ pub(crate) enum EntryKind {
     Void = 3,
 }
 
+/// The records and the logs that commands add.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Growth {
+    pub(crate) frame_bytes: u64,
+    pub(crate) n_logs: u64,
+}
+
 /// An entry that is neither blank nor a membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WalEntry<'a> {
@@ -55,14 +62,17 @@ impl<'a> WalEntry<'a> {
         Some(offsets.map(|bytes| Offset(u64::from_le_bytes(bytes))))
     }
 
-    /// The bytes of all frames in it.
-    pub(crate) fn frame_bytes(self) -> u64 {
-        let commands = self.to_round(0).unwrap_or_default().commands.into_iter();
-        let bytes = |(_, command)| match command {
-            Command::Append(frames) => frames.len() as u64,
-            _ => 0,
-        };
-        commands.map(bytes).sum()
+    /// How much the entry adds to the logs.
+    pub(crate) fn growth(self) -> Growth {
+        let mut growth = Growth::default();
+        for (_, command) in self.to_round(0).unwrap_or_default().commands {
+            match command {
+                Command::Append(frames) => growth.frame_bytes += frames.len() as u64,
+                Command::Create(..) => growth.n_logs += 1,
+                _ => {}
+            }
+        }
+        growth
     }
 
     /// Its commands. Those of protocol 1 follow whichever round was the last one.

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use super::slot::Slot;
 use crate::log::LogError;
-use crate::service::disk::DiskLevel;
+use crate::service::disk::{DiskLevel, Usage};
 use crate::service::{DiskWatch, ServiceError};
 
 #[derive(Debug)]
@@ -29,7 +29,9 @@ impl DiskMonitor {
         match (self.watch.gauge)() {
             Ok(disk) => {
                 self.has_warned_of_gauge = false;
-                self.level.send_if_modified(|level| level.note(disk, self.watch.watermarks));
+                let inodes = slot.if_open(|log| Usage::of_inodes(log.path())).flatten();
+                self.level
+                    .send_if_modified(|level| level.note(disk, inodes, self.watch.watermarks));
             }
             // Without a measurement nothing changes: neither rejecting nor accepting appends is known to be right.
             Err(error) if !self.has_warned_of_gauge => {

@@ -12,8 +12,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cluster::{Node, NodeConfig, NodeLimits};
 use crate::log::{Log, LogConfig};
 use crate::service::{
-    DiskUse, DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Retention,
-    ServiceError,
+    DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Retention,
+    ServiceError, disk_figures,
 };
 use crate::telemetry::Metrics;
 
@@ -61,7 +61,6 @@ pub(super) struct ClusterOpener {
     pub(super) config: NodeConfig,
     pub(super) limits: NodeLimits,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) disk: DiskWatch,
     pub(super) retention: Retention,
     pub(super) kafka: KafkaAddresses,
 }
@@ -69,13 +68,12 @@ pub(super) struct ClusterOpener {
 impl ClusterOpener {
     /// Returns once this node has bootstrapped or joined a cluster, which may wait for its peers.
     async fn run(self) -> anyhow::Result<Node> {
-        let (dir, marks) = (self.config.dir.clone(), self.disk.watermarks);
-        self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
+        let dir = self.config.dir.clone();
+        let marks = self.config.watermarks;
+        self.metrics.watch_disk(move || disk_figures(&dir, marks));
         let metrics = Some(Arc::clone(&self.metrics));
         let node =
             Node::start_on(self.listener, self.config, self.limits, self.kafka, metrics).await?;
-        let watched = node.log().watch_disk(self.disk);
-        watched.map_err(|error| failed("start the thread for the disk", &error))?;
         let retained = node.log().retain(self.retention);
         retained.map_err(|error| failed("start the thread for retention", &error))?;
         Ok(node)
@@ -113,7 +111,7 @@ impl LocalOpener {
             }
         }
         let (dir, marks) = (self.dir, self.disk.watermarks);
-        self.metrics.watch_disk(move || Some(DiskUse::measure(&dir).ok()?.figures(marks)));
+        self.metrics.watch_disk(move || disk_figures(&dir, marks));
         let logs = LocalLogSet::start(log, self.limits, Some(&self.metrics));
         let logs = logs.map_err(|error| failed("start to serve the logs", &error))?;
         logs.watch_disk(self.disk)

@@ -17,8 +17,8 @@ struct State {
     /// The first disk-full error. It stays until a write or a probe succeeds while no other write waits.
     error: Option<LogError>,
     n_waiting: usize,
-    /// Whether the node is stopping, so that nothing is retried.
-    is_aborted: bool,
+    /// Whether writes wait. They fail while the node starts, which would otherwise hang, and while it stops.
+    may_wait: bool,
     /// Whether the last checkpoint had no space.
     lacks_checkpoint: bool,
 }
@@ -77,17 +77,22 @@ impl DiskFull {
         self.state().error = None;
     }
 
+    /// Lets writes wait from now on.
+    pub(crate) fn allow_waits(&self) {
+        self.state().may_wait = true;
+    }
+
     /// Ends all waits: their writes fail.
     pub(crate) fn abort(&self) {
-        self.state().is_aborted = true;
+        self.state().may_wait = false;
         self.0.1.notify_all();
     }
 
     /// Waits for the retry interval. Returns whether to retry.
     pub(crate) fn wait(&self) -> bool {
-        let keeps_waiting = |state: &mut State| !state.is_aborted;
+        let keeps_waiting = |state: &mut State| state.may_wait;
         let waited = self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, keeps_waiting);
         let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        !state.is_aborted
+        state.may_wait
     }
 }

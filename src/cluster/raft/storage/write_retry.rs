@@ -1,6 +1,7 @@
 //! Retries a write until a full disk has free space. openraft would stop for good after an error.
 
 use std::io;
+use std::mem;
 
 use super::shared_log::{SharedLog, blocking};
 use crate::cluster::runtime::machine::may_sleep;
@@ -8,7 +9,8 @@ use crate::log::LogError;
 use crate::log::member::MemberLog;
 
 impl SharedLog {
-    /// Runs a write, and retries it while the disk is full. `call` must be able to resume after partial progress.
+    /// Runs a write, and retries it while the disk is full: first with less ballast, then each second. `call`
+    /// must be able to resume after partial progress.
     pub(crate) fn write<T>(
         &self,
         mut call: impl FnMut(&MemberLog) -> Result<T, LogError>,
@@ -17,18 +19,24 @@ impl SharedLog {
             Err(error) => error.is_full_disk() && self.wal.lasting_refusal().is_none(),
             Ok(_) => false,
         };
-        let mut written = call(&self.wal);
+        let mut is_first = true;
+        let mut attempt = || {
+            if !mem::take(&mut is_first) {
+                // There may be space for this write, though not for all that failed.
+                self.wal
+                    .resume()
+                    .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) })?;
+            }
+            call(&self.wal)
+        };
+        let mut written = self.replica.ballast().retry(&mut attempt);
         if is_full(&written) && may_sleep() {
             // Counted first, so that no other write clears the disk-full state.
             self.disk_full.begin_wait();
             self.disk_full.note(&written);
             self.waits.during(|| {
                 while is_full(&written) && self.disk_full.wait() {
-                    written = match self.wal.resume() {
-                        Err(error) if !error.is_full_disk() => Err(error),
-                        // There may be space for this write, though not for all that failed.
-                        _ => call(&self.wal),
-                    };
+                    written = attempt();
                 }
             });
             self.disk_full.end_wait();

@@ -141,6 +141,7 @@ impl Cluster {
         let log = Arc::new(log);
         self.logs().insert(member, Arc::downgrade(&log));
         let log = SharedLog::new(log);
+        log.disk_full.allow_waits();
         let store = LogStore::new(log.clone(), None).expect("a thread");
         let (config, links) = (Arc::clone(&self.config), self.network.links_of(member));
         let node = Raft::new(member, config, links, store, StateMachine(log)).await;

@@ -1,0 +1,92 @@
+//! The ballast: files without content, which hold back some bytes and inodes. On a completely full disk they are
+//! removed one by one, so that the node can still vote, commit a deletion, and take the checkpoint that frees space.
+
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+
+use crate::log::catalog::LogsFolder;
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::system::fs::{self, Access};
+use crate::log::types::LogError;
+
+const N_FILES: u64 = 16;
+
+/// The files that only a checkpoint may take, since nothing is freed without one.
+const N_FOR_CHECKPOINTS: u64 = 4;
+
+/// The folder `raft/ballast`.
+#[derive(Debug)]
+pub(crate) struct Ballast {
+    folder: LogsFolder,
+    dir: LogDir,
+    /// Whether all files are known to exist. Held while they change.
+    is_whole: Mutex<bool>,
+}
+
+impl Ballast {
+    pub(super) fn of(root: &LogDir) -> Ballast {
+        let dir = LogDir { path: root.path.join(RAFT_DIR).join("ballast"), ..root.clone() };
+        Ballast { folder: LogsFolder::of(root), dir, is_whole: Mutex::new(false) }
+    }
+
+    fn path(&self, number: u64) -> PathBuf {
+        self.dir.path.join(number.to_string())
+    }
+
+    /// Creates the files that are missing, so that all take `n_bytes` together.
+    pub(super) fn fill(&self, n_bytes: u64) -> Result<(), LogError> {
+        let mut is_whole = self.is_whole.lock().unwrap_or_else(PoisonError::into_inner);
+        if *is_whole {
+            return Ok(());
+        }
+        self.folder.create(&self.dir)?;
+        for path in (0..N_FILES).map(|number| self.path(number)) {
+            let file = match self.dir.open_file(&path, Access::ReadWrite) {
+                Err(error) if error.is_not_found() => {
+                    self.dir.open_file(&path, Access::CreateNew)?
+                }
+                opened => opened?,
+            };
+            let reserved = file.len().and_then(|len| fs::reserve(&*file, len, n_bytes / N_FILES));
+            reserved.map_err(|error| LogError::io("allocate space in", &path, error))?;
+        }
+        *is_whole = true;
+        Ok(())
+    }
+
+    /// Runs a write, and repeats it with one file less while the disk is full.
+    pub(crate) fn retry<T>(
+        &self,
+        write: impl FnMut() -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        self.retry_keeping(N_FOR_CHECKPOINTS, write)
+    }
+
+    /// Like [`Ballast::retry`], down to the last file.
+    pub(super) fn retry_checkpoint<T>(
+        &self,
+        write: impl FnMut() -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        self.retry_keeping(0, write)
+    }
+
+    fn retry_keeping<T>(
+        &self,
+        n_kept: u64,
+        mut write: impl FnMut() -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        loop {
+            match write() {
+                Err(error) if error.is_full_disk() && self.release(n_kept) => {}
+                written => return written,
+            }
+        }
+    }
+
+    /// Removes one file, and returns whether there was one to spare.
+    fn release(&self, n_kept: u64) -> bool {
+        let mut is_whole = self.is_whole.lock().unwrap_or_else(PoisonError::into_inner);
+        *is_whole = false;
+        (n_kept..N_FILES).rev().any(|number| self.dir.fs.remove_file(&self.path(number)).is_ok())
+    }
+}
