@@ -222,10 +222,23 @@ impl Peers for PeersService {
         &self,
         request: Request<peers::FramesRequest>,
     ) -> Result<Response<peers::Frames>, Status> {
-        let peers::FramesRequest { route, log, start, end } = request.into_inner();
-        let read = move |log: &Log| log.read_frames(Offset(start)..Offset(end));
-        let (frames, next) = self.read(route, log, read).await?;
-        Ok(Response::new(peers::Frames { frames: frames.into(), next_offset: next.0 }))
+        let request = request.into_inner();
+        let member = self.member(request.route)?;
+        if let Some(removed) = member.removed_frames(&request) {
+            return Ok(Response::new(removed));
+        }
+        let read = move |log: &Log| log.read_frames(Offset(request.start)..Offset(request.end));
+        let frames = match self.read(request.route, request.log, read).await {
+            Ok(frames) => peers::Frames {
+                frames: frames.bytes.into(),
+                next_offset: frames.next.0,
+                lowest_offset: None,
+                previous_tag: frames.previous_tag,
+            },
+            // The records may have been removed during the read.
+            Err(status) => member.removed_frames(&request).ok_or(status)?,
+        };
+        Ok(Response::new(frames))
     }
 
     async fn take_over(

@@ -125,7 +125,7 @@ impl NodeState {
                 .report("its disk is nearly full: it may stop catching up until space is freed"),
             Ok(()) => {
                 let n_appended = member.consensus.replica().n_appended();
-                let next = Offset(n_appended.saturating_add(member.receiving.n_copied()));
+                let next = Offset(n_appended.max(member.receiving.n_appended().unwrap_or(0)));
                 let error = nodes().find_map(|info| reported_error(info, member.id()));
                 discovery.reporter.expect_entries(next, end, error);
             }

@@ -99,8 +99,10 @@ impl<'a> Diagnosis<'a> {
         if !info.damage.is_empty() {
             return Some(format!("{}; {}", info.damage, self.replacement(node)));
         }
-        let reason = Some(&info.unavailable_reason).filter(|reason| !reason.is_empty())?;
-        Some(format!("it is unavailable: {reason}"))
+        if !info.unavailable_reason.is_empty() {
+            return Some(format!("it is unavailable: {}", info.unavailable_reason));
+        }
+        Some(info.snapshot_status.clone()).filter(|status| !status.is_empty())
     }
 
     /// How to replace a node, if the others can do without it.

@@ -22,7 +22,7 @@ pub(crate) async fn run(state: Arc<NodeState>) {
         let looked = spawn_blocking(move || {
             let replica = looking.consensus.replica();
             // The next start replays the WAL up to there, before it has a leader.
-            let saved = replica.wal().save_committed();
+            let saved = replica.wal().save_committed().and(looking.discard_stale_copies());
             (replica.needs_checkpoint(now_us()), purge_limit(&looking), saved)
         });
         let Ok((is_due, limit, saved)) = looked.await else { continue };
@@ -41,6 +41,13 @@ pub(crate) async fn run(state: Arc<NodeState>) {
 /// The last entry that is to be purged.
 fn purge_limit(member: &Member) -> Result<Option<u64>, LogError> {
     let replica = member.consensus.replica();
+    // Without the entries after its snapshot, a peer would need the next one, and might never catch up.
+    let wal_bytes = replica.wal().records().size_bytes();
+    let has_space = member.disk.rejection().is_none()
+        && member.disk.usage().is_none_or(|usage| wal_bytes < usage.available_bytes);
+    if has_space && member.any_peer(|info| info.is_copying_snapshot) {
+        return Ok(None);
+    }
     // Such a follower can't reach the deletions that follow the records which it lacks. A snapshot skips those.
     if member.consensus.leader() == Some(member.id())
         && member.any_peer(|info| info.is_out_of_space)

@@ -3,7 +3,7 @@
 //! - `config`, `node_state`: the configuration, and the state that exists before there is a cluster
 //! - `local_member`, `membership_guard`: membership changes, leadership transfer, truncation
 //! - `request`, `sequencer`, `decider`, `outcome`: the write path, which turns requests into Raft entries
-//! - `checkpoints`, `snapshot_copy`, `receiving`: compacting the WAL, and catching up without it
+//! - `checkpoints`, `snapshot_copy`, `snapshot_fetch`, `receiving`: compacting the WAL, and catching up without it
 //! - `divergence`: compares what the nodes have executed
 //! - `disk`, `clock`, `lags`: disk watermarks, clock skew, replication lag
 
@@ -22,3 +22,4 @@ mod receiving;
 pub(super) mod request;
 pub(super) mod sequencer;
 mod snapshot_copy;
+mod snapshot_fetch;

@@ -230,6 +230,8 @@ impl NodeState {
             disk_percent,
             disk_low_percent,
             disk_used_percent: member.disk.used_percent().map(u32::from),
+            is_copying_snapshot: member.receiving.is_copying(),
+            snapshot_status: member.receiving.status(visible.next_index).unwrap_or_default(),
             is_out_of_space: member.disk.is_out_of_space(),
             damage: member.links.damage.first().unwrap_or_default(),
             reports,

@@ -3,28 +3,22 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use futures_util::{StreamExt, stream};
+use tokio::time::sleep;
 use tonic::Status;
 
-use super::disk::{Claimant, Space};
+use super::disk::{Claimant, Reservation, Space};
 use super::local_member::Member;
-use crate::cluster::peers::channels::Lane;
-use crate::cluster::peers::peer_table::MAX_SILENCE;
+use super::snapshot_fetch::Source;
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::replica::{Checkpoint, LogCopy};
-use crate::log::{LogError, LogId, Offset};
-use crate::wire::peers::{self, FramesRequest};
+use crate::log::replica::{Checkpoint, Extent, LogCopy};
+use crate::log::{LogEntry, LogError, LogId, Offset};
+use crate::wire::peers;
 
-/// How long a peer may take to send some megabytes.
-const FRAMES_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// How often a fetch checks that its peer is still available.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-
-const PEER_UNAVAILABLE: &str = "the peer is unavailable";
+/// How many logs are copied at a time. Each takes at least a round trip.
+const MAX_CONCURRENT_LOGS: usize = 8;
 
 /// The pause after a failed copy, since the leader retries at once.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -36,151 +30,188 @@ async fn blocking<T: Send + 'static>(
     done.map_err(|error| Status::unavailable(error.to_string()))
 }
 
+/// Runs all tasks to their end, some at a time.
+async fn run_all<T>(tasks: Vec<impl Future<Output = Result<T, Status>>>) -> Result<Vec<T>, Status> {
+    let results: Vec<_> = stream::iter(tasks).buffer_unordered(MAX_CONCURRENT_LOGS).collect().await;
+    results.into_iter().collect()
+}
+
+fn n_records(range: Range<Offset>) -> u64 {
+    range.end.since(range.start)
+}
+
 impl Member {
-    /// Responds to a leader's snapshot. The work continues if the call is dropped, and a failed copy is kept for the
-    /// next snapshot.
+    /// Responds to a leader's snapshot. The work continues if the call is dropped, and a copy that wasn't installed is
+    /// kept for the next snapshot.
     pub(crate) async fn receive_snapshot(
         &self,
         vote: Option<peers::RaftVote>,
         snapshot: Checkpoint,
     ) -> Result<peers::RaftVote, Status> {
+        let leader = vote.map_or(0, |vote| vote.id);
+        self.check_committed(leader, snapshot.last.into_iter())?;
         let busy = Arc::clone(&self.receiving.is_busy).try_lock_owned();
         let busy =
             busy.map_err(|_| Status::unavailable("it still receives an earlier snapshot"))?;
-        let (member, snapshot) = (self.clone(), Arc::new(snapshot));
+        let member = self.clone();
         let received = tokio::spawn(async move {
-            let (_busy, replica) = (busy, Arc::clone(member.consensus.replica()));
-            if snapshot.next_index() > member.consensus.visible().borrow().next_index
-                && let Err(status) =
-                    member.copy_all(&snapshot, vote.map_or(0, |vote| vote.id)).await
-            {
-                tracing::warn!(
-                    "copying a snapshot failed, and will be retried: {}",
-                    status.message()
-                );
-                sleep(RETRY_PAUSE).await;
-                return Err(status);
+            let _busy = busy;
+            let installed = match member.copy_all(snapshot, leader).await {
+                Ok(copied) => member.consensus.install_snapshot(vote, Arc::new(copied)).await,
+                Err(status) => Err(status),
+            };
+            let failure = installed.as_ref().err().map(Status::message);
+            if member.receiving.end(failure.map(str::to_owned)) {
+                let failure = failure.unwrap_or_default();
+                tracing::warn!("copying a snapshot failed, and will be retried: {failure}");
             }
-            let vote = member.consensus.install_snapshot(vote, snapshot).await?;
-            member.receiving.n_copied.store(0, Ordering::Relaxed);
-            // openraft ignores a snapshot whose entry is committed here by now.
-            blocking(move || replica.discard_copies()).await.map(|()| vote)
+            if failure.is_some() {
+                sleep(RETRY_PAUSE).await;
+            }
+            installed
         });
         received.await.map_err(|error| Status::internal(error.to_string()))?
     }
 
-    /// Copies all logs that can be copied. One may have been trimmed or deleted since the snapshot.
-    async fn copy_all(&self, snapshot: &Arc<Checkpoint>, leader: u64) -> Result<(), Status> {
-        let (replica, mut copied) = (self.consensus.replica(), Ok(()));
-        self.receiving.n_copied.store(0, Ordering::Relaxed);
-        for (&id, log) in &snapshot.logs {
-            if replica.lacks(id, log.extent).is_empty() {
-                continue;
+    /// Removes the copies of a snapshot that entries have made unnecessary. Blocks.
+    pub(super) fn discard_stale_copies(&self) -> Result<(), LogError> {
+        let next_index = self.consensus.visible().borrow().next_index;
+        match self.receiving.is_busy.try_lock() {
+            Ok(_busy) if self.receiving.forget_before(next_index) => {
+                self.consensus.replica().discard_copies()
             }
-            let (replica, snapshot) = (Arc::clone(replica), Arc::clone(snapshot));
-            let own_next = replica.log(id).map_or(Offset(0), |log| log.extent().next);
-            let copy = blocking(move || replica.copy(&snapshot, id)).await?;
-            self.note_copied(own_next..copy.missing().start);
-            copied = copied.and(self.copy_log(id, copy, leader).await);
+            _ => Ok(()),
         }
-        copied
     }
 
-    async fn copy_log(&self, id: LogId, mut copy: LogCopy, leader: u64) -> Result<(), Status> {
-        let mut fetched = self.fetch(id, copy.missing(), leader).await;
-        while let Ok(Some(peers::Frames { frames, next_offset })) = fetched {
-            let Range { start, end } = copy.missing();
-            let written = blocking(move || copy.append(&frames).map(|()| copy));
-            // The next frames arrive while these are written.
-            let (written, next) =
-                tokio::join!(written, self.fetch(id, Offset(next_offset)..end, leader));
-            (copy, fetched) = (written?, next);
-            self.note_copied(start..Offset(next_offset));
+    /// Copies all logs. Returns the snapshot without the records that the cluster has removed meanwhile.
+    async fn copy_all(&self, mut snapshot: Checkpoint, leader: u64) -> Result<Checkpoint, Status> {
+        let source = Source { leader, next_index: snapshot.next_index() };
+        if source.next_index <= self.consensus.visible().borrow().next_index {
+            return Ok(snapshot);
         }
-        blocking(move || copy.close()).await.and(fetched.map(drop))
+        let replica = self.consensus.replica();
+        let lacks = |id: LogId| replica.lacks(id, snapshot.logs[&id].extent);
+        let lacking =
+            Vec::from_iter(snapshot.catalog.logs().filter(|log| !lacks(log.id).is_empty()));
+        self.receiving.begin(&snapshot, lacking.iter().map(|log| n_records(lacks(log.id))).sum());
+        self.disk.release_entries(u64::MAX);
+
+        self.check_history(&snapshot, source).await?;
+        let trimmed = (Arc::clone(replica), snapshot.clone());
+        blocking(move || trimmed.0.trim_to(&trimmed.1)).await?;
+        let copy =
+            |log: &&LogEntry| self.copy_log(source, (*log).clone(), snapshot.logs[&log.id].extent);
+        for (id, extent) in run_all(lacking.iter().map(copy).collect()).await? {
+            snapshot.logs.entry(id).and_modify(|log| log.extent = extent);
+        }
+        Ok(snapshot)
     }
 
-    fn note_copied(&self, offsets: Range<Offset>) {
-        let n_records = offsets.end.0.saturating_sub(offsets.start.0);
-        self.receiving.n_copied.fetch_add(n_records, Ordering::Relaxed);
+    /// Fences this node unless the snapshot continues its logs. The copy would otherwise follow records that only this
+    /// node has, and no later comparison would show that.
+    async fn check_history(&self, snapshot: &Checkpoint, source: Source) -> Result<(), Status> {
+        let differs = |(id, log): (&LogId, _)| self.last_record_differs(source, *id, log);
+        let extents = snapshot.logs.iter().map(|(id, log)| (id, log.extent));
+        if self.consensus.replica().is_contradicted_by(snapshot)
+            || run_all(extents.map(differs).collect()).await?.contains(&true)
+        {
+            self.fence_as_diverged();
+        }
+        self.check_not_diverged().map_err(|error| Status::failed_precondition(error.to_string()))
     }
 
-    /// The first frames of a range, from the leader or else from any peer. `None` if the range is empty.
-    async fn fetch(
+    /// Whether a log that has grown to `later` has another record where this node's copy ends.
+    async fn last_record_differs(
         &self,
+        source: Source,
         id: LogId,
-        range: Range<Offset>,
-        leader: u64,
-    ) -> Result<Option<peers::Frames>, Status> {
-        if range.is_empty() {
-            return Ok(None);
+        later: Extent,
+    ) -> Result<bool, Status> {
+        let replica = Arc::clone(self.consensus.replica());
+        let Some(log) = replica.log(id) else { return Ok(false) };
+        let Extent { lowest, next, .. } = log.extent();
+        if next <= lowest.max(later.lowest) || next >= later.next {
+            return Ok(false);
         }
-        let others = self.links.peer_table.ids().into_iter().filter(|peer| *peer != leader);
-        let mut first_failure = None;
-        for peer in [leader].into_iter().chain(others) {
-            match self.fetch_from(peer, id, &range).await {
-                Ok(fetched) => {
-                    let space = Space { n_bytes: fetched.frames.len() as u64, n_inodes: 0 };
-                    let reserved = self.disk.reserve(space, Claimant::Follower).await;
-                    reserved
-                        .map_err(|rejection| Status::resource_exhausted(rejection.to_string()))?;
-                    return Ok(Some(fetched));
+        let theirs = self.fetch(source, id, next..next).await?.previous_tag;
+        let own =
+            blocking(move || replica.with_log(&log, |log| log.read_frames(next..next))).await?;
+        Ok(own.previous_tag.zip(theirs).is_some_and(|(own, theirs)| own != theirs))
+    }
+
+    /// Copies one log, and returns what is left of its extent.
+    async fn copy_log(
+        &self,
+        source: Source,
+        entry: LogEntry,
+        mut extent: Extent,
+    ) -> Result<(LogId, Extent), Status> {
+        let replica = self.consensus.replica();
+        let entry = Arc::new(entry);
+        let mut counted = replica.lacks(entry.id, extent).start;
+        let _directory = self.reserve_for_copy(Space::LOG).await?;
+        loop {
+            let opened = (Arc::clone(replica), Arc::clone(&entry));
+            let copy = blocking(move || opened.0.copy(&opened.1, extent)).await?;
+            self.receiving.note_skipped(copy.missing().start.0.saturating_sub(counted.0));
+            match self.fill(source, entry.id, copy).await? {
+                Filled::Whole => return Ok((entry.id, extent)),
+                Filled::Removed { copied, lowest } => {
+                    counted = copied;
+                    extent.lowest = lowest.min(extent.next);
                 }
-                Err(failure) => drop(first_failure.get_or_insert(failure)),
             }
         }
-        Err(first_failure.unwrap_or_else(|| Status::unavailable("there is no peer")))
     }
 
-    async fn fetch_from(
-        &self,
-        peer: u64,
-        id: LogId,
-        range: &Range<Offset>,
-    ) -> Result<peers::Frames, Status> {
-        let (route, mut client) = (Some(self.links.route(peer)), self.client(peer, Lane::Entries)?);
-        let request = FramesRequest { route, log: id.0, start: range.start.0, end: range.end.0 };
-        let response = tokio::select! {
-            biased;
-            // Without that peer the quorum needs this node, so the copy must not wait for the timeout.
-            () = self.wait_until_unavailable(peer) => return Err(Status::unavailable(PEER_UNAVAILABLE)),
-            response = timeout(FRAMES_TIMEOUT, client.get_frames(request)) => response,
+    /// Fetches what a copy lacks, and closes it.
+    async fn fill(&self, source: Source, id: LogId, mut copy: LogCopy) -> Result<Filled, Status> {
+        let end = copy.missing().end;
+        let fetch_from = async |start: Offset| match start < end {
+            true => self.fetch(source, id, start..end).await.map(Some),
+            false => Ok(None),
         };
-        let late = |_| Status::deadline_exceeded(format!("no frames within {FRAMES_TIMEOUT:?}"));
-        Ok(response.map_err(late)??.into_inner())
+        let mut fetched = fetch_from(copy.missing().start).await;
+        while let Ok(Some(peers::Frames { frames, next_offset, lowest_offset: None, .. })) = fetched
+        {
+            let start = copy.missing().start;
+            let space = Space { n_bytes: frames.len() as u64, n_inodes: 0 };
+            let reservation = match self.reserve_for_copy(space).await {
+                Ok(reservation) => reservation,
+                Err(status) => return blocking(move || copy.close()).await.and(Err(status)),
+            };
+            let written = blocking(move || {
+                let _reservation = reservation;
+                copy.append(&frames).map(|()| copy)
+            });
+            // The next frames arrive while these are written.
+            let (written, next) = tokio::join!(written, fetch_from(Offset(next_offset)));
+            copy = written?;
+            fetched = next;
+            self.receiving.note_copied(n_records(start..copy.missing().start));
+        }
+        let copied = copy.missing().start;
+        blocking(move || copy.close()).await?;
+        let lowest = fetched?.and_then(|frames| frames.lowest_offset).map(Offset);
+        Ok(lowest.map_or(Filled::Whole, |lowest| Filled::Removed { copied, lowest }))
     }
 
-    async fn wait_until_unavailable(&self, peer: u64) {
-        while self.links.peer_table.is_available(peer, MAX_SILENCE) {
-            sleep(CHECK_INTERVAL).await;
-        }
+    async fn reserve_for_copy(&self, space: Space) -> Result<Reservation, Status> {
+        self.disk.reserve(space, Claimant::Follower).await.map_err(|_| {
+            Status::resource_exhausted(
+                "they don't fit on its disk: free some space, or remove old records",
+            )
+        })
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt;
-
-    use super::super::local_member::tests::leaderless;
-    use super::*;
-
-    #[tokio::test]
-    async fn a_fetch_ends_when_its_peer_reports_a_stalled_disk() {
-        let dir = tempfile::tempdir().expect("a directory");
-        let member = leaderless(dir.path()).await;
-        let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-        let peer = peers::NodeInfo {
-            id: 9,
-            peer_address: silent.local_addr().expect("an address").to_string(),
-            lowest_protocol: 1,
-            highest_protocol: 2,
-            ..peers::NodeInfo::default()
-        };
-        member.links.peer_table.note_gossip(peer.clone());
-        let mut fetch = Box::pin(member.fetch(LogId::default(), Offset(0)..Offset(1), peer.id));
-        assert!((&mut fetch).now_or_never().is_none(), "it waits for an available peer");
-        let unavailable_reason = "its disk hasn't finished a write for 3 s".to_owned();
-        member.links.peer_table.note_gossip(peers::NodeInfo { unavailable_reason, ..peer });
-        assert_eq!(fetch.await.expect_err("no frames").message(), PEER_UNAVAILABLE);
-    }
+/// How fetching a log has ended.
+enum Filled {
+    Whole,
+    /// The copy ends at `copied`, and the cluster has removed the records below `lowest`.
+    Removed {
+        copied: Offset,
+        lowest: Offset,
+    },
 }

@@ -22,10 +22,10 @@ pub(crate) struct Checkpoint {
     /// The id of the last round that was executed; 0 before the first.
     pub(in crate::log) last_round: u64,
     /// The records that all logs together have ever got.
-    pub(in crate::log) n_appended: u64,
+    pub(crate) n_appended: u64,
     /// Whether it came from the leader, so that the WAL may not have its entry yet.
     pub(in crate::log) is_installed: bool,
-    pub(in crate::log) catalog: Arc<Catalog>,
+    pub(crate) catalog: Arc<Catalog>,
     /// One for each log of the catalog.
     pub(crate) logs: BTreeMap<LogId, StoredLog>,
 }

@@ -38,9 +38,9 @@ impl Log {
         written
     }
 
-    /// The first frames of a range, at least one, and the offset after them.
-    pub(crate) fn read_frames(&self, range: Range<Offset>) -> Result<(Vec<u8>, Offset), LogError> {
-        Frames::read(&self.view, range).map(|frames| (frames.bytes, frames.next))
+    /// The first frames of a range, whether they are committed or not.
+    pub(crate) fn read_frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
+        Frames::read(&self.view, range)
     }
 
     /// Makes the records durable together with their index entries, so that no recovery has to read them.

@@ -2,6 +2,7 @@
 //! goes back in time.
 
 use super::{Replica, State};
+use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::types::EntryId;
 
 /// For how many entries the fingerprint is remembered.
@@ -23,6 +24,17 @@ impl EntryId {
     pub(crate) const fn contradicts(self, other: EntryId) -> bool {
         self.index <= other.index && self.term > other.term
             || self.index >= other.index && self.term < other.term
+    }
+}
+
+impl Extent {
+    /// Whether this can't be an earlier state of the same log.
+    fn contradicts(self, later: Extent) -> bool {
+        // An empty log and a snapshot of protocol 1 have no reliable timestamp.
+        let has_time = |extent: Extent| extent.lowest < extent.next && extent.last_timestamp_us > 0;
+        let times_differ =
+            has_time(self) && has_time(later) && self.last_timestamp_us != later.last_timestamp_us;
+        self.next > later.next || self.next == later.next && times_differ
     }
 }
 
@@ -51,6 +63,15 @@ impl Replica {
         let state = self.state();
         let n_later = usize::try_from(state.next_index().saturating_sub(index)).ok()?;
         state.history.iter().rev().nth(n_later).copied()
+    }
+
+    /// Whether a snapshot that is ahead of this node lacks records that were applied here, judging by the logs' ends.
+    pub(crate) fn is_contradicted_by(&self, snapshot: &Checkpoint) -> bool {
+        let differs = snapshot.logs.iter().any(|(id, later)| {
+            self.log(*id).is_some_and(|log| log.extent().contradicts(later.extent))
+        });
+        // Checked last, since the applier may have passed the snapshot meanwhile.
+        differs && self.state().next_index() < snapshot.next_index()
     }
 
     /// Whether a node with this fingerprint has certainly executed something else than this one. May read the WAL.

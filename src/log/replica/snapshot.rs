@@ -1,5 +1,8 @@
 //! Catches up by a snapshot. The records that the node lacks are first copied into `raft/incoming/`, which leaves its
 //! state untouched. Installing renames them into the logs, and replaces the checkpoint.
+//!
+//! A committed trim or deletion may take effect before its entry: those records are gone in any case, and the entry
+//! then changes less. So a node drops what a snapshot lacks before it copies, and skips what was removed since.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -61,19 +64,41 @@ impl Replica {
         self.folder.remove_tree(&self.incoming().path)
     }
 
+    /// Frees the space of the records and the copies that the cluster has removed before this snapshot.
+    pub(crate) fn trim_to(&self, snapshot: &Checkpoint) -> Result<(), LogError> {
+        let applier = locked(&self.applier);
+        if self.state().next_index() >= snapshot.next_index() {
+            return Ok(());
+        }
+        let logs = self.state().logs.clone();
+        for (id, log) in logs {
+            log.trim(snapshot.logs.get(&id).map_or(Offset(u64::MAX), |kept| kept.extent.lowest));
+        }
+        drop(applier);
+        let LogDir { fs, path } = self.incoming();
+        let is_needed =
+            |id| snapshot.logs.get(&id).is_some_and(|log| !self.lacks(id, log.extent).is_empty());
+        // Without the folder there are no copies.
+        for copy in fs.list(&path).unwrap_or_default() {
+            if !LogId::parse(&copy.name).is_some_and(is_needed) {
+                self.folder.remove_tree(&path.join(copy.name))?;
+            }
+        }
+        self.checkpoint()
+    }
+
     /// The records of a log in a snapshot that this node lacks.
     pub(crate) fn lacks(&self, id: LogId, extent: Extent) -> Range<Offset> {
         let next = self.log(id).map_or(extent.lowest, |log| log.extent().next);
         next.clamp(extent.lowest, extent.next)..extent.next
     }
 
-    /// Begins to copy what a log lacks of a snapshot, or continues an earlier copy.
-    pub(crate) fn copy(&self, snapshot: &Checkpoint, id: LogId) -> Result<LogCopy, LogError> {
-        let missing = self.lacks(id, snapshot.logs[&id].extent);
+    /// Begins to copy what a log lacks of its `extent` in a snapshot, or continues an earlier copy.
+    pub(crate) fn copy(&self, entry: &LogEntry, extent: Extent) -> Result<LogCopy, LogError> {
+        let missing = self.lacks(entry.id, extent);
         let incoming = self.incoming();
-        let dir = LogDir { path: incoming.path.join(id.to_string()), ..incoming.clone() };
-        let settings = snapshot.catalog.logs().find(|log| log.id == id).map(|log| log.settings);
-        let config = settings.unwrap_or_default().apply_to(&self.config.log);
+        let dir = LogDir { path: incoming.path.join(entry.id.to_string()), ..incoming.clone() };
+        let config = entry.settings.apply_to(&self.config.log);
         let config = LogConfig { initial_offset: missing.start, observer: None, ..config };
         let open = || {
             self.folder.create(&incoming)?;
@@ -81,16 +106,16 @@ impl Replica {
             open_unsynced(&dir, config.clone())
         };
         let mut log = open()?;
-        let (lowest, next) = (log.lowest_offset(), log.next_offset());
-        if lowest > missing.start
-            || next < missing.start
-            || next > missing.end
-            || log.refusal().is_some()
-        {
+        let continues = (log.lowest_offset()..=log.next_offset()).contains(&missing.start);
+        if !continues || log.refusal().is_some() {
             drop(log);
             self.folder.remove_tree(&dir.path)?;
             log = open()?;
         }
+        // The snapshot of a new leader may be older than the last one.
+        log.truncate_after(missing.end.min(log.next_offset()))?;
+        log.commit(missing.start);
+        log.truncate_before(missing.start)?;
         Ok(LogCopy {
             log,
             end: missing.end,
@@ -161,7 +186,7 @@ impl Replica {
             None => self.create_dir(&entry.name, entry.id)?,
         };
         if own.is_none_or(|own| own.next != extent.next) {
-            let copy = self.copy(snapshot, entry.id)?;
+            let copy = self.copy(entry, snapshot.logs[&entry.id].extent)?;
             if !copy.missing().is_empty() {
                 return Err(self.damaged(format!("its copy of log `{}` is incomplete", entry.name)));
             }
@@ -183,8 +208,8 @@ impl Replica {
 fn append_rest(copy: &LogCopy, dir: &LogDir, config: LogConfig) -> Result<(), LogError> {
     let (log, mut buffer) = (open_unsynced(dir, config)?, WriteBuffer::default());
     while log.next_offset() < copy.end {
-        let (frames, _) = copy.log.read_frames(log.next_offset()..copy.end)?;
-        log.append_frames(&frames, None, &mut buffer)?;
+        let frames = copy.log.read_frames(log.next_offset()..copy.end)?;
+        log.append_frames(&frames.bytes, None, &mut buffer)?;
     }
     log.close()
 }

@@ -10,13 +10,15 @@ const N_ROUNDS: usize = 36;
 const SNAPSHOT_AT: usize = 26;
 
 fn copy(leader: &Replica, snapshot: &Checkpoint, follower: &Replica) -> Result<(), LogError> {
-    for (id, stored) in &snapshot.logs {
-        if follower.log(*id).is_some() && follower.lacks(*id, stored.extent).is_empty() {
+    for entry in snapshot.catalog.logs() {
+        let extent = snapshot.logs[&entry.id].extent;
+        if follower.lacks(entry.id, extent).is_empty() {
             continue;
         }
-        let (mut copy, log) = (follower.copy(snapshot, *id)?, leader.log(*id).unwrap());
+        let mut copy = follower.copy(entry, extent)?;
+        let log = leader.log(entry.id).unwrap();
         while !copy.missing().is_empty() {
-            copy.append(&leader.with_log(&log, |log| log.read_frames(copy.missing()))?.0)?;
+            copy.append(&leader.with_log(&log, |log| log.read_frames(copy.missing()))?.bytes)?;
         }
         copy.close()?;
     }

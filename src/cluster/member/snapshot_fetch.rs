@@ -1,0 +1,116 @@
+//! Fetches the records of a snapshot from the peers, and serves those requests.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use tonic::Status;
+
+use super::local_member::Member;
+use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::peer_table::MAX_SILENCE;
+use crate::log::{LogId, Offset};
+use crate::wire::peers::{self, FramesRequest};
+
+/// How long a peer may take to send some megabytes.
+const FRAMES_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How often a fetch checks that its peer is still available.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+const PEER_UNAVAILABLE: &str = "the peer is unavailable";
+
+/// Where a snapshot comes from.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Source {
+    pub(super) leader: u64,
+    /// The index after the snapshot.
+    pub(super) next_index: u64,
+}
+
+impl Member {
+    /// The response to a peer that asks for records which the cluster has removed since the peer's snapshot.
+    pub(crate) fn removed_frames(&self, request: &FramesRequest) -> Option<peers::Frames> {
+        // Otherwise this node may lack the log because it lags.
+        if self.consensus.visible().borrow().next_index < request.snapshot_next_index? {
+            return None;
+        }
+        let log = self.consensus.replica().log(LogId(request.log));
+        let lowest = log.map_or(u64::MAX, |log| log.extent().lowest.0);
+        (lowest > request.start)
+            .then(|| peers::Frames { lowest_offset: Some(lowest), ..peers::Frames::default() })
+    }
+
+    /// The first frames of a range, from the leader or else from any peer.
+    pub(super) async fn fetch(
+        &self,
+        source: Source,
+        id: LogId,
+        range: Range<Offset>,
+    ) -> Result<peers::Frames, Status> {
+        let request = FramesRequest {
+            route: None,
+            log: id.0,
+            start: range.start.0,
+            end: range.end.0,
+            snapshot_next_index: Some(source.next_index),
+        };
+        let from_leader = self.fetch_from(source.leader, request).await;
+        if from_leader.is_err() {
+            for peer in self.links.peer_table.ids().into_iter().filter(|id| *id != source.leader) {
+                if let Ok(fetched) = self.fetch_from(peer, request).await {
+                    return Ok(fetched);
+                }
+            }
+        }
+        from_leader
+    }
+
+    async fn fetch_from(&self, peer: u64, request: FramesRequest) -> Result<peers::Frames, Status> {
+        let mut client = self.client(peer, Lane::Entries)?;
+        let request = FramesRequest { route: Some(self.links.route(peer)), ..request };
+        let response = tokio::select! {
+            biased;
+            // Without that peer the quorum needs this node, so the copy must not wait for the timeout.
+            () = self.wait_until_unavailable(peer) => return Err(Status::unavailable(PEER_UNAVAILABLE)),
+            response = timeout(FRAMES_TIMEOUT, client.get_frames(request)) => response,
+        };
+        let late = |_| Status::deadline_exceeded(format!("no frames within {FRAMES_TIMEOUT:?}"));
+        Ok(response.map_err(late)??.into_inner())
+    }
+
+    async fn wait_until_unavailable(&self, peer: u64) {
+        while self.links.peer_table.is_available(peer, MAX_SILENCE) {
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::super::local_member::tests::leaderless;
+    use super::*;
+
+    #[tokio::test]
+    async fn a_fetch_ends_when_its_peer_reports_a_stalled_disk() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let member = leaderless(dir.path()).await;
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let peer = peers::NodeInfo {
+            id: 9,
+            peer_address: silent.local_addr().expect("an address").to_string(),
+            lowest_protocol: 1,
+            highest_protocol: 2,
+            ..peers::NodeInfo::default()
+        };
+        member.links.peer_table.note_gossip(peer.clone());
+        let source = Source { leader: peer.id, next_index: 1 };
+        let mut fetch = Box::pin(member.fetch(source, LogId::default(), Offset(0)..Offset(1)));
+        assert!((&mut fetch).now_or_never().is_none(), "it waits for an available peer");
+        let unavailable_reason = "its disk hasn't finished a write for 3 s".to_owned();
+        member.links.peer_table.note_gossip(peers::NodeInfo { unavailable_reason, ..peer });
+        assert_eq!(fetch.await.expect_err("no frames").message(), PEER_UNAVAILABLE);
+    }
+}
