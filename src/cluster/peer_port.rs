@@ -4,7 +4,9 @@ use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use hyper::body::Incoming;
+use bytes::Bytes;
+use http_body_util::BodyExt;
+use hyper::body::{Frame, Incoming};
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
@@ -17,6 +19,7 @@ use super::member::node_state::NodeState;
 use super::peers::channels::{
     KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MAX_MESSAGE_BYTES, WINDOW_BYTES,
 };
+use super::peers::inbound::Inbound;
 use super::peers_server::PeersService;
 use super::runtime::machine::Listener;
 use crate::security::tls::Alpn;
@@ -31,12 +34,13 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The backoff after `accept` has run out of files or memory.
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(500);
 
-/// The connection limit. Each peer opens three.
+/// The connection limit. Each peer opens four.
 const MAX_CONNECTIONS: usize = 256;
 
 /// Serves until the task is aborted, which also ends all connections.
 pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
     let tls = state.config.tls.as_ref().map(|tls| tls.server.acceptor(Alpn::Http2));
+    let inbound = state.inbound.clone();
     let methods = PeersServer::new(PeersService { state })
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -55,11 +59,12 @@ pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
             }
         };
         let (tls, methods, warnings) = (tls.clone(), methods.clone(), Arc::clone(&warnings));
+        let inbound = inbound.clone();
         connections.spawn(async move {
             match tls {
-                None => serve_connection(stream, methods).await,
+                None => serve_connection(stream, methods, inbound).await,
                 Some(tls) => match tls.accept(stream, HANDSHAKE_TIMEOUT).await {
-                    Ok(stream) => serve_connection(stream, methods).await,
+                    Ok(stream) => serve_connection(stream, methods, inbound).await,
                     Err(error) => warnings.warn(&error),
                 },
             }
@@ -87,7 +92,7 @@ impl HandshakeWarnings {
     }
 }
 
-async fn serve_connection<S>(stream: S, methods: PeersServer<PeersService>)
+async fn serve_connection<S>(stream: S, methods: PeersServer<PeersService>, inbound: Inbound)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
@@ -95,8 +100,14 @@ where
     let stream = ReadDeadline::new(stream, PrefaceDeadline::new(HANDSHAKE_TIMEOUT));
     let coalescer = Coalescer::default();
     let stream = coalescer.server(stream);
-    let methods =
-        methods.map_request(move |call: hyper::Request<Incoming>| coalescer.request(call));
+    let methods = methods.map_request(move |call: hyper::Request<Incoming>| {
+        let inbound = inbound.clone();
+        let note = move |frame: Frame<Bytes>| {
+            inbound.note(frame.data_ref().map_or(0, Bytes::len));
+            frame
+        };
+        coalescer.request(call).map(|body| body.map_frame(note))
+    });
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .initial_stream_window_size(WINDOW_BYTES)

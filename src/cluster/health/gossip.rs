@@ -5,14 +5,18 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::disk_monitor;
 use crate::cluster::member::local_member::Member;
-use crate::cluster::member::node_state::{GOSSIP_INTERVAL, NodeState};
+use crate::cluster::member::node_state::{GOSSIP_INTERVAL, GOSSIP_TIMEOUT, NodeState};
+use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer_table::{CallFailure, GOSSIP_MAX_AGE};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::wire::peers::{self, NodeInfo, Role};
+
+/// More than a packet of Ethernet holds.
+const PROBE_BYTES: usize = 2048;
 
 /// Runs forever. A peer that hangs doesn't delay the others.
 pub(crate) async fn run_gossip(state: Arc<NodeState>) {
@@ -51,7 +55,10 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
 async fn gossip_with(state: Arc<NodeState>, member: Member, other: peers::Member) {
     let (address, begun) = (member.address_of(other.id), Instant::now());
     let result = match state.gossip_with(&address).await {
-        Ok(info) if info.id == other.id => Ok(begun.elapsed()),
+        Ok(info) if info.id == other.id => {
+            let round_trip = begun.elapsed();
+            probe_if_leader(&state, &member, other.id).await.map(|()| round_trip)
+        }
         Ok(info) => Err(wrong_node(&address, &info, member.links.cluster)),
         Err(status) => Err(CallFailure {
             error: state.explain(&address, &status).await,
@@ -73,6 +80,23 @@ async fn gossip_with(state: Arc<NodeState>, member: Member, other: peers::Member
     if let Some(leader) = leader.filter(|leader| leader.id == other.id && !has_failed) {
         state.set_removed(leader.members.iter().all(|other| other.id != member.id()));
     }
+}
+
+/// Sends the leader a message of more than one packet. Gossip may pass where forwarded records don't.
+async fn probe_if_leader(state: &NodeState, member: &Member, id: u64) -> Result<(), CallFailure> {
+    if member.consensus.leader() != Some(id) {
+        return Ok(());
+    }
+    let address = member.address_of(id);
+    let probe = NodeInfo { padding: vec![0; PROBE_BYTES].into(), ..NodeInfo::default() };
+    let probed = async { state.channels.to(&address, Lane::Probe)?.meet(probe).await };
+    if let Ok(Ok(_)) = timeout(GOSSIP_TIMEOUT, probed).await {
+        return Ok(());
+    }
+    let error = format!(
+        "{address}: gossip arrives, but {PROBE_BYTES} bytes on another connection don't; is the MTU too high?"
+    );
+    Err(CallFailure { error, is_other_cluster: false })
 }
 
 fn wrong_node(address: &str, found: &NodeInfo, cluster: u64) -> CallFailure {

@@ -2,6 +2,7 @@
 //!
 //! - `gossip`: exchanges state with the peers
 //! - `monitor`: the task that publishes this node's health, from `rejection` (appends) and `readiness` (`/readyz`)
+//! - `step_down`: makes a leader give way that commits nothing, or can't be reached
 //! - `status`, `diagnosis`, `voters`: `proglog cluster status`, with problems and advice
 //! - `events`, `leader_changes`: log lines for the operator
 //! - `damage_monitor`, `disk_monitor`, `lag_monitor`, `metrics`: measurements
@@ -18,4 +19,5 @@ pub(super) mod monitor;
 pub(super) mod readiness;
 pub(super) mod rejection;
 pub(super) mod status;
+pub(super) mod step_down;
 pub(super) mod voters;

@@ -11,6 +11,7 @@ use super::events::Incidents;
 use super::leader_changes::LeaderChanges;
 use super::readiness::{Progress, Readiness};
 use super::rejection;
+use super::step_down::StepDownCheck;
 use super::voters::count_voters;
 use crate::cluster::member::clock::ClockCheck;
 use crate::cluster::member::local_member::Member;
@@ -53,6 +54,7 @@ pub(crate) async fn monitor(
     let (mut changes, mut readiness) = (consensus.changes(), Readiness::new(Instant::now()));
     let (mut leaders, mut clock, mut incidents) =
         (LeaderChanges::default(), ClockCheck::default(), Incidents::default());
+    let mut step_down = StepDownCheck::default();
     loop {
         if consensus.leader().is_some() {
             *state.led_at.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
@@ -64,6 +66,7 @@ pub(crate) async fn monitor(
         };
         let unready = readiness.check(rejection.clone(), progress, Instant::now());
         let unready = unready.or_else(|| lacks_quorum(&member).then(no_leader));
+        let unready = unready.or_else(|| cut_off_from_leader(&member));
         let unready = unready.or_else(|| waits_for_vote(&state, &member));
         let health = Health { rejection, unready, n_leader_changes: leaders.check(consensus) };
         published.send_if_modified(|now| {
@@ -79,6 +82,7 @@ pub(crate) async fn monitor(
         if clock.check(&member, state.leaderless_for()) || consensus.disk_stall().is_some() {
             member.transfer_to_eligible().await;
         }
+        step_down.check(&member).await;
         let _ = timeout(CHECK_INTERVAL, changes.next()).await;
     }
 }
@@ -90,6 +94,13 @@ fn lacks_quorum(member: &Member) -> bool {
         Some(_) => member.is_leader_stalled(),
         None => !count_voters(member, &status.members).have_quorum(),
     }
+}
+
+/// A follower that hears its leader but can't call it would fail every request that it forwards.
+fn cut_off_from_leader(member: &Member) -> Option<ServiceError> {
+    let leader = member.links.peer_table.get(member.consensus.leader()?)?;
+    let cause = format!("its calls don't reach the leader ({})", leader.outage()?.0.error);
+    Some(ServiceError::Failed(LogError::TakesNoPart { cause }))
 }
 
 /// A node that is meant to vote isn't ready before its promotion is complete. Otherwise a rolling update or a

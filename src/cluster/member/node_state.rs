@@ -16,6 +16,7 @@ use super::divergence;
 use super::local_member::Member;
 use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::{Channels, Lane};
+use crate::cluster::peers::inbound::Inbound;
 use crate::cluster::peers::peer::to_members;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;
@@ -31,7 +32,7 @@ use crate::wire::peers::{self, NodeInfo};
 
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
-const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a node's tasks and RPC handlers share.
 pub(crate) struct NodeState {
@@ -51,6 +52,7 @@ pub(crate) struct NodeState {
     pub(crate) kafka: KafkaAddresses,
     /// When this node last knew a leader, or was started.
     pub(crate) led_at: std::sync::Mutex<Instant>,
+    pub(crate) inbound: Inbound,
 }
 
 impl NodeState {
@@ -77,6 +79,7 @@ impl NodeState {
             retention,
             kafka,
             led_at,
+            inbound: Inbound::default(),
         }
     }
 
@@ -230,6 +233,7 @@ impl NodeState {
             disk_percent,
             disk_low_percent,
             disk_used_percent: member.disk.used_percent().map(u32::from),
+            is_receiving: self.inbound.is_receiving(),
             is_copying_snapshot: member.receiving.is_copying(),
             snapshot_status: member.receiving.status(visible.next_index).unwrap_or_default(),
             is_out_of_space: member.disk.is_out_of_space(),

@@ -40,6 +40,8 @@ pub(crate) enum Lane {
     Entries,
     /// Client requests that are forwarded to the leader.
     Clients,
+    /// Probes with large packets, which must not block anything else if they are lost.
+    Probe,
 }
 
 /// Connections that are opened on demand, and reopened after a failure.

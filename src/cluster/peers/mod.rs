@@ -1,13 +1,14 @@
 //! The other nodes: connections to them, what is known of them, and fencing.
 //!
 //! - `peer`: a node's name and address
-//! - `channels`, `keepalive`, `protocol`: connections, and protocol versions
+//! - `channels`, `keepalive`, `inbound`, `protocol`: connections, their progress, and protocol versions
 //! - `peer_table`: each peer's last gossip and liveness; decides to fence it
 //! - `fencing`: incarnations, fence reasons, and the file that persists them
 //! - `local_damage`: local damage, for which peers supply copies
 
 pub(super) mod channels;
 pub(super) mod fencing;
+pub(super) mod inbound;
 pub(super) mod keepalive;
 pub(super) mod local_damage;
 pub(super) mod peer;

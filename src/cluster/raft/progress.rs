@@ -31,6 +31,13 @@ impl Consensus {
         committed.map_or(0, |committed| committed.index + 1)
     }
 
+    /// Whether this node has entries that aren't known to be committed.
+    pub(crate) fn has_uncommitted(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.last_log_index > metrics.cluster_committed.map(|id| id.index)
+    }
+
     /// One past each peer's match index; `None` if it has acknowledged nothing. Empty unless this node is the leader.
     pub(crate) fn matched_ends(&self) -> BTreeMap<u64, Option<u64>> {
         let metrics = self.raft.metrics();

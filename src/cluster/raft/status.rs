@@ -164,8 +164,13 @@ impl Consensus {
     /// Whether this node was elected, but has no quorum that commits its entries.
     pub(crate) fn is_stalled(&self) -> bool {
         let is_elected = self.raft.metrics().borrow_watched().state.is_leader();
-        let is_stuck = self.quorum.commit_stall() > self.leader_timeout.max(MIN_COMMIT_STALL);
+        let is_stuck = self.quorum.commit_stall() > self.max_commit_stall();
         is_elected && (is_stuck || self.leader().is_none())
+    }
+
+    /// How long a leader may commit nothing before it counts as stalled.
+    pub(crate) fn max_commit_stall(&self) -> Duration {
+        self.leader_timeout.max(MIN_COMMIT_STALL)
     }
 
     pub(crate) async fn wait_for_leader(&self) -> u64 {

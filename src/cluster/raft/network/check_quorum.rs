@@ -1,5 +1,5 @@
 //! Check quorum: a leader that no quorum responds to stops its heartbeats for a while. Followers that still hear it
-//! would otherwise reject every vote request, and no other leader could be elected.
+//! would otherwise reject every vote request, and no other leader could be elected. A leader steps down in the same way.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -23,6 +23,8 @@ struct Watched {
     term: Unchanged<u64>,
     /// The commit index, while entries wait behind it.
     commit: Unchanged<Option<(u64, Option<u64>)>>,
+    /// The term in which this leader last stepped down, and when.
+    stepped_down: Mutex<Option<(u64, Instant)>>,
 }
 
 impl CheckQuorum {
@@ -31,8 +33,32 @@ impl CheckQuorum {
         metrics: WatchReceiverOf<Types, RaftMetrics<Types>>,
         timeout: Duration,
     ) {
-        let (term, commit) = (Unchanged::default(), Unchanged::default());
-        let _ = self.0.set(Watched { metrics, timeout, term, commit });
+        let _ = self.0.set(Watched {
+            metrics,
+            timeout,
+            term: Unchanged::default(),
+            commit: Unchanged::default(),
+            stepped_down: Mutex::default(),
+        });
+    }
+
+    /// Makes this leader fall silent for long enough to let the others elect another one. A transfer wouldn't do, since
+    /// they lack its last entries.
+    pub(crate) fn step_down(&self) {
+        let Some(watched) = self.0.get() else { return };
+        let term = watched.metrics.borrow_watched().current_term;
+        *watched.stepped_down.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some((term, Instant::now()));
+    }
+
+    /// Whether this leader has just stepped down, so that it sends nothing.
+    pub(crate) fn is_stepping_down(&self) -> bool {
+        let Some(watched) = self.0.get() else { return false };
+        let stepped_down = *watched.stepped_down.lock().unwrap_or_else(PoisonError::into_inner);
+        stepped_down.is_some_and(|(term, at)| {
+            at.elapsed() < 2 * watched.timeout
+                && term == watched.metrics.borrow_watched().current_term
+        })
     }
 
     /// For how long past the timeout no quorum has responded, if none has.
@@ -51,7 +77,8 @@ impl CheckQuorum {
         let Some(watched) = self.0.get() else { return true };
         let period = (2 * watched.timeout).as_nanos().max(1);
         let overdue = self.overdue(&watched.metrics.borrow_watched());
-        overdue.is_none_or(|overdue| overdue.as_nanos() / period % 2 == 1)
+        !self.is_stepping_down()
+            && overdue.is_none_or(|overdue| overdue.as_nanos() / period % 2 == 1)
     }
 
     /// For how long this leader has had entries to commit without committing any. A quorum may respond to heartbeats

@@ -111,6 +111,9 @@ where
     }
 
     fn send(&mut self, request: AppendEntriesRequest<Types>) -> Result<(), Status> {
+        if self.link.links.quorum.is_stepping_down() {
+            return Err(Status::unavailable("this leader steps down"));
+        }
         self.in_flight.add(SentRange::of(&request));
         let message = messages::from_append(request, self.link.route())?;
         // If the stream has ended, its responses say why.
