@@ -62,6 +62,8 @@ pub(crate) struct PeerState {
     failure: Option<(CallFailure, Instant)>,
     round_trips: VecDeque<Duration>,
     fencing: FencingState,
+    /// The last term in which this node led it, and the index after the entries that it acknowledged then.
+    matched: (u64, u64),
     /// Whether it has executed something else than this node.
     has_diverged: bool,
 }
@@ -294,11 +296,19 @@ impl PeerTable {
         all.entry(id).or_default().fencing.acknowledge(end);
     }
 
-    /// Records that a peer lacks the entry `index`. If it had acknowledged that entry, fences it and returns `true`.
-    pub(crate) fn note_missing(&self, id: u64, index: u64) -> bool {
+    /// Records that a peer has this leader's entries below `end`, committed or not. Within the term it must keep them.
+    pub(crate) fn note_matched(&self, id: u64, term: u64, end: u64) {
         let mut all = self.all_locked();
         let peer = all.entry(id).or_default();
-        let has_lost = peer.fencing.has_acknowledged(index);
+        peer.matched = peer.matched.max((term, end));
+    }
+
+    /// Records that a peer lacks the entry `index`. If it had acknowledged that entry, fences it and returns `true`.
+    pub(crate) fn note_missing(&self, id: u64, term: u64, index: u64) -> bool {
+        let mut all = self.all_locked();
+        let peer = all.entry(id).or_default();
+        let had_matched = peer.matched.0 == term && index < peer.matched.1;
+        let has_lost = had_matched || peer.fencing.has_acknowledged(index);
         if has_lost {
             let name =
                 peer.gossip.as_ref().map_or_else(String::new, |(gossip, _)| gossip.name.clone());

@@ -159,9 +159,9 @@ fn a_node_may_miss_only_what_it_has_not_acknowledged() {
     let peer_table = PeerTable::default();
     peer_table.acknowledge(7, 5);
     peer_table.acknowledge(7, 3);
-    assert!(!peer_table.note_missing(7, 5));
+    assert!(!peer_table.note_missing(7, 1, 5));
     assert_eq!(peer_table.block_reason(7), None);
-    assert!(peer_table.note_missing(7, 4));
+    assert!(peer_table.note_missing(7, 1, 4));
     assert_eq!(peer_table.block_reason(7), Some(FenceReason::LostEntries.reason()));
 }
 
@@ -177,7 +177,7 @@ fn what_can_not_be_written_is_kept_later() {
 
     let peer_table = PeerTable::default();
     peer_table.load(&file);
-    assert!(peer_table.note_missing(7, 4));
+    assert!(peer_table.note_missing(7, 1, 4));
 }
 
 #[test]
@@ -195,7 +195,7 @@ fn what_is_known_of_others_outlasts_a_restart() {
 
     let peer_table = PeerTable::default();
     peer_table.load(&file);
-    assert!(peer_table.note_missing(7, 4));
+    assert!(peer_table.note_missing(7, 1, 4));
     peer_table.note_gossip(NodeInfo {
         id: 8,
         incarnation: incarnation(2, 2),
@@ -207,4 +207,13 @@ fn what_is_known_of_others_outlasts_a_restart() {
     peer_table.load(&file);
     assert_eq!(peer_table.block_reason(7), Some(FenceReason::LostEntries.reason()));
     assert_eq!(peer_table.block_reason(8), Some(FenceReason::OldDisk.reason()));
+}
+
+#[test]
+fn a_follower_must_keep_the_uncommitted_entries_of_its_leader() {
+    let peer_table = PeerTable::default();
+    peer_table.note_matched(7, 3, 10);
+    assert!(!peer_table.note_missing(7, 4, 9), "another leader may have replaced that entry");
+    assert!(!peer_table.note_missing(7, 3, 10));
+    assert!(peer_table.note_missing(7, 3, 9) && peer_table.is_fenced(7));
 }

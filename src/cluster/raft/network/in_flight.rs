@@ -17,6 +17,8 @@ const MAX_BYTES: usize = 16 << 20;
 /// The entries of one request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SentRange {
+    /// The leader's term.
+    pub(crate) term: u64,
     pub(crate) previous: Option<LogIdOf<Types>>,
     /// The last entry, or the previous one if there is none.
     pub(crate) last: Option<LogIdOf<Types>>,
@@ -29,7 +31,13 @@ impl SentRange {
         let previous = request.prev_log_id;
         let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let committed = request.leader_commit.map(|id| id.index);
-        SentRange { previous, last, committed, n_bytes: request.entries.iter().map(n_bytes).sum() }
+        SentRange {
+            term: request.vote.leader_id.term,
+            previous,
+            last,
+            committed,
+            n_bytes: request.entries.iter().map(n_bytes).sum(),
+        }
     }
 
     /// The last committed index that a peer has once it accepts the request.
@@ -108,7 +116,13 @@ mod tests {
 
     fn sent(indexes: (u64, u64), n_bytes: usize) -> SentRange {
         let id = |index| Some(log_id(EntryId { index, term: 1 }));
-        SentRange { previous: id(indexes.0), last: id(indexes.1), committed: Some(3), n_bytes }
+        SentRange {
+            term: 1,
+            previous: id(indexes.0),
+            last: id(indexes.1),
+            committed: Some(3),
+            n_bytes,
+        }
     }
 
     #[test]

@@ -124,12 +124,17 @@ impl Link {
         let response = messages::to_appended(response).map_err(unreachable)?;
         let peer_table = &self.links.peer_table;
         peer_table.note_response(self.to);
-        match (&response, sent.previous, sent.committed()) {
-            (AppendEntriesResponse::Success, _, Some(acknowledged)) => {
-                peer_table.acknowledge(self.to, acknowledged + 1);
+        match (&response, sent.previous) {
+            (AppendEntriesResponse::Success, _) => {
+                peer_table.note_matched(
+                    self.to,
+                    sent.term,
+                    sent.last.map_or(0, |last| last.index + 1),
+                );
+                peer_table.acknowledge(self.to, sent.committed().map_or(0, |index| index + 1));
             }
-            (AppendEntriesResponse::Conflict, Some(previous), _)
-                if peer_table.note_missing(self.to, previous.index) =>
+            (AppendEntriesResponse::Conflict, Some(previous))
+                if peer_table.note_missing(self.to, sent.term, previous.index) =>
             {
                 return Err(Unreachable::from_string("it has lost entries"));
             }
