@@ -133,7 +133,8 @@ async fn every_api_counts_its_unread_response() {
     for &api in ApiKey::ALL {
         let (body, size) = largest(api);
         let mut sent = server.send(api, &body).await;
-        size.check(api.name(), sent.length().await.expect(api.name()), budget);
+        let length = sent.length().await.unwrap_or_else(|| panic!("{api:?} has no response"));
+        size.check(api.name(), length, budget);
         sent.close().await;
         assert_eq!(budget.reserved_bytes(), 0, "{}", api.name());
     }
