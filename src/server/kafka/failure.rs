@@ -64,11 +64,27 @@ pub(super) fn of_coordinator(error: ServiceError) -> Failure {
     Failure { code, ..failure }
 }
 
+/// The failure of one partition in a commit. Clients retry only the coordinator's codes, so a transient one gets those.
+pub(super) fn of_committed_log(error: ServiceError) -> Failure {
+    let failure = Failure::from(error.clone());
+    if failure.is_transient { of_coordinator(error) } else { failure }
+}
+
 /// The failure of a request that manages a topic.
 pub(super) fn of_controller(error: ServiceError) -> Failure {
     let failure = Failure::from(error);
     match failure.code {
         code::NOT_LEADER_OR_FOLLOWER => Failure { code: code::NOT_CONTROLLER, ..failure },
         _ => failure,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_commit_is_retried_if_the_server_stops_during_its_sync() {
+        assert_eq!(of_committed_log(ServiceError::Closed).code, code::NOT_COORDINATOR);
     }
 }

@@ -1,5 +1,8 @@
 //! The fields of responses that clients act on, as Apache Kafka sets them; and the trace that a rejection leaves.
 
+use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use bytes::Buf;
@@ -112,6 +115,42 @@ fn min_bytes_counts_the_bytes_that_are_sent() {
     let started = Instant::now();
     assert_eq!(client.fetch(0, all.len() as i32 + 1, 500), all);
     assert!(started.elapsed() >= Duration::from_millis(400), "it hasn't waited");
+}
+
+#[test]
+fn only_the_first_record_of_a_response_may_exceed_the_limit_of_its_partition() {
+    let place = place_with_topic();
+    place.run("logs create u").success();
+    place.run_with("--log t append", b"first-record\n").success();
+    place.run_with("--log u append", b"second-record\n").success();
+    let serving = serve(&place);
+    let limits = [-1, 0, 1, 1 << 20].map(i32::to_be_bytes).concat();
+    for (max_bytes, has_second) in [(5_i32, false), (500, true)] {
+        let partition = [&[0; 12][..], &max_bytes.to_be_bytes()].concat();
+        let topics =
+            array(["t", "u"].map(|name| [string(name), array([partition.clone()])].concat()));
+        let fetch = request(FETCH, 4, &[&limits[..], &[0], &topics].concat());
+        let response = Client::of(&serving).send(&fetch).response();
+        let text = String::from_utf8_lossy(&response);
+        assert_eq!(
+            [text.contains("first-record"), text.contains("second-record")],
+            [true, has_second]
+        );
+    }
+}
+
+#[test]
+fn a_request_that_is_dropped_with_its_connection_is_counted() {
+    let place = place_with_topic();
+    fs::write(place.log().join("logs/catalog"), "damaged").expect("written");
+    let serving = serve(&place);
+    assert!(Client::of(&serving).send(&request(METADATA, 1, &[0xFF; 4])).is_closed());
+    let mut http = TcpStream::connect(serving.http).expect("connected");
+    http.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+        .expect("sent");
+    let mut metrics = String::new();
+    http.read_to_string(&mut metrics).expect("read");
+    assert!(metrics.contains(r#"method="Metadata",code="BROKER_NOT_AVAILABLE"} 1"#), "{metrics}");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::log::{Catalog, Change, CursorUpdate, Expected, LogId, LogName, Offset};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions, topics};
-use crate::server::kafka::failure::of_coordinator;
+use crate::server::kafka::failure::{of_committed_log, of_coordinator};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::Topics;
 use crate::server::kafka::protocol::request::{Commit, Membership};
@@ -77,7 +77,10 @@ async fn changes_for(
                     return Ok(());
                 }
                 if let Some(update) = &update {
-                    call.set.sync_before(&log.name, log.id, update.offset).await?;
+                    call.set
+                        .sync_before(&log.name, log.id, update.offset)
+                        .await
+                        .map_err(of_committed_log)?;
                 }
                 updates.insert(log.id, (log.name.clone(), update));
                 Ok(())
