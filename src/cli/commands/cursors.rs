@@ -12,7 +12,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, print_table};
 use crate::cli::system::cursor_store::CursorStore;
-use crate::log::{Cursor, CursorStatus, CursorUpdate, Expected, Offset};
+use crate::log::{CatalogError, Cursor, CursorStatus, CursorUpdate, Expected, LogError, Offset};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::display_time;
 
@@ -24,6 +24,8 @@ writer or a server runs.
 Examples:
   proglog cursors list
   proglog --log orders cursors set mailer start --hold
+  proglog cursors set mailer --no-hold      the offset and the note stay as they are
+  proglog cursors set mailer +1             skips a record
   proglog cursors set mailer 120 --expect 100 --server localhost:8400
   proglog cursors set mailer @-1h
   proglog cursors delete mailer";
@@ -43,7 +45,7 @@ enum CursorsCommand {
         #[command(flatten)]
         server: ServerArgs,
     },
-    /// Create or move a cursor
+    /// Create, move or change a cursor; what isn't named stays as it is
     Set(SetArgs),
     /// Delete a cursor
     Delete {
@@ -66,9 +68,10 @@ struct SetArgs {
     #[arg(value_parser = Cursor::parse_name)]
     name: String,
 
-    /// The next offset to read: N, start, end, -N (before the end), @TIME
+    /// The next offset to read: N, start, end, -N (before the end), +N (after the cursor), @TIME
     #[arg(value_name = "OFFSET", allow_negative_numbers = true, value_parser = position)]
-    position: OffsetSpec,
+    #[arg(required_unless_present_any = ["hold", "no_hold", "note"])]
+    position: Option<Target>,
 
     /// Only if it is at this offset, or with `none` if it doesn't exist; else exit with 5
     #[arg(long, value_name = "OFFSET|none", value_parser = expected)]
@@ -90,12 +93,23 @@ struct SetArgs {
     server: ServerArgs,
 }
 
-fn position(text: &str) -> Result<OffsetSpec, String> {
+/// Where a cursor is to be.
+#[derive(Clone, Copy, Debug)]
+enum Target {
+    At(OffsetSpec),
+    /// So many offsets after where it is.
+    Ahead(u64),
+}
+
+fn position(text: &str) -> Result<Target, String> {
+    if let Some(number) = text.strip_prefix('+') {
+        return number.parse().map(Target::Ahead).map_err(|_| "use a number after +".to_owned());
+    }
     match local_time::offset_spec(text)? {
         OffsetSpec::Range { .. } | OffsetSpec::Times { to: Some(_), .. } => {
             Err("a cursor is at one offset, not a range".into())
         }
-        spec => Ok(spec),
+        spec => Ok(Target::At(spec)),
     }
 }
 
@@ -125,13 +139,7 @@ pub(crate) fn run(
     let store = open(args.server_mut(), context)?;
     match args.command {
         CursorsCommand::List { .. } => print(&store.list(None)?, context, out)?,
-        CursorsCommand::Set(SetArgs { name, position, expect, hold, no_hold, note, .. }) => {
-            local_time::note(context, position.time_points());
-            let (offset, hold) = (store.resolve(position)?.from, (hold || no_hold).then_some(hold));
-            let update =
-                CursorUpdate { name, offset, expected: expect.unwrap_or_default(), note, hold };
-            print(&[store.set(update)?], context, out)?;
-        }
+        CursorsCommand::Set(args) => print(&[set(&store, &args, context)?], context, out)?,
         CursorsCommand::Delete { name, expect, .. } => {
             store.delete(&name, expect.map(Offset))?;
             match context.is_json() {
@@ -141,6 +149,38 @@ pub(crate) fn run(
         }
     }
     Ok(Exit::Done)
+}
+
+fn set(store: &CursorStore, args: &SetArgs, context: &Context) -> Result<CursorStatus, Failure> {
+    let set_to = |offset, expected| {
+        let hold = (args.hold || args.no_hold).then_some(args.hold);
+        let note = args.note.clone();
+        store.set(CursorUpdate { name: args.name.clone(), offset, expected, note, hold })
+    };
+    let n_ahead = match args.position {
+        Some(Target::At(spec)) => {
+            local_time::note(context, spec.time_points());
+            return set_to(store.resolve(spec)?.from, args.expect.unwrap_or_default());
+        }
+        Some(Target::Ahead(n_ahead)) => n_ahead,
+        None => 0,
+    };
+    // A consumer may move the cursor meanwhile. Then another record would be skipped, but a hold or a note is as right.
+    let mut n_retries = if n_ahead == 0 && args.expect.is_none() { Cursor::MAX_RETRIES } else { 0 };
+    loop {
+        let Some(CursorStatus { cursor, .. }) = store.list(Some(&args.name))?.pop() else {
+            let missing = LogError::from(CatalogError::NoSuchCursor { name: args.name.clone() });
+            return Err(
+                Failure::from(&missing).hint("an offset such as `start` or `end` creates it")
+            );
+        };
+        let expected = args.expect.unwrap_or(Expected::At(cursor.offset));
+        let from = if let Expected::At(offset) = expected { offset } else { cursor.offset };
+        match set_to(Offset(from.0.saturating_add(n_ahead)), expected) {
+            Err(failure) if failure.code == "cursor_mismatch" && n_retries > 0 => n_retries -= 1,
+            result => return result,
+        }
+    }
 }
 
 fn open(server: &ServerArgs, context: &Context) -> Result<CursorStore, Failure> {

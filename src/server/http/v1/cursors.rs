@@ -60,8 +60,8 @@ impl From<CursorStatus> for CursorDocument {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::server::http) struct SetCursor {
-    /// The next offset to read; at most the next offset of the log.
-    offset: u64,
+    /// The next offset to read; at most the next offset of the log. A new cursor needs it.
+    offset: Option<u64>,
     /// Any text, up to 4 KiB.
     note: Option<String>,
     /// Whether retention and truncation keep the records from `offset` on. `true` needs the permission `admin`.
@@ -115,7 +115,7 @@ pub(super) async fn get_cursor(context: Context, request: Request) -> Result<Res
     responses(
         (status = 200, description = "The cursor, which is durable", body = CursorDocument, content_type = "application/json"),
         (status = 400, description = "The name, the body or a parameter is invalid"),
-        (status = 404, description = "There is no such log"),
+        (status = 404, description = "There is no such log, or the body has no offset and there is no such cursor"),
         (status = 412, description = "The cursor is not where it was expected"),
         (status = 415, description = "The body is not application/json"),
         (status = 416, description = "The offset is past the end of the log"),
@@ -129,16 +129,30 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
     if hold == Some(true) {
         context.caller.require(context.name(), Action::Admin)?;
     }
-    let update = CursorUpdate {
-        name: name?,
-        offset: Offset(offset),
-        expected: expected(&query)?,
-        note,
-        hold,
-    };
-    let updates = vec![(context.name().clone(), context.log_id, update)];
-    let mut set = context.app.logs.set()?.set_cursors(updates).await?;
-    Ok(document(&set.pop().map(CursorDocument::from))?)
+    let name = name?;
+    let expected = expected(&query)?;
+    let logs = context.app.logs.set()?;
+    let keeps_offset = offset.is_none() && expected == Expected::Any;
+    let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
+    loop {
+        let (offset, expected) = match (offset, expected) {
+            (Some(offset), _) => (Offset(offset), expected),
+            (None, Expected::At(offset)) => (offset, expected),
+            (None, _) => {
+                let found =
+                    logs.cursors(context.name(), context.log_id, Some(name.clone())).await?;
+                let offset = found.first().map_or(Offset(0), |status| status.cursor.offset);
+                (offset, if keeps_offset { Expected::At(offset) } else { expected })
+            }
+        };
+        let update =
+            CursorUpdate { name: name.clone(), offset, expected, note: note.clone(), hold };
+        match logs.set_cursors(vec![(context.name().clone(), context.log_id, update)]).await {
+            // A consumer has moved the cursor meanwhile.
+            Err(error) if error.code() == "cursor_mismatch" && n_retries > 0 => n_retries -= 1,
+            set => return Ok(document(&set?.pop().map(CursorDocument::from))?),
+        }
+    }
 }
 
 /// Delete a cursor
