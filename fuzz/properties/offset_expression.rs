@@ -32,7 +32,8 @@ pub fn offset_expression(bytes: &[u8]) {
     }
     if let Ok(header) = values::parse_header(text) {
         let value = String::from_utf8_lossy(&header.value);
-        assert_eq!(format!("{}:{value}", header.name), text);
+        let spellings = [':', '='].map(|separator| format!("{}{separator}{value}", header.name));
+        assert!(spellings.iter().any(|spelling| spelling == text), "{text:?}");
     }
     let _ = values::parse_sync_policy(text);
     let _ = values::parse_delimiter(text);

@@ -187,10 +187,11 @@ mod tests {
         for command in all(&command()) {
             let values = command.get_arguments().filter(|arg| arg.get_action().takes_values());
             for (arg, long) in values.filter_map(|arg| Some((arg, arg.get_long()?))) {
-                // The variables for `append --key` and `--header` mustn't hide records from `read`.
-                let is_filter =
-                    command.get_name() == "read" && ["key", "header", "grep"].contains(&long);
-                if is_filter
+                // The variables for `append --key` and `--header` mustn't hide records from `read`, and that for
+                // its batches mustn't split the input of a command.
+                let has_none = command.get_name() == "read"
+                    && ["key", "header", "grep", "batch-records"].contains(&long);
+                if has_none
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)
                 {
                     assert_eq!(arg.get_env(), None, "{} --{long}", command.get_name());

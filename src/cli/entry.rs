@@ -31,6 +31,9 @@ use crate::text::printable::Escaping;
 #[must_use]
 pub fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
+    if words.first().is_some_and(|name| name == read::watchdog::NAME) {
+        return read::watchdog::run().map_or(Exit::Failed, |()| Exit::Done).into();
+    }
     let exit = match parse(&words).or_else(|error| guess(&words, error)) {
         Ok(cli) => run(cli, &words),
         Err(error) => print_usage(error, &words),

@@ -271,7 +271,7 @@ fn request(
     let filter = filter.cloned().map(|RecordFilter { key, headers, grep }| v1::Filter {
         key: key.map(Into::into),
         headers: headers.into_iter().map(header).collect(),
-        grep: grep.map(|pattern| pattern.to_string()).unwrap_or_default(),
+        grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
     });
     v1::ConsumeBatchRequest {
         filter,

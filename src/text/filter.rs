@@ -5,9 +5,15 @@ use regex::bytes::{Regex, RegexBuilder};
 use crate::log::{Header, RecordRef};
 
 /// The longest pattern, and the most memory for its compiled form. The time of a match is linear in both that and the
-/// record.
+/// record. Each `\w` takes about 50 KiB, since it covers all of Unicode, so `\w{128}` for a SHA-512 needs most of it.
 const MAX_PATTERN_BYTES: usize = 1024;
-const MAX_COMPILED_BYTES: usize = 1 << 20;
+const MAX_COMPILED_BYTES: usize = 10 << 20;
+
+/// The first limit on the compiled form that is tried.
+const MIN_COMPILED_BYTES: usize = 16 << 10;
+
+/// The default of the crate `regex` for the cache of its fast engine, which is too small for `\w{64}`.
+const MIN_CACHE_BYTES: usize = 2 << 20;
 
 /// Conditions on a record, all of which have to hold. The default has none.
 ///
@@ -21,7 +27,16 @@ const MAX_COMPILED_BYTES: usize = 1 << 20;
 pub struct RecordFilter {
     pub(crate) key: Option<Vec<u8>>,
     pub(crate) headers: Vec<Header>,
-    pub(crate) grep: Option<Regex>,
+    pub(crate) grep: Option<Pattern>,
+}
+
+/// A compiled regular expression.
+#[derive(Clone, Debug)]
+pub(crate) struct Pattern {
+    pub(crate) regex: Regex,
+    /// An upper bound on the size of its two automata.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "for a server's budget"))]
+    pub(crate) compiled_bytes: usize,
 }
 
 /// Why text is no pattern for [`RecordFilter::grep`].
@@ -48,7 +63,7 @@ impl RecordFilter {
     /// The value has to contain a match of this regular expression, in the syntax of the crate `regex`.
     ///
     /// # Errors
-    /// It is malformed, longer than 1 KiB, or takes more than 1 MiB when it is compiled.
+    /// It is malformed, longer than 1 KiB, or takes more than 10 MiB when it is compiled.
     pub fn grep(self, pattern: &str) -> Result<RecordFilter, BadPattern> {
         Ok(RecordFilter { grep: Some(parse_pattern(pattern).map_err(BadPattern)?), ..self })
     }
@@ -62,7 +77,7 @@ impl RecordFilter {
         };
         self.key.as_deref().is_none_or(|key| record.key == Some(key))
             && self.headers.iter().all(has)
-            && self.grep.as_ref().is_none_or(|pattern| pattern.is_match(record.value))
+            && self.grep.as_ref().is_none_or(|pattern| pattern.regex.is_match(record.value))
     }
 
     /// `None` without a condition.
@@ -77,18 +92,31 @@ impl RecordFilter {
 }
 
 /// The error is one line.
-pub(crate) fn parse_pattern(pattern: &str) -> Result<Regex, String> {
+pub(crate) fn parse_pattern(pattern: &str) -> Result<Pattern, String> {
     if pattern.len() > MAX_PATTERN_BYTES {
         return Err(format!("the pattern is longer than {MAX_PATTERN_BYTES} bytes"));
     }
-    let compiled = RegexBuilder::new(pattern).size_limit(MAX_COMPILED_BYTES).build();
-    compiled.map_err(|error| match error {
+    compile(pattern).map_err(|error| match error {
         regex::Error::Syntax(report) => {
             let reason = report.rsplit_once("error: ").map_or(&*report, |(_, reason)| reason);
             format!("not a regular expression: {reason}; a backslash makes punctuation literal")
         }
         _ => "the pattern is too large: repeat less, or begin with (?-u) for ASCII".to_owned(),
     })
+}
+
+/// The crate `regex` doesn't tell the size of a pattern, so this finds the lowest limit under which it compiles.
+fn compile(pattern: &str) -> Result<Pattern, regex::Error> {
+    let mut limit = MIN_COMPILED_BYTES;
+    loop {
+        let cache_bytes = limit.max(MIN_CACHE_BYTES);
+        match RegexBuilder::new(pattern).size_limit(limit).dfa_size_limit(cache_bytes).build() {
+            Err(regex::Error::CompiledTooBig(_)) if limit < MAX_COMPILED_BYTES => {
+                limit = MAX_COMPILED_BYTES.min(2 * limit);
+            }
+            compiled => return compiled.map(|regex| Pattern { regex, compiled_bytes: 2 * limit }),
+        }
+    }
 }
 
 /// Parses `NAME=VALUE`. The value is everything after the first `=`.

@@ -49,14 +49,16 @@ pub(crate) fn parse_delimiter(text: &str) -> Result<u8, String> {
     }
 }
 
-/// Parses a header `name:value`. The value is everything after the first colon, spaces included.
+/// Parses a header `name:value` or `name=value`.
 pub(crate) fn parse_header(text: &str) -> Result<Header, String> {
-    match text.split_once(':') {
-        Some((name, value)) if !name.is_empty() => {
-            Ok(Header { name: name.into(), value: value.as_bytes().to_vec() })
-        }
-        _ => Err(format!("`{text}` is not a header: use name:value")),
-    }
+    split_header(text.as_bytes()).ok_or_else(|| format!("`{text}` is not a header: use name:value"))
+}
+
+/// Splits a header at its first `:` or `=`. The value is all the rest, spaces included.
+pub(crate) fn split_header(text: &[u8]) -> Option<Header> {
+    let separator = memchr::memchr2(b':', b'=', text).filter(|position| *position > 0)?;
+    let name = str::from_utf8(&text[..separator]).ok()?;
+    Some(Header { name: name.to_owned(), value: text[separator + 1..].to_vec() })
 }
 
 /// Parses a number that can't be 0.

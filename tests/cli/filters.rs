@@ -7,6 +7,7 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use crate::http::call;
+use crate::logs::{assert_fails, in_both_modes};
 use crate::serving::Serving;
 use crate::support::Place;
 
@@ -226,7 +227,7 @@ fn a_bad_filter_is_rejected_with_its_reason() {
         ("grep", "(", "unclosed group"),
         ("grep", &"a".repeat(1025), "longer than 1024 bytes"),
         ("grep", "(a{1000}){1000}", "too large"),
-        ("header", "a:b", "NAME=VALUE"),
+        ("header", "ab", "NAME=VALUE"),
     ] {
         let run = place.run(&format!("read --{name} {value}"));
         assert!(run.exit == Some(2) && run.stderr.contains(reason), "{}", run.stderr);
@@ -237,4 +238,52 @@ fn a_bad_filter_is_rejected_with_its_reason() {
     place.run_with(&format!("append --server {}", serving.grpc), b"a\n").success();
     let run = place.run(&format!("read --server {}{}", serving.grpc, " -H a=b".repeat(17)));
     assert!(run.exit != Some(0) && run.stderr.contains("at most 16 headers"), "{}", run.stderr);
+}
+
+#[test]
+fn usual_patterns_match_also_as_plain_text_and_in_any_case() {
+    in_both_modes(|place, to| {
+        let hash = "0a".repeat(64);
+        let input = format!("123e4567-e89b-12d3-a456-426614174000\n{hash}\nÄ.(b\näx(b\n");
+        place.run_with(&format!("append{to}"), input.as_bytes()).success();
+        for (flags, offsets) in [
+            (r"--grep \w{8}-\w{4}-\w{4}-\w{4}-\w{12}", "0\n"),
+            (r"--grep \b\w{128}\b", "1\n"),
+            ("--grep ä.( -F", ""),
+            ("--grep ä.( -iF", "2\n"),
+            ("--grep E89B|ä. -i", "0\n2\n3\n"),
+        ] {
+            assert_eq!(
+                place.run(&format!("read --format %o {flags}{to}")).success(),
+                offsets,
+                "{flags}"
+            );
+        }
+        assert_fails(place.run(&format!("read -F{to}")), 2, "need --grep");
+    });
+}
+
+#[test]
+fn append_and_read_accept_both_spellings_of_a_header() {
+    in_both_modes(|place, to| {
+        let kafka = br#"{"text":"","headers":[{"name":"ns:id","text":"7"}]}"#;
+        place.run_with(&format!("append --format json{to}"), kafka).success();
+        for header in ["a:b", "a=b", "url:http://x?y=z", "url=http://x?y=z"] {
+            place.run_with(&format!("append -H {header}{to}"), b"x").success();
+        }
+        for (flags, offsets) in [
+            ("ns:id=7", "0\n"),
+            ("a:b", "1\n2\n"),
+            ("a=b", "1\n2\n"),
+            ("url=http://x?y=z", "3\n4\n"),
+            ("url:http://x?y=z --cursor c --count 1", "3\n"),
+            ("url:http://x?y=z --cursor c", "4\n"),
+        ] {
+            assert_eq!(
+                place.run(&format!("read --format %o -H {flags}{to}")).success(),
+                offsets,
+                "{flags}"
+            );
+        }
+    });
 }

@@ -11,6 +11,7 @@ mod printer;
 #[cfg(feature = "program")]
 mod server;
 mod setup;
+pub(crate) mod watchdog;
 
 use std::io::Write;
 
@@ -28,7 +29,12 @@ use crate::text::read_range::resolve;
 use crate::text::time::now_us;
 
 /// Prints the requested records.
-pub(crate) fn run(args: ReadArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+pub(crate) fn run(
+    mut args: ReadArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    args.filter.compile()?;
     let by_output = if context.is_json() { RecordFormat::Json } else { RecordFormat::Value };
     let format = args.format.clone().unwrap_or(by_output);
     check_delimiter(&args, &format)?;
@@ -39,6 +45,10 @@ pub(crate) fn run(args: ReadArgs, context: &Context, out: &mut impl Write) -> an
     if !args.command.is_empty() {
         let hint = "name one with --cursor, or use a pipe";
         return Err(Failure::usage("a command after `--` needs a cursor").hint(hint).into());
+    }
+    if args.batch_records.is_some() {
+        let hint = "name one with --cursor, or use --count";
+        return Err(Failure::usage("--batch-records needs a cursor").hint(hint).into());
     }
     if args.chomp {
         let delimiter = args.delimiter.unwrap_or(b'\n');

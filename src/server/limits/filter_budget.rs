@@ -1,8 +1,6 @@
 //! Bounds the memory of the filters of all searches together. A tailing reader keeps its filter for as long as it
 //! likes, so filters don't share the budget that appends need.
 
-use regex::bytes::{Regex, RegexBuilder};
-
 use super::byte_budget::{ByteBudget, Reservation};
 use crate::server::ServerConfig;
 use crate::service::ServiceError;
@@ -34,19 +32,7 @@ fn memory_bytes(filter: &RecordFilter) -> usize {
     let headers = filter.headers.iter().map(|header| header.name.len() + header.value.len());
     filter.key.as_ref().map_or(0, Vec::len)
         + headers.sum::<usize>()
-        + filter.grep.as_ref().map_or(0, compiled_bytes)
-}
-
-/// The crate `regex` doesn't tell the size of a pattern, so this finds the lowest limit under which it compiles. That
-/// limit applies to each of its two automata.
-fn compiled_bytes(pattern: &Regex) -> usize {
-    let mut limit = FREE_BYTES / 2;
-    while let Err(regex::Error::CompiledTooBig(_)) =
-        RegexBuilder::new(pattern.as_str()).size_limit(limit).build()
-    {
-        limit *= 2;
-    }
-    2 * limit
+        + filter.grep.as_ref().map_or(0, |pattern| pattern.compiled_bytes)
 }
 
 #[cfg(test)]

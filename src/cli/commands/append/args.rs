@@ -51,7 +51,7 @@ pub(crate) struct AppendArgs {
     #[arg(short, long, env = "PROGLOG_KEY")]
     pub(super) key: Option<OsString>,
 
-    /// Header of each record (with --format json: of those without any); repeatable
+    /// Header of each record (with --format json: of those without any), also as NAME=VALUE; repeatable
     #[arg(short = 'H', long, env = "PROGLOG_HEADER", value_name = "NAME:VALUE")]
     #[arg(value_parser = parse_header)]
     pub(super) header: Vec<Header>,

@@ -10,7 +10,7 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::log::Cursor;
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::values::parse_delimiter;
+use crate::text::values::{parse_delimiter, parse_positive};
 
 const DETAILS: &str = "\
 Offsets:
@@ -36,7 +36,7 @@ Examples:
   proglog read --offset 10:20 --format json
   proglog read --offset -10 --follow
   proglog read --offset @-1h --format '%o %t %v'
-  proglog read --key order-7 --grep '(?i)refund'
+  proglog read --key order-7 --grep refund -i
   proglog read > lines          gives back the lines that were appended
   proglog read --chomp > lines  the same, if the last line had no end
   proglog read -n 1 --format raw > photo.jpg
@@ -53,7 +53,8 @@ a cursor moves past the other records, too.
 
 With --cursor, the start of --offset counts only for a new cursor. After a crash records may come again,
 but none is skipped. A pipe hides the failure of its reader, so let proglog run a COMMAND instead. It
-isn't run if nothing is new, and with --follow it is run each time that there are new records.";
+isn't run if nothing is new, and with --follow it is run each time that there are new records. A COMMAND
+that exits with 0 has consumed its input, even without reading it. If proglog dies, COMMAND is ended.";
 
 /// Print records from an offset on
 #[derive(Args, Clone, Debug)]
@@ -96,6 +97,10 @@ pub(crate) struct ReadArgs {
     /// Start at this cursor, and move it past the records once they are written; creates it if need be
     #[arg(long, env = "PROGLOG_CURSOR", value_name = "NAME", value_parser = Cursor::parse_name)]
     pub(super) cursor: Option<String>,
+
+    /// With --cursor: move it after at most N records, and run the command once for each such batch
+    #[arg(long, value_name = "N", value_parser = parse_positive)]
+    pub(super) batch_records: Option<u64>,
 
     #[command(flatten)]
     pub(crate) server: ServerArgs,

@@ -1,11 +1,10 @@
 //! The command of `read --cursor NAME -- COMMAND`, as a writer. It is started only if there is input for it.
 
 use std::ffi::OsString;
-use std::io::{self, ErrorKind, Write};
-use std::process::{Child, Command, Stdio};
+use std::io::{self, ErrorKind, PipeWriter, Write};
+use std::process::{Child, Command, ExitStatus};
 
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use super::watchdog::Watchdog;
 use crate::cli::reporting::output::quoted;
 
 /// The capacity of a pipe. Nobody can tell whether a command has read that much, so its exit code alone counts.
@@ -15,9 +14,42 @@ const BUFFER_BYTES: usize = 64 << 10;
 pub(super) struct CommandInput<'a> {
     words: &'a [OsString],
     buffer: Vec<u8>,
-    child: Option<Child>,
+    child: Option<Running>,
     /// Why the command hasn't got all that was written.
     failure: Option<io::Error>,
+}
+
+/// Why the records of a run don't count as consumed.
+pub(super) struct CommandFailure {
+    pub(super) message: String,
+    /// Whether the command was started, so that a record may be the cause.
+    pub(super) has_run: bool,
+}
+
+struct Running {
+    process: Child,
+    input: PipeWriter,
+    watchdog: Watchdog,
+}
+
+impl Running {
+    fn start(words: &[OsString]) -> io::Result<Running> {
+        let (reader, input) = io::pipe()?;
+        let watchdog = Watchdog::start(&input).map_err(|error| {
+            io::Error::other(format!("its watchdog, /proc/self/exe, didn't start: {error}"))
+        })?;
+        let process = Command::new(&words[0]).args(&words[1..]).stdin(reader).spawn()?;
+        watchdog.watch(&process);
+        Ok(Running { process, input, watchdog })
+    }
+
+    fn wait(mut self) -> io::Result<ExitStatus> {
+        drop(self.input);
+        self.watchdog.end_input();
+        let status = self.process.wait()?;
+        self.watchdog.dismiss();
+        Ok(status)
+    }
 }
 
 impl<'a> CommandInput<'a> {
@@ -29,37 +61,33 @@ impl<'a> CommandInput<'a> {
     fn send(&mut self) -> io::Result<()> {
         let child = match &mut self.child {
             Some(child) => child,
-            none => none.insert(
-                Command::new(&self.words[0])
-                    .args(&self.words[1..])
-                    .stdin(Stdio::piped())
-                    .spawn()?,
-            ),
+            none => none.insert(Running::start(self.words)?),
         };
-        child.stdin.as_mut().ok_or(ErrorKind::BrokenPipe)?.write_all(&self.buffer)?;
+        child.input.write_all(&self.buffer)?;
         self.buffer.clear();
         Ok(())
     }
 
     /// Ends the input, and waits for the command. Fails unless that has got all of it, and exits with 0.
-    pub(super) fn finish(mut self) -> Result<(), Failure> {
+    pub(super) fn finish(mut self) -> Result<(), CommandFailure> {
         let fits_into_pipe = self.child.is_none();
         if self.failure.is_none() && !self.buffer.is_empty() {
             let is_unread =
                 |error: &io::Error| fits_into_pipe && error.kind() == ErrorKind::BrokenPipe;
             self.failure = self.send().err().filter(|error| !is_unread(error));
         }
-        let what = match (self.child.as_mut().map(Child::wait), &self.failure) {
+        let has_run = self.child.is_some();
+        let what = match (self.child.map(Running::wait), &self.failure) {
             (Some(Ok(status)), _) if !status.success() => format!("failed ({status})"),
             (None | Some(Ok(_)), None) => return Ok(()),
             (None, Some(error)) => format!("can't be run: {error}"),
             (Some(Ok(_)), Some(_)) => "ended before it had read all records".to_owned(),
             (Some(Err(error)), _) => format!("can't be waited for: {error}"),
         };
-        let message =
-            format!("the command {} {what}; the cursor stays where it was", quoted(&self.words[0]));
-        Err(Failure::new(Exit::Failed, "command_failed", message)
-            .hint("the next run gets the same records again"))
+        Err(CommandFailure {
+            message: format!("the command {} {what}", quoted(&self.words[0])),
+            has_run,
+        })
     }
 }
 

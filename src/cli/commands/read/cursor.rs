@@ -5,12 +5,13 @@
 
 use std::fs::File;
 use std::io::{self, Write};
+use std::ops::Range;
 use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::args::ReadArgs;
 use super::chomp::ChompWriter;
-use super::command::CommandInput;
+use super::command::{CommandFailure, CommandInput};
 use super::follow;
 use super::setup::{printer, start_time};
 use crate::cli::reporting::context::Context;
@@ -40,6 +41,8 @@ struct Consumer<'a> {
     /// Records before this time are skipped, if it is the start of a new cursor.
     start_time_us: Option<u64>,
     has_skipped: bool,
+    /// From the first to the last record of the latest batch.
+    written: Option<Range<Offset>>,
 }
 
 /// Prints the records from the cursor on, or feeds them to the command.
@@ -63,7 +66,6 @@ pub(super) fn read(
         store.resolve(if stored.is_some() { without_start(args.offset) } else { args.offset })?;
     let range = ReadRange { from: stored.unwrap_or(range.from), ..range };
     let start_time_us = start_time(args.offset, now_us()).filter(|_| stored.is_none());
-    let (remaining, has_skipped) = (args.count, false);
     let mut consumer = Consumer {
         name,
         args,
@@ -72,18 +74,17 @@ pub(super) fn read(
         store,
         stored,
         range,
-        remaining,
+        remaining: args.count,
         start_time_us,
-        has_skipped,
+        has_skipped: false,
+        written: None,
     };
     // After a failure the next run has to start here, too, wherever `--offset` points by then.
     consumer.commit()?;
-    let stopping = args.follow.then(stop_flag).transpose()?;
-    consumer.round(out)?;
-    while let Some(stopping) = &stopping
-        && consumer.wait(stopping)?
-    {
-        consumer.round(out)?;
+    let stopping = if args.follow { stop_flag()? } else { Default::default() };
+    consumer.round(&stopping, out)?;
+    while args.follow && consumer.wait(&stopping)? {
+        consumer.round(&stopping, out)?;
     }
     Ok(if consumer.has_skipped { Exit::Damaged } else { Exit::Done })
 }
@@ -97,9 +98,22 @@ const fn without_start(spec: OffsetSpec) -> OffsetSpec {
 }
 
 impl Consumer<'_> {
-    /// Handles the records that are there now. After a failed read, those before it still count.
-    fn round(&mut self, out: &mut impl Write) -> anyhow::Result<()> {
+    /// Handles the records that are there now, in batches.
+    fn round(&mut self, stopping: &AtomicBool, out: &mut impl Write) -> anyhow::Result<()> {
         let end = self.end()?;
+        loop {
+            self.batch(end, out)?;
+            if self.range.from >= end
+                || self.remaining == Some(0)
+                || stopping.load(Ordering::SeqCst)
+            {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Handles the next records before `end`, and moves the cursor. After a failed read, those before it still count.
+    fn batch(&mut self, end: Offset, out: &mut impl Write) -> anyhow::Result<()> {
         let printed = if self.args.command.is_empty() {
             let printed = self.print(end, out);
             // After a failed write it is unknown what was written.
@@ -112,11 +126,45 @@ impl Consumer<'_> {
         } else {
             let mut input = CommandInput::new(&self.args.command);
             let printed = self.print(end, &mut input);
-            input.finish()?;
+            input.finish().map_err(|failure| self.command_failed(failure))?;
             printed
         };
         self.commit()?;
         printed
+    }
+
+    /// Leaves the cursor at the first record that the command got, so that `+1` skips that one also after a filter.
+    fn command_failed(&mut self, CommandFailure { message, has_run }: CommandFailure) -> Failure {
+        let failure = |message| Failure::new(Exit::Failed, "command_failed", message);
+        let Some(Range { start: first, end }) = self.written.take().filter(|_| has_run) else {
+            return failure(format!("{message}; the cursor stays where it was"))
+                .hint("the next run gets the same records again");
+        };
+        self.range.from = first;
+        // The command's failure matters more. The hint's `--expect` notices if this one has failed.
+        let _ = self.commit();
+        let last = end.0 - 1;
+        let (offsets, advice) = if first.0 == last {
+            (format!("offset {first}"), format!("`{}` skips it", self.skip_command(first)))
+        } else {
+            (
+                format!("offsets {first} to {last}"),
+                "--batch-records 1 finds the one that fails".to_owned(),
+            )
+        };
+        failure(format!("{message} with {offsets} as its input; the cursor stays at {first}"))
+            .hint(format!("the next run gets the same input again; {advice}"))
+            .field("first_offset", first.0)
+            .field("last_offset", last)
+    }
+
+    fn skip_command(&self, offset: Offset) -> String {
+        let place = match &self.args.server.server {
+            #[cfg(feature = "program")]
+            Some(address) => format!("--server {}", quoted(address.as_ref())),
+            _ => format!("--dir {}", quoted(self.context.root.as_os_str())),
+        };
+        format!("proglog cursors set {} +1 --expect {offset} {place}", quoted(self.name.as_ref()))
     }
 
     fn commit(&mut self) -> Result<(), Failure> {
@@ -155,7 +203,11 @@ impl Consumer<'_> {
         let range = ReadRange { from: self.range.from, to: Some(end) };
         let mut printer =
             printer(self.args, self.format.clone(), self.context, &mut out, (range, end));
-        (printer.remaining, printer.start_time_us) = (self.remaining, self.start_time_us);
+        // Between two batches on standard output, `--chomp` would join two records.
+        let is_divisible = !self.args.chomp || !self.args.command.is_empty();
+        let batch_records = self.args.batch_records.filter(|_| is_divisible);
+        printer.remaining = self.remaining.into_iter().chain(batch_records).min();
+        printer.start_time_us = self.start_time_us;
         let printed = match &self.store {
             CursorStore::Directory { log, .. } => log
                 .scan(range.from)
@@ -171,8 +223,9 @@ impl Consumer<'_> {
         let is_at_end = printed.is_ok() && printer.remaining != Some(0);
         self.range.from = if is_at_end { end } else { printer.position };
         self.start_time_us = self.start_time_us.filter(|_| printer.n_printed == 0);
-        (self.remaining, self.has_skipped) =
-            (printer.remaining, self.has_skipped || printer.skipped);
+        self.remaining = self.remaining.map(|remaining| remaining - printer.n_printed);
+        self.has_skipped |= printer.skipped;
+        self.written = printer.written;
         printed
     }
 

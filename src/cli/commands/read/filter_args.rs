@@ -5,10 +5,11 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser};
-use regex::bytes::Regex;
 
-use crate::log::Header;
-use crate::text::filter::{RecordFilter, parse_header, parse_pattern};
+use crate::cli::reporting::failure::Failure;
+use crate::log::{Header, RecordRef};
+use crate::text::filter::{RecordFilter, parse_header};
+use crate::text::values::split_header;
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct FilterArgs {
@@ -16,22 +17,84 @@ pub(super) struct FilterArgs {
     #[arg(short, long, allow_hyphen_values = true)]
     key: Option<OsString>,
 
-    /// Only records with this header; repeatable
+    /// Only records with this header, also as NAME:VALUE; repeatable
     #[arg(short = 'H', long, value_name = "NAME=VALUE")]
-    #[arg(value_parser = OsStringValueParser::new().try_map(|text| parse_header(text.as_bytes())))]
-    header: Vec<Header>,
+    #[arg(value_parser = OsStringValueParser::new().try_map(|text| HeaderChoice::parse(text.as_bytes())))]
+    header: Vec<HeaderChoice>,
 
-    /// Only records whose value has a match of this regular expression
-    ///
-    /// The syntax is that of ripgrep; (?i) ignores case.
-    #[arg(short, long, value_name = "REGEX", allow_hyphen_values = true, value_parser = parse_pattern)]
-    grep: Option<Regex>,
+    /// Only records whose value has a match of this regular expression, in the syntax of ripgrep
+    #[arg(short, long, value_name = "REGEX", allow_hyphen_values = true)]
+    grep: Option<String>,
+
+    /// With --grep: ignore case
+    #[arg(short, long)]
+    ignore_case: bool,
+
+    /// With --grep: search for the text as it is, not for a regular expression
+    #[arg(short = 'F', long)]
+    fixed_strings: bool,
+
+    #[arg(skip)]
+    filter: RecordFilter,
+
+    /// The conditions on headers that have two meanings. `filter` lacks them.
+    #[arg(skip)]
+    pub(super) header_choices: Vec<HeaderChoice>,
+}
+
+/// The headers that a `--header` may stand for. `a:b=c` is `a` with the value `b=c`, as `append` stores it, or the
+/// name `a:b`, as Kafka's clients may write it.
+#[derive(Clone, Debug)]
+pub(super) struct HeaderChoice(Vec<Header>);
+
+impl HeaderChoice {
+    fn parse(text: &[u8]) -> Result<HeaderChoice, &'static str> {
+        let mut headers = Vec::from_iter(split_header(text).into_iter().chain(parse_header(text)));
+        headers.dedup();
+        if headers.is_empty() {
+            Err("use NAME=VALUE or NAME:VALUE")
+        } else {
+            Ok(HeaderChoice(headers))
+        }
+    }
+
+    pub(super) fn matches(&self, record: &RecordRef<'_>) -> bool {
+        let is_wanted = |header| self.0.iter().any(|it| header == (&*it.name, &*it.value));
+        record.headers.iter().any(is_wanted)
+    }
 }
 
 impl FilterArgs {
+    /// Builds the filter. `-i` and `-F` become part of the pattern, so that any server understands them.
+    pub(super) fn compile(&mut self) -> Result<(), Failure> {
+        self.filter.key = self.key.take().map(OsString::into_vec);
+        for choice in self.header.drain(..) {
+            match &*choice.0 {
+                [header] => self.filter.headers.push(header.clone()),
+                _ => self.header_choices.push(choice),
+            }
+        }
+        let Some(text) = self.grep.take() else {
+            return match self.ignore_case || self.fixed_strings {
+                true => Err(Failure::usage("-i and -F need --grep").hint("add --grep TEXT")),
+                false => Ok(()),
+            };
+        };
+        let pattern = if self.fixed_strings { regex::escape(&text) } else { text };
+        let flags = if self.ignore_case { "(?i)" } else { "" };
+        self.filter = self.filter.clone().grep(&format!("{flags}{pattern}")).map_err(|error| {
+            let failure = Failure::usage(format!("invalid value for --grep: {error}"));
+            if self.fixed_strings {
+                failure
+            } else {
+                failure.hint("-F searches for the text as it is")
+            }
+        })?;
+        Ok(())
+    }
+
     /// `None` without a filter.
     pub(super) fn to_filter(&self) -> Option<RecordFilter> {
-        let FilterArgs { key, header: headers, grep } = self.clone();
-        RecordFilter { key: key.map(OsString::into_vec), headers, grep }.if_any()
+        self.filter.clone().if_any()
     }
 }

@@ -21,7 +21,7 @@ use crate::client::{LogStatus, Records, RecordsOptions};
 use crate::log::Offset;
 use crate::service::{Chunk, Missing};
 use crate::text::format::RecordFormat;
-use crate::text::read_range::{ReadRange, resolve};
+use crate::text::read_range::resolve;
 use crate::text::time::now_us;
 
 /// Prints the requested records.
@@ -40,7 +40,7 @@ pub(super) fn print(
     let range = resolve(args.offset, &bounds, true, now_us).map_err(|error| advise(&error))?;
     let mut printer = printer(args, format, context, out, (range, next));
     printer.start_time_us = start_time(args.offset, now_us);
-    let mut records = printer.records(&server, options(args, range, next));
+    let mut records = printer.records(&server, options(args, &printer, next));
     let printed = if args.follow {
         let stopping = stop_flag()?;
         server.block_on(follow(&mut records, &mut printer, &stopping))
@@ -75,8 +75,7 @@ pub(super) fn print_range<W: Write>(
     args: &ReadArgs,
     printer: &mut Printer<'_, W>,
 ) -> anyhow::Result<()> {
-    let options =
-        RecordsOptions { follow: false, ..options(args, printer.range, Offset(u64::MAX)) };
+    let options = RecordsOptions { follow: false, ..options(args, printer, Offset(u64::MAX)) };
     let mut records = printer.records(server, options);
     server.block_on(print_all(&mut records, printer))
 }
@@ -106,12 +105,13 @@ fn in_any_order(addresses: &str) -> String {
 
 /// The request for records. Without `--follow` it names the current end, which then stays the same if the connection
 /// breaks.
-fn options(args: &ReadArgs, range: ReadRange, next: Offset) -> RecordsOptions {
+fn options<W>(args: &ReadArgs, printer: &Printer<'_, W>, next: Offset) -> RecordsOptions {
     let end_now = (!args.follow).then_some(next);
+    let count = printer.remaining.filter(|_| printer.header_choices.is_empty());
     RecordsOptions {
-        end: range.to.into_iter().chain(end_now).min(),
+        end: printer.range.to.into_iter().chain(end_now).min(),
         follow: args.follow,
-        max_records: args.count.map_or(0, |n_records| u32::try_from(n_records).unwrap_or(0)),
+        max_records: count.map_or(0, |n_records| u32::try_from(n_records).unwrap_or(0)),
         max_bytes: 0,
         skip_corrupt: args.skip_corrupt,
     }

@@ -23,17 +23,19 @@ pub(super) fn start_time(offset: OffsetSpec, now_us: u64) -> Option<u64> {
 
 /// A printer for a range of a log that ends before offset `next`.
 pub(super) fn printer<'a, W: Write>(
-    args: &ReadArgs,
+    args: &'a ReadArgs,
     format: RecordFormat,
     context: &'a Context,
     out: &'a mut W,
     (range, next): (ReadRange, Offset),
 ) -> Printer<'a, W> {
     let filter = args.filter.to_filter();
+    let header_choices = &args.filter.header_choices;
     // The bar counts the records that are scanned.
-    let count = args.count.filter(|_| filter.is_none());
+    let count = args.count.filter(|_| filter.is_none() && header_choices.is_empty());
     Printer {
         filter,
+        header_choices,
         context,
         out,
         format,
@@ -44,6 +46,7 @@ pub(super) fn printer<'a, W: Write>(
         skips_corrupt: args.skip_corrupt,
         progress: progress_bar(context, args.follow, range, count, next),
         n_printed: 0,
+        written: None,
         position: range.from,
         skipped: false,
     }
