@@ -9,6 +9,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::archive::Archive;
+use crate::device::Health;
 use crate::history::Records;
 use crate::http::{Connection, Reply};
 use crate::needs;
@@ -85,6 +86,10 @@ impl Cluster {
         self.servers.iter().try_for_each(|server| server.signal(Signal::CONT))
     }
 
+    pub(crate) fn change_all_disks(&self, health: Health) -> Result<(), String> {
+        self.servers.iter().try_for_each(|server| server.change_health(health))
+    }
+
     /// Cuts the power of all machines at once.
     pub(crate) fn cut_power(&mut self, numbers: &mut Numbers) -> Result<(), String> {
         self.servers.iter_mut().try_for_each(Server::kill)?;
@@ -112,8 +117,17 @@ impl Cluster {
             if role == "learner" { Ok(()) } else { Err(format!("it is a {role}")) }
         })?;
         until("it gets the vote", || {
-            run(&["cluster", "replace", NAMES[number], "--server", &all_servers()])
+            run(&["cluster", "replace", NAMES[number], "--server", &all_servers()]).map(drop)
         })
+    }
+
+    /// Replaces a node whose directory can't be used any more. The others may have fenced it.
+    pub(crate) fn replace_disk(&mut self, number: usize) -> Result<(), String> {
+        self.servers[number].lose_disk()?;
+        self.servers[number].start(None)?;
+        self.replace(number)?;
+        self.servers.iter_mut().for_each(Server::excuse_fencing);
+        Ok(())
     }
 
     /// All records, which have to be the same on each node.
@@ -133,14 +147,14 @@ impl Cluster {
         self.servers.iter_mut().try_for_each(Server::wait)?;
         self.check_messages()?;
         self.servers.iter().try_for_each(|server| {
-            run(&["verify", "--all", "--dir", &server.log_dir().display().to_string()])
+            run(&["verify", "--all", "--dir", &server.log_dir().display().to_string()]).map(drop)
         })
     }
 }
 
-/// Lets all nodes remove segments whose records are below `offset`.
-pub(crate) fn truncate(number: usize, offset: u64) -> Result<(), String> {
-    let path = "/v1/log/truncate";
+/// Lets all nodes remove segments whose records are below `offset`. `log` is the path of a log.
+pub(crate) fn truncate(number: usize, log: &str, offset: u64) -> Result<(), String> {
+    let path = &format!("{log}/truncate");
     let body = format!("{{\"before\":{offset}}}");
     ask(number, path, |connection| connection.post(path, "application/json", &body)).map(drop)
 }
@@ -151,11 +165,12 @@ fn all_servers() -> String {
     servers.collect::<Vec<_>>().join(",")
 }
 
-fn run(args: &[&str]) -> Result<(), String> {
+/// Runs a command of the program, and returns its standard output.
+pub(crate) fn run(args: &[&str]) -> Result<String, String> {
     let output = Command::new(needs::proglog()).args(args).env_remove("PROGLOG_DIR").output();
     let output = output.map_err(|error| format!("can't run proglog: {error}"))?;
     if output.status.success() {
-        return Ok(());
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
     let said = [output.stdout, output.stderr].concat();
     Err(format!("{}: {}", args.join(" "), String::from_utf8_lossy(&said)))

@@ -28,6 +28,10 @@ pub(crate) enum Health {
     IsNearlyFull,
     /// Changes that need space fail.
     IsFull,
+    /// The few inodes that are left aren't for records.
+    HasFewInodes,
+    /// No file or directory can be created.
+    HasNoInodes,
 }
 
 /// Why an operation failed.
@@ -110,6 +114,14 @@ impl Device {
         self.change(change)
     }
 
+    /// Changes the disk in a way that needs an inode.
+    pub(crate) fn use_inode<T>(&self, change: impl FnOnce(&mut Disk) -> T) -> Result<T, DiskError> {
+        if self.state().health == Health::HasNoInodes {
+            return Err(DiskError::Full);
+        }
+        self.grow(change)
+    }
+
     pub(crate) fn sync<T>(&self, sync: impl FnOnce(&mut Disk) -> T) -> Result<T, DiskError> {
         if self.state().health == Health::IsSlow {
             thread::sleep(SLOW_SYNC);
@@ -132,6 +144,16 @@ impl Device {
             Health::IsFull => (n_blocks, 0),
             Health::IsNearlyFull => (n_blocks, n_blocks / 32),
             _ => (n_blocks, n_blocks / 2),
+        }
+    }
+
+    /// The number of inodes, and of those that are free.
+    pub(crate) fn inodes(&self) -> (u64, u64) {
+        let n_inodes = 1 << 24;
+        match self.state().health {
+            Health::HasNoInodes => (n_inodes, 0),
+            Health::HasFewInodes => (n_inodes, n_inodes / 32),
+            _ => (n_inodes, n_inodes / 2),
         }
     }
 }
@@ -172,6 +194,8 @@ mod tests {
         device.set_health(Health::IsFull);
         assert!(device.grow(|_| ()).is_err());
         assert!(device.change(|_| ()).is_ok() && device.sync(|_| ()).is_ok());
+        device.set_health(Health::HasNoInodes);
+        assert!(device.use_inode(|_| ()).is_err() && device.grow(|_| ()).is_ok());
         device.set_health(Health::Fails);
         assert!(device.change(|_| ()).is_err() && device.sync(|_| ()).is_err());
     }

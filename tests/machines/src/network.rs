@@ -9,14 +9,40 @@ use std::process::{Command, Stdio};
 /// The names of the machines, and of the nodes on them.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// The rule that drops what one machine sends to another one while the pair is in the set.
+/// The rules that drop what one machine sends to another one while the pair is in a set.
 const RULES: &str = "table bridge machines {
-    set cut { type ipv4_addr . ipv4_addr; }
+    set any { type ipv4_addr . ipv4_addr; }
+    set large { type ipv4_addr . ipv4_addr; }
+    set calls { type ipv4_addr . ipv4_addr; }
     chain forward {
         type filter hook forward priority 0;
-        ip saddr . ip daddr @cut counter drop
+        ip saddr . ip daddr @any counter drop
+        ip saddr . ip daddr @large meta length > 1200 counter drop
+        ip saddr . ip daddr @calls tcp dport 8401 counter drop
     }
 }";
+
+/// Which packets a link loses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Loss {
+    All,
+    /// Large ones, as with a wrong MTU. Heartbeats still arrive.
+    Large,
+    /// Those to the peer port, as with a firewall. Connections in the other direction work.
+    Calls,
+}
+
+impl Loss {
+    const KINDS: [Loss; 3] = [Loss::All, Loss::Large, Loss::Calls];
+
+    const fn set(self) -> &'static str {
+        match self {
+            Loss::All => "any",
+            Loss::Large => "large",
+            Loss::Calls => "calls",
+        }
+    }
+}
 
 /// The address of a machine.
 pub(crate) fn address(number: usize) -> String {
@@ -43,22 +69,25 @@ pub(crate) fn build() -> Result<(), String> {
     change_rules(RULES)
 }
 
-/// Drops everything that the first machine of each pair sends to the second one.
-pub(crate) fn cut(pairs: &[(usize, usize)]) -> Result<(), String> {
+/// Drops packets that the first machine of each pair sends to the second one.
+pub(crate) fn cut(loss: Loss, pairs: &[(usize, usize)]) -> Result<(), String> {
     let pairs = pairs.iter().map(|(from, to)| format!("{} . {}", address(*from), address(*to)));
     let pairs = pairs.collect::<Vec<_>>().join(", ");
-    change_rules(&format!("add element bridge machines cut {{ {pairs} }}"))
+    change_rules(&format!("add element bridge machines {} {{ {pairs} }}", loss.set()))
 }
 
 /// Lets all machines reach each other again.
 pub(crate) fn heal() -> Result<(), String> {
-    change_rules("flush set bridge machines cut")
+    change_rules(
+        &Loss::KINDS.map(|loss| format!("flush set bridge machines {}\n", loss.set())).concat(),
+    )
 }
 
-/// The number of packets that cut links have dropped so far.
-pub(crate) fn n_dropped() -> Result<u64, String> {
+/// The number of packets that links with this loss have dropped so far.
+pub(crate) fn n_dropped(loss: Loss) -> Result<u64, String> {
     let rules = run("nft", "list chain bridge machines forward")?;
-    let mut words = rules.split_whitespace().skip_while(|word| *word != "packets");
+    let words = rules.split_whitespace().skip_while(|word| *word != format!("@{}", loss.set()));
+    let mut words = words.skip_while(|word| *word != "packets");
     let number = words.nth(1).and_then(|number| number.parse().ok());
     number.ok_or_else(|| format!("no number of packets: {rules}"))
 }

@@ -12,7 +12,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use crate::archive::Archive;
 use crate::cluster::{Cluster, TIMEOUT, truncate};
 use crate::fault::{Fault, Kind};
-use crate::network::{self, NAMES};
+use crate::liveness;
+use crate::network::{self, Loss, NAMES};
 use crate::numbers::Numbers;
 use crate::progress::Progress;
 
@@ -47,8 +48,8 @@ impl Rounds {
     }
 
     /// Begins a fault, and sometimes another one, and heals them.
-    pub(crate) fn run_one(&mut self, cluster: &mut Cluster) -> Result<(), String> {
-        let first = Fault::choose(cluster, &mut self.numbers);
+    pub(crate) fn run_one(&mut self, kinds: &[Kind], cluster: &mut Cluster) -> Result<(), String> {
+        let first = Fault::choose(kinds, cluster, &mut self.numbers);
         let faults = [Some(first), first.choose_second(&mut self.numbers)];
         let faults: Vec<Fault> = faults.into_iter().flatten().collect();
         self.note(&format!("{faults:?}"));
@@ -67,8 +68,9 @@ impl Rounds {
         let lasts_ms = self.numbers.of_any_size(13).min(LONGEST_MS);
         thread::sleep(Duration::from_millis(lasts_ms));
         if let [fault] = faults
-            && fault.kind != Kind::PowerCutOfAll
+            && !fault.kind.hits_all()
         {
+            liveness::ready_nodes_serve()?;
             self.progress.wait_for_append(begun, TIMEOUT)?;
             if self.numbers.one_in(3) {
                 self.truncate(fault.server);
@@ -79,7 +81,7 @@ impl Rounds {
         faults.iter().rev().try_for_each(|fault| fault.heal(cluster))?;
         self.progress.wait_for_append(self.progress.now(), TIMEOUT)?;
         let are_ready = match self.numbers.one_in(2) {
-            true => cluster.wait_until_ready(),
+            true => liveness::all_catch_up(self.progress.end()),
             false => Ok(()),
         };
         // If they aren't, the messages may say why.
@@ -91,17 +93,22 @@ impl Rounds {
         let server = (faulty + 1 + self.numbers.below(2) as usize) % NAMES.len();
         let tried = self.archive.read_on(server);
         self.progress.will_truncate(self.archive.end());
-        let tried = tried.and_then(|()| truncate(server, self.archive.end()));
+        let tried = tried.and_then(|()| truncate(server, "/v1/log", self.archive.end()));
         // A node that is cut off from the leader can't do it.
         self.note(&format!("truncated before {}: {tried:?}", self.archive.end()));
     }
 
     /// Checks the harness itself: links that were cut have dropped something.
     pub(crate) fn check_links(&self) -> Result<(), String> {
-        let kinds = [Kind::CutOff, Kind::Mute, Kind::Deaf];
-        let were_cut = kinds.iter().any(|kind| self.n_of_kind.contains_key(kind));
-        if were_cut && network::n_dropped()? == 0 {
-            return Err("links were cut, and all packets arrived".to_owned());
+        for (loss, kinds) in [
+            (Loss::All, &[Kind::CutOff, Kind::Mute, Kind::Deaf][..]),
+            (Loss::Large, &[Kind::LargePacketsLost]),
+            (Loss::Calls, &[Kind::PortBlocked, Kind::CallsBlocked]),
+        ] {
+            let were_cut = kinds.iter().any(|kind| self.n_of_kind.contains_key(kind));
+            if were_cut && network::n_dropped(loss)? == 0 {
+                return Err(format!("{kinds:?}: links were cut, and all packets arrived"));
+            }
         }
         Ok(())
     }

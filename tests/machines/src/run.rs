@@ -8,7 +8,9 @@ use std::time::Duration;
 use crate::archive::Archive;
 use crate::clients::Clients;
 use crate::cluster::{Cluster, TIMEOUT};
+use crate::fault::Kind;
 use crate::history::{History, Records};
+use crate::liveness;
 use crate::numbers::Numbers;
 use crate::owners::{self, Owners};
 use crate::rounds::Rounds;
@@ -32,9 +34,9 @@ pub(crate) fn check_harness(dir: &Path, seed: u64) -> Result<(), String> {
 }
 
 /// Runs a cluster for some time, and returns what happened in a line.
-pub(crate) fn run(dir: &Path, seed: u64, time: Duration) -> Result<String, String> {
+pub(crate) fn run(dir: &Path, seed: u64, time: Duration, kinds: &[Kind]) -> Result<String, String> {
     let mut cluster = Cluster::bootstrap(dir)?;
-    let done = run_cluster(&mut cluster, dir, seed, time);
+    let done = run_cluster(&mut cluster, dir, seed, time, kinds);
     done.inspect_err(|_| cluster.servers.iter().for_each(Server::keep_log))
 }
 
@@ -43,18 +45,20 @@ fn run_cluster(
     dir: &Path,
     seed: u64,
     time: Duration,
+    kinds: &[Kind],
 ) -> Result<String, String> {
+    liveness::prepare()?;
     let clients = Clients::start(12, 6, seed);
     let progress = Arc::clone(&clients.progress);
     let owners = Owners::start(&progress, seed);
     let mut rounds = Rounds::new(dir, Arc::clone(&progress), seed)?;
     let mut result = progress.wait_for_append(Duration::ZERO, TIMEOUT);
     while result.is_ok() && progress.check_responses().is_ok() && progress.now() < time {
-        result = rounds.run_one(cluster);
+        result = rounds.run_one(kinds, cluster);
     }
     let (history, owners) = (clients.end(), owners.end());
     result.and_then(|()| rounds.check_links())?;
-    cluster.wait_until_ready()?;
+    liveness::all_catch_up(progress.end())?;
     let records = cluster.records(rounds.take_archive())?;
     let summary = history.check(&records).inspect_err(|_| keep(dir, &history, &records))?;
     progress.check_responses()?;

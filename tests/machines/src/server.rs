@@ -24,6 +24,8 @@ pub(crate) struct Server {
     mount: PathBuf,
     /// What it has said, over all starts.
     messages: PathBuf,
+    /// The number of lines of `messages` in which it may have fenced another node.
+    n_excused_lines: usize,
     device: Device,
     session: Option<BackgroundSession>,
     process: Option<Child>,
@@ -38,6 +40,7 @@ impl Server {
             address: address(number),
             mount: dir.join(name),
             messages: dir.join(format!("{name}.log")),
+            n_excused_lines: 0,
             device: Device::new(Disk::empty()),
             session: None,
             process: None,
@@ -133,14 +136,48 @@ impl Server {
         self.change_disk(Device::new(Disk::empty()))
     }
 
-    /// Checks that the node has never panicked, nor fenced another one: none here ever runs with an old disk.
+    /// Whether the node has ended by itself, or wasn't started.
+    pub(crate) fn has_ended(&mut self) -> bool {
+        self.process.take_if(|process| matches!(process.try_wait(), Ok(Some(_))));
+        self.process.is_none()
+    }
+
+    fn old_wal(&self) -> PathBuf {
+        self.mount.with_extension("old-wal")
+    }
+
+    /// Copies the WAL of the running node, as a snapshot of its volume would.
+    pub(crate) fn save_wal(&self) -> Result<(), String> {
+        self.signal(Signal::STOP)?;
+        // A call that was in flight may still remove a file.
+        let copy = || replace_folder(&self.log_dir().join("wal"), &self.old_wal());
+        until("a copy of the WAL", copy)?;
+        self.signal(Signal::CONT)
+    }
+
+    /// Kills the node, and gives it the WAL that was saved.
+    pub(crate) fn restore_wal(&mut self) -> Result<(), String> {
+        self.kill()?;
+        replace_folder(&self.old_wal(), &self.log_dir().join("wal"))
+    }
+
+    /// Accepts the messages so far about fenced nodes, since one has run with an old WAL.
+    pub(crate) fn excuse_fencing(&mut self) {
+        self.n_excused_lines =
+            fs::read_to_string(&self.messages).unwrap_or_default().lines().count();
+    }
+
+    /// Checks that the node has never panicked, nor fenced another one without cause.
     pub(crate) fn check_messages(&self) -> Result<(), String> {
         let messages = fs::read_to_string(&self.messages);
         let messages =
             messages.map_err(|error| format!("no messages of {}: {error}", self.name))?;
-        let is_wrong = |line: &&str| line.contains("panicked") || line.contains("is fenced");
-        match messages.lines().find(is_wrong) {
-            Some(line) => Err(format!("{} says: {line}", self.name)),
+        let is_wrong = |(number, line): &(usize, &str)| {
+            line.contains("panicked")
+                || line.contains("is fenced") && *number >= self.n_excused_lines
+        };
+        match messages.lines().enumerate().find(is_wrong) {
+            Some((_, line)) => Err(format!("{} says: {line}", self.name)),
             None => Ok(()),
         }
     }
@@ -169,6 +206,17 @@ impl Server {
     /// Unmounts the disk. The kernel writes all mapped pages to it before.
     fn unmount(&mut self) -> Result<(), String> {
         self.session.take().map_or(Ok(()), fuse::unmount)
+    }
+}
+
+fn replace_folder(from: &Path, to: &Path) -> Result<(), String> {
+    if to.exists() {
+        fs::remove_dir_all(to)
+            .map_err(|error| format!("can't remove {}: {error}", to.display()))?;
+    }
+    match Command::new("cp").arg("-r").arg(from).arg(to).status() {
+        Ok(status) if status.success() => Ok(()),
+        failure => Err(format!("can't copy {}: {failure:?}", from.display())),
     }
 }
 

@@ -99,6 +99,16 @@ impl Device {
         self.change(change)
     }
 
+    /// Changes the disk in a way that needs an inode, which this disk always has.
+    pub(crate) fn use_inode<T>(&self, change: impl FnOnce(&mut Disk) -> T) -> Result<T, CutOff> {
+        self.change(change)
+    }
+
+    /// The number of inodes, and of those that are free.
+    pub(crate) const fn inodes(&self) -> (u64, u64) {
+        (1 << 24, 1 << 23)
+    }
+
     /// The number of blocks of 4 KiB, and of those that are free.
     pub(crate) const fn blocks(&self) -> (u64, u64) {
         (1 << 30, 1 << 29)

@@ -80,7 +80,7 @@ impl DeviceFileSystem {
             let inode = disk.create(parent.0, name, node).ok_or(Errno::ENOTDIR)?;
             attributes(disk, inode)
         };
-        self.0.grow(create)?
+        self.0.use_inode(create)?
     }
 
     fn remove(&self, parent: INodeNo, name: &OsStr) -> Result<(), Errno> {
@@ -333,7 +333,8 @@ impl Filesystem for DeviceFileSystem {
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
         let (n_blocks, n_free) = self.0.blocks();
-        reply.statfs(n_blocks, n_free, n_free, 0, 0, 4096, 255, 4096);
+        let (n_inodes, n_free_inodes) = self.0.inodes();
+        reply.statfs(n_blocks, n_free, n_free, n_inodes, n_free_inodes, 4096, 255, 4096);
     }
 
     fn fallocate(
