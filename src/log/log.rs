@@ -68,6 +68,7 @@ pub struct Log {
 }
 
 impl Log {
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only servers ask"))]
     pub(crate) fn path(&self) -> &Path {
         &self.dir.path
     }
