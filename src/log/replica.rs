@@ -184,6 +184,11 @@ impl Replica {
         self.wal.recovery()
     }
 
+    /// Why nothing more is applied, unless the node was only closed.
+    pub(crate) fn failure(&self) -> Option<&LogError> {
+        self.failure.get().filter(|failure| !matches!(failure, LogError::Closed))
+    }
+
     fn check_working(&self) -> Result<(), LogError> {
         self.failure.get().cloned().map_or(Ok(()), Err)
     }

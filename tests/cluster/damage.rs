@@ -52,6 +52,14 @@ async fn a_directory_that_vanishes_stops_its_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_open_store_that_vanishes_stops_an_idle_node() {
+    let (servers, hurt, _) = with_orders().await;
+    fs::remove_file(servers.log_dir(hurt).join("0.store")).expect("removed");
+    assert_is_damaged(&servers, hurt, "0.store is missing").await;
+    servers.wait_for_status(hurt, "/readyz", 503).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wal_that_vanishes_is_damage() {
     let (servers, hurt, _) = with_orders().await;
     fs::rename(servers.log_dir(hurt).join("wal"), servers.log_dir(hurt).join("gone"))

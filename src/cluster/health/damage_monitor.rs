@@ -8,7 +8,8 @@ use tokio::time::sleep;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::runtime::machine::spawn_blocking;
 
-const INTERVAL: Duration = Duration::from_secs(1);
+/// A look lists all logs, so it is rarer than the other checks.
+const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs forever.
 pub(crate) async fn watch(member: Member) {

@@ -79,7 +79,9 @@ pub(crate) async fn monitor(
             has_changed
         });
         incidents.check(&state);
-        if clock.check(&member, state.leaderless_for()) || consensus.disk_stall().is_some() {
+        let has_bad_disk =
+            consensus.disk_stall().is_some() || consensus.replica().failure().is_some();
+        if clock.check(&member, state.leaderless_for()) || has_bad_disk {
             member.transfer_to_eligible().await;
         }
         step_down.check(&member).await;

@@ -89,6 +89,8 @@ impl Consensus {
         };
         let ended = metrics.running_state.as_ref().err().map(cause_of);
         let ended = ended.or_else(|| self.has_panicked().then(|| PANICKED.to_owned()));
+        // openraft learns of this only with the next entry.
+        let ended = ended.or_else(|| self.replica().failure().map(LogError::to_string));
         let cause = |error| self.wal().refusal().map_or(error, |cause| cause.to_string());
         let fenced = || self.peer_table.block_reason(metrics.id).map(str::to_owned);
         RaftStatus {

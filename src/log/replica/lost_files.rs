@@ -1,9 +1,13 @@
 //! Finds files and directories that have vanished while the node runs. That is damage, as it is at a start.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use super::Replica;
-use super::applied_log::AppliedLog;
+use super::applied_log::{AppliedLog, Files};
+use crate::log::log::Log;
 use crate::log::raft::RaftDir;
 use crate::log::types::LogError;
 
@@ -19,14 +23,14 @@ impl Replica {
         log.check_exists().err().unwrap_or_else(damage)
     }
 
-    /// Returns the damage that has stopped the applier, and stops it if a directory is missing. Writes to the open files
-    /// of such a directory would succeed, and be lost.
+    /// Returns the damage that has stopped the applier, and stops it if a directory or an active store is missing.
+    /// Writes to open files without a name would succeed, and be lost.
     pub(crate) fn find_damage(&self) -> Option<LogError> {
         if let Some(LogError::Closed) = self.failure.get() {
             return None;
         }
         // A write may have failed for this reason already. A failure to look shows no loss.
-        if let Ok(Some(finding)) = self.find_lost_directory() {
+        if let Ok(Some(finding)) = self.find_loss() {
             let damage = self.damaged(finding);
             self.fail(damage.clone());
             return Some(damage);
@@ -37,7 +41,7 @@ impl Replica {
         self.failure.get().filter(is_damage).cloned()
     }
 
-    fn find_lost_directory(&self) -> Result<Option<String>, LogError> {
+    fn find_loss(&self) -> Result<Option<String>, LogError> {
         // Checkpoints and the installation of a snapshot remove directories.
         let Ok(_checkpointing) = self.checkpointing.try_lock() else { return Ok(None) };
         let root = &self.folder.root;
@@ -51,8 +55,25 @@ impl Replica {
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         let found = BTreeSet::from_iter(self.folder.list()?.into_iter().map(|(id, _)| id));
         let lost = logs.iter().find(|log| !log.name.is_default() && !found.contains(&log.id));
-        Ok(lost.map(|log| {
-            format!("the directory of log {} is missing: {}", log.name, log.dir.path.display())
-        }))
+        if let Some(log) = lost {
+            let dir = log.dir.path.display();
+            return Ok(Some(format!("the directory of log {} is missing: {dir}", log.name)));
+        }
+        let of_log = |log: &Arc<AppliedLog>| match &*log.files() {
+            Files::Open(open) => lost_store(open),
+            Files::Closed(_) => None,
+        };
+        let lost = lost_store(self.wal.log()).or_else(|| logs.iter().find_map(of_log));
+        Ok(lost.map(|path| format!("{} is missing", path.display())))
     }
+}
+
+/// The path of an open log's active store, if that has vanished.
+fn lost_store(log: &Log) -> Option<PathBuf> {
+    let active = || Some(log.dir().store_path(log.segments().last()?.base_offset));
+    let path = active()?;
+    let is_missing =
+        || log.dir().fs.is_dir(&path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    // The WAL may have been truncated or purged meanwhile.
+    (is_missing() && active()? == path && is_missing()).then_some(path)
 }
