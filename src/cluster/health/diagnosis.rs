@@ -89,20 +89,21 @@ impl<'a> Diagnosis<'a> {
 
     /// The problem that a node reports about itself.
     fn own_problem(&self, node: &peers::Member, info: &NodeInfo) -> Option<String> {
-        if info.disk_percent > 0 {
-            let percent = info.disk_percent;
-            return Some(format!(
-                "its disk is {percent} % full, so it takes no more records: free some space or inodes"
-            ));
-        }
         // Damage may also make a node unavailable, and then a restart doesn't help.
         if !info.damage.is_empty() {
             return Some(format!("{}; {}", info.damage, self.replacement(node)));
         }
-        if !info.unavailable_reason.is_empty() {
-            return Some(format!("it is unavailable: {}", info.unavailable_reason));
-        }
-        Some(info.snapshot_status.clone()).filter(|status| !status.is_empty())
+        let percent = info.disk_percent;
+        let own = if percent > 0 {
+            Some(format!(
+                "its disk is {percent} % full, so it takes no more records: free some space or inodes"
+            ))
+        } else {
+            let reason = Some(&info.unavailable_reason).filter(|reason| !reason.is_empty());
+            reason.map(|reason| format!("it is unavailable: {reason}"))
+        };
+        let snapshot = Some(info.snapshot_status.clone()).filter(|status| !status.is_empty());
+        own.into_iter().chain(snapshot).reduce(|own, snapshot| format!("{own}; {snapshot}"))
     }
 
     /// How to replace a node, if the others can do without it.

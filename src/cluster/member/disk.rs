@@ -67,6 +67,8 @@ impl Sub for Space {
 pub(crate) enum Claimant {
     Leader,
     Follower,
+    /// Like a follower, but it may take all inodes: only its installation frees those of deleted logs.
+    Snapshot,
 }
 
 /// This node's disk usage at the last measurement, and the reservations since.
@@ -119,10 +121,16 @@ impl DiskState {
         let Some((marks, usage)) = self.watermarks.zip(self.level.usage) else { return Ok(()) };
         let spare = |usage: Usage| match claimant {
             Claimant::Leader => usage.available.saturating_sub(marks.headroom(usage) / 2),
-            Claimant::Follower => usage.available.saturating_sub(marks.headroom(usage) / 4),
+            Claimant::Follower | Claimant::Snapshot => {
+                usage.available.saturating_sub(marks.headroom(usage) / 4)
+            }
         };
         let needed = space + self.pending + self.written;
-        let has_inodes = self.level.inodes.is_none_or(|inodes| needed.n_inodes < spare(inodes));
+        let has_inodes = self.level.inodes.is_none_or(|inodes| match claimant {
+            Claimant::Snapshot => needed.n_inodes <= inodes.available,
+            // Records need inodes, too, for the next segment.
+            Claimant::Leader | Claimant::Follower => needed.n_inodes < spare(inodes),
+        });
         if space == Space::default() || has_inodes && needed.n_bytes <= spare(usage.bytes()) {
             return Ok(());
         }

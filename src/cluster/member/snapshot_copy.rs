@@ -20,6 +20,8 @@ use crate::wire::peers;
 /// How many logs are copied at a time. Each takes at least a round trip.
 const MAX_CONCURRENT_LOGS: usize = 8;
 
+const DIRECTORY_BYTES: u64 = 4096;
+
 /// The pause after a failed copy, since the leader retries at once.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -92,8 +94,9 @@ impl Member {
         }
         let replica = self.consensus.replica();
         let lacks = |id: LogId| replica.lacks(id, snapshot.logs[&id].extent);
-        let lacking =
-            Vec::from_iter(snapshot.catalog.logs().filter(|log| !lacks(log.id).is_empty()));
+        let needs_copy =
+            |log: &&LogEntry| replica.needs_copy(log.id, snapshot.logs[&log.id].extent);
+        let lacking = Vec::from_iter(snapshot.catalog.logs().filter(needs_copy));
         self.receiving.begin(&snapshot, lacking.iter().map(|log| n_records(lacks(log.id))).sum());
         self.disk.release_entries(u64::MAX);
 
@@ -105,6 +108,9 @@ impl Member {
         for (id, extent) in run_all(lacking.iter().map(copy).collect()).await? {
             snapshot.logs.entry(id).and_modify(|log| log.extent = extent);
         }
+        // The installation can't wait for space. It creates a directory for each new log.
+        let n_new = snapshot.logs.keys().filter(|id| replica.log(**id).is_none()).count() as u64;
+        self.reserve_for_copy(Space { n_bytes: n_new * DIRECTORY_BYTES, n_inodes: n_new }).await?;
         Ok(snapshot)
     }
 
@@ -198,9 +204,9 @@ impl Member {
     }
 
     async fn reserve_for_copy(&self, space: Space) -> Result<Reservation, Status> {
-        self.disk.reserve(space, Claimant::Follower).await.map_err(|_| {
+        self.disk.reserve(space, Claimant::Snapshot).await.map_err(|_| {
             Status::resource_exhausted(
-                "they don't fit on its disk: free some space, or remove old records",
+                "the logs don't fit on its disk: free some space or inodes, or remove old records",
             )
         })
     }

@@ -77,7 +77,7 @@ impl Replica {
         drop(applier);
         let LogDir { fs, path } = self.incoming();
         let is_needed =
-            |id| snapshot.logs.get(&id).is_some_and(|log| !self.lacks(id, log.extent).is_empty());
+            |id| snapshot.logs.get(&id).is_some_and(|log| self.needs_copy(id, log.extent));
         // Without the folder there are no copies.
         for copy in fs.list(&path).unwrap_or_default() {
             if !LogId::parse(&copy.name).is_some_and(is_needed) {
@@ -85,6 +85,11 @@ impl Replica {
             }
         }
         self.checkpoint()
+    }
+
+    /// Whether a log in a snapshot needs new segments here, be they empty.
+    pub(crate) fn needs_copy(&self, id: LogId, extent: Extent) -> bool {
+        self.log(id).is_none_or(|log| log.extent().next != extent.next)
     }
 
     /// The records of a log in a snapshot that this node lacks.
@@ -185,7 +190,7 @@ impl Replica {
             Some(_) => self.folder.log_dir(&entry.name, entry.id),
             None => self.create_dir(&entry.name, entry.id)?,
         };
-        if own.is_none_or(|own| own.next != extent.next) {
+        if self.needs_copy(entry.id, extent) {
             let copy = self.copy(entry, snapshot.logs[&entry.id].extent)?;
             if !copy.missing().is_empty() {
                 return Err(self.damaged(format!("its copy of log `{}` is incomplete", entry.name)));
