@@ -15,8 +15,8 @@ use crate::cluster::peers::peer_table::{CallFailure, GOSSIP_MAX_AGE};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::wire::peers::{self, NodeInfo, Role};
 
-/// More than a packet of Ethernet holds.
-const PROBE_BYTES: usize = 2048;
+/// Enough for a full packet of Ethernet, also if HTTP/2 writes the message in two parts.
+const PROBE_BYTES: usize = 4000;
 
 /// Runs forever. A peer that hangs doesn't delay the others.
 pub(crate) async fn run_gossip(state: Arc<NodeState>) {
