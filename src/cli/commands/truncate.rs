@@ -26,8 +26,8 @@ Only whole segments are removed: one that holds a record at OFFSET or later stay
 older records may stay, too. The next offset empties the log, and offsets continue. Records that a
 holding cursor hasn't read stay.
 
-With --server it needs the permission `admin`. PROGLOG_SERVER and the configuration file count only if
-the directory holds no standalone log.
+With --server it needs `admin`, and `consume` for a time. PROGLOG_SERVER and the configuration file
+count only if the directory holds no standalone log.
 
 Examples:
   proglog truncate --before 100000 --dry-run
