@@ -2,6 +2,7 @@
 
 use std::io;
 
+use tokio::io::{AsyncRead, AsyncWrite};
 use turmoil::net::{TcpListener, TcpStream};
 
 use super::member::config::{NodeConfig, NodeLimits};
@@ -17,15 +18,34 @@ use crate::service::KafkaAddresses;
 /// # Errors
 /// Those of [`Node::start`].
 pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Node, LogError> {
-    let limits =
-        NodeLimits { wal_bytes: Some(32 << 10), max_open_logs: 8, ..NodeLimits::default() };
-    Node::start_on(listener, config, limits, KafkaAddresses::default(), None).await
+    start_node_behind(listener, |stream| stream, config).await
 }
 
-impl Listener for TcpListener {
-    type Stream = TcpStream;
+/// Like [`start_node`], with a filter on each incoming connection.
+///
+/// # Errors
+/// Those of [`Node::start`].
+pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+    listener: TcpListener,
+    filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,
+    config: NodeConfig,
+) -> Result<Node, LogError> {
+    let limits =
+        NodeLimits { wal_bytes: Some(32 << 10), max_open_logs: 8, ..NodeLimits::default() };
+    Node::start_on(Filtered(listener, filter), config, limits, KafkaAddresses::default(), None)
+        .await
+}
 
-    async fn accept(&self) -> io::Result<TcpStream> {
-        TcpListener::accept(self).await.map(|(stream, _)| stream)
+struct Filtered<F>(TcpListener, F);
+
+impl<F, S> Listener for Filtered<F>
+where
+    F: Fn(TcpStream) -> S + Send + Sync + 'static,
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    type Stream = S;
+
+    async fn accept(&self) -> io::Result<S> {
+        self.0.accept().await.map(|(stream, _)| (self.1)(stream))
     }
 }

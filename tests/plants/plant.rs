@@ -8,3 +8,9 @@ pub(crate) fn is_planted(name: &str) -> bool {
         LazyLock::new(|| std::env::var("PROGLOG_PLANT").ok());
     PLANTED.as_deref() == Some(name)
 }
+
+/// Whether this is the first call in the process, so that a bug hits only one of its nodes.
+pub(crate) fn is_first_time() -> bool {
+    static HAS_HAPPENED: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
+    !HAS_HAPPENED.swap(true, std::sync::atomic::Ordering::Relaxed)
+}

@@ -9,10 +9,13 @@ use crate::memory_disk::End;
 use crate::runs::{Outcome, Run};
 use crate::world::Order;
 
-const THREE: [&str; 3] = ["a", "b", "c"];
+pub(crate) const THREE: [&str; 3] = ["a", "b", "c"];
 
 /// Starts a cluster that has taken some appends, and returns its leader and the other nodes.
-fn begin(seed: u64, names: &'static [&'static str]) -> (Cluster, &'static str, Vec<&'static str>) {
+pub(crate) fn begin(
+    seed: u64,
+    names: &'static [&'static str],
+) -> (Cluster, &'static str, Vec<&'static str>) {
     let mut cluster = Cluster::new(seed, names);
     cluster.run_until_appended(20);
     let leader = cluster.wait_for_leader();
@@ -169,7 +172,7 @@ pub(crate) fn half_a_change(seed: u64) -> Outcome {
     cluster.conclude()
 }
 
-fn run(name: &'static str) {
+pub(crate) fn run(name: &'static str) {
     println!("{}", Run::start(name, 1).finish());
 }
 

@@ -29,22 +29,28 @@ pub(crate) async fn append(log: Arc<ClusterLog>, world: World, name: String, exp
         let n_records = world.state().random.within(1..=5);
         let expected_offset = expects.then_some(next);
         let batch = Batch { name: format!("{name}.{number}"), n_records, expected_offset };
-        let records = batch.values(60).into_iter().map(NewRecord::new).collect();
-        let sent = service::Batch { records, expected_offset: expected_offset.map(Offset) };
-        let call = world.begin_append(batch);
-        let response = match log.append(sent).await {
-            Ok(appended) => Response::Appended(appended.first_offset.0),
-            Err(ServiceError::OffsetMismatch { next, .. }) => Response::Mismatch(next.0),
-            Err(ServiceError::AnswerLost) => Response::Unknown,
-            Err(_) => Response::Rejected,
-        };
+        let response = send(&log, &world, batch).await;
         match response {
             Response::Appended(first) => next = first + n_records,
             Response::Mismatch(end) => next = end,
             Response::Rejected | Response::Unknown => {}
         }
-        world.end_append(call, response);
     }
+}
+
+/// Appends a batch, and notes the call in the history.
+pub(crate) async fn send(log: &ClusterLog, world: &World, batch: Batch) -> Response {
+    let records = batch.values(60).into_iter().map(NewRecord::new).collect();
+    let sent = service::Batch { records, expected_offset: batch.expected_offset.map(Offset) };
+    let call = world.begin_append(batch);
+    let response = match log.append(sent).await {
+        Ok(appended) => Response::Appended(appended.first_offset.0),
+        Err(ServiceError::OffsetMismatch { next, .. }) => Response::Mismatch(next.0),
+        Err(ServiceError::AnswerLost) => Response::Unknown,
+        Err(_) => Response::Rejected,
+    };
+    world.end_append(call, response.clone());
+    response
 }
 
 /// Reads records one after the other, again and again the one that isn't there yet, and sometimes an earlier one.

@@ -12,7 +12,7 @@ use crate::memory_disk::{End, MemoryDisk};
 use crate::random::Random;
 use crate::runs::{Outcome, note};
 use crate::server;
-use crate::world::{DISK_WAIT, Order, World};
+use crate::world::{DISK_BYTES, DISK_WAIT, Order, World};
 
 /// How long anything may take that has to happen, in the simulation's time.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -102,6 +102,7 @@ impl Cluster {
             self.crash(name, End::Killed);
         }
         self.world.state().hosts.get_mut(name).expect("a host").disk = MemoryDisk::new(true);
+        self.world.state().hosts.get_mut(name).expect("a host").is_damaged = false;
         self.sim.bounce(name);
     }
 
@@ -119,6 +120,32 @@ impl Cluster {
         self.sim.bounce(name);
     }
 
+    /// Copies the disk of a machine that continues to run.
+    pub(crate) fn copy_disk(&mut self, name: &str) -> MemoryDisk {
+        self.world.state().hosts[name].disk.copy(&mut self.random)
+    }
+
+    /// Stops a machine, and starts it with an earlier copy of one of its folders.
+    pub(crate) fn restore(&mut self, name: &'static str, folder: &str, old: &MemoryDisk) {
+        if self.sim.is_host_running(name) {
+            self.crash(name, End::Killed);
+        }
+        self.world.state().hosts[name].disk.restore(folder, old);
+        self.sim.bounce(name);
+    }
+
+    /// Shrinks a disk so that only this many bytes are free.
+    pub(crate) fn leave_free(&self, name: &str, n_bytes: u64) {
+        let mut state = self.world.state();
+        let host = state.hosts.get_mut(name).expect("a host");
+        host.disk_bytes = host.disk.store_bytes() + n_bytes;
+    }
+
+    /// Lets only writes up to this length arrive in the calls of one node to another.
+    pub(crate) fn filter(&self, from: &'static str, to: &str, longest: usize) {
+        self.world.state().hosts.get_mut(to).expect("a host").longest_from.insert(from, longest);
+    }
+
     pub(crate) fn set_disk_wait(&self, name: &str, longest: Duration) {
         self.world.state().hosts.get_mut(name).expect("a host").disk_wait = longest;
     }
@@ -132,6 +159,11 @@ impl Cluster {
             }
             self.world.state().hosts[one].disk.never_end();
             self.set_disk_wait(one, DISK_WAIT);
+            let mut state = self.world.state();
+            let host = state.hosts.get_mut(one).expect("a host");
+            host.disk_bytes = DISK_BYTES;
+            host.longest_from.clear();
+            drop(state);
             if !self.sim.is_host_running(*one) {
                 self.sim.bounce(*one);
             }
@@ -194,7 +226,7 @@ impl Cluster {
 
     /// Stops the clients, and compares all logs with each other and with what the clients were told.
     pub(crate) fn conclude(mut self) -> Outcome {
-        self.run_until_appended(5);
+        self.demand_progress();
         self.world.state().is_busy = false;
         // The longest that a call waits for a leader or a response.
         self.run_for(Duration::from_secs(15));
@@ -224,6 +256,7 @@ impl Cluster {
         if members.iter().any(|seen| *seen != members[0]) {
             return Err(format!("DIFFERENT: the nodes disagree about the members: {members:?}"));
         }
-        self.world.check()
+        let (summary, n_records) = self.world.check()?;
+        Ok(format!("{n_records} records, {summary}: 0 lost, 0 wrong"))
     }
 }

@@ -38,6 +38,16 @@ impl Cluster {
         }
     }
 
+    /// Lets time pass until a node with an old WAL follows again or is rejected, and gives it a new disk if it
+    /// hasn't started.
+    pub(crate) fn replace_if_damaged(&mut self, name: &'static str) {
+        let is_damaged = |cluster: &Cluster| cluster.world.state().hosts[name].is_damaged;
+        self.run_until("it starts, or says why not", |it| it.log(name).is_some() || is_damaged(it));
+        if is_damaged(self) {
+            self.lose_disk(name);
+        }
+    }
+
     /// Whether a node says that its cluster continues without it.
     fn is_removed(&self, name: &str) -> bool {
         let refusal = self.log(name).and_then(|log| log.info().refusal);
@@ -52,6 +62,10 @@ impl Cluster {
 
     /// What is wrong with the cluster, as its leader sees it.
     fn next_to_heal(&self) -> Option<Repair> {
+        // No fault of a minority may lead to that, and a new disk would hide it.
+        if let Some(name) = self.names.iter().find(|name| self.has_diverged(name)) {
+            panic!("DIVERGED: {name} has executed something else than the others");
+        }
         if let Some(name) = self.names.iter().find(|name| self.is_removed(name)) {
             return Some(Repair::EmptyDisk(name));
         }

@@ -3,8 +3,10 @@
 //!
 //! - `random_faults`: many clusters, each with faults of its own
 //! - `cases`: cases that have broken other clusters, or earlier designs of this one
+//! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
 //!
-//! Helpers: the `cluster`, which `healing` makes whole again; its nodes in `server`, with their `clients` and the
+//! Helpers: the `cluster`, which `healing` makes whole again and of which `progress` is demanded; its nodes in
+//! `server`, with their `firewall`, their `clients` and the
 //! `owners` of named logs; the `world` that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
 //!
 //! For `random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how many there are.
@@ -16,6 +18,7 @@ mod cluster;
 #[allow(dead_code, reason = "this disk makes only some of the calls")]
 mod disk_call;
 mod entropy;
+mod firewall;
 mod healing;
 #[path = "../support/history/mod.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
@@ -26,9 +29,11 @@ mod log_owner;
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod memory_disk;
 mod owners;
+mod progress;
 #[path = "../support/random.rs"]
 mod random;
 mod random_faults;
 mod runs;
 mod server;
+mod standstills;
 mod world;

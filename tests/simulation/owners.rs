@@ -107,7 +107,15 @@ impl Owners {
 }
 
 async fn send(logs: &ClusterLogSet, owner: &Owner, call: &Call) -> Answer {
-    let transient = ["no_leader", "catching_up", "takes_no_part", "answer_lost", "closed", "io"];
+    let transient = [
+        "no_leader",
+        "catching_up",
+        "takes_no_part",
+        "answer_lost",
+        "closed",
+        "io",
+        "disk_nearly_full",
+    ];
     match timeout(TIMEOUT, exchange(logs, owner, call)).await {
         Ok(Ok(answer)) => answer,
         // A late truncation may come between two reads.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use proglog::service::ClusterChange;
 
 use crate::cluster::Cluster;
+use crate::firewall::MTU;
 use crate::memory_disk::End;
 use crate::runs::{Outcome, Run, note};
 use crate::world::Order;
@@ -31,9 +32,13 @@ enum Fault {
     SlowDisk,
     LostDisk,
     OldDisk,
+    OldWal,
+    FullDisk,
+    LargePacketsLost,
+    CallsBlocked,
 }
 
-const FAULTS: [Fault; 10] = [
+const FAULTS: [Fault; 14] = [
     Fault::CutOff,
     Fault::CutOneWay,
     Fault::CutPair,
@@ -44,14 +49,19 @@ const FAULTS: [Fault; 10] = [
     Fault::SlowDisk,
     Fault::LostDisk,
     Fault::OldDisk,
+    Fault::OldWal,
+    Fault::FullDisk,
+    Fault::LargePacketsLost,
+    Fault::CallsBlocked,
 ];
 
 fn pick<T: Copy>(cluster: &mut Cluster, from: &[T]) -> T {
     from[cluster.random.within(0..=from.len() as u64 - 1) as usize]
 }
 
-/// Something goes wrong for a while. Often a person changes the cluster meanwhile.
-fn round(cluster: &mut Cluster) {
+/// Something goes wrong for a while. Often a person changes the cluster meanwhile. Returns whether that was a removal,
+/// which may still be in flight.
+fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
     let names = cluster.names.clone();
     let fault = pick(cluster, &FAULTS);
     let is_leader = cluster.random.happens(50);
@@ -59,7 +69,7 @@ fn round(cluster: &mut Cluster) {
     let victim = leader.unwrap_or_else(|| pick(cluster, &names));
     let others: Vec<_> = names.iter().copied().filter(|name| *name != victim).collect();
     let other = pick(cluster, &others);
-    if matches!(fault, Fault::LostDisk | Fault::OldDisk) {
+    if is_removing || matches!(fault, Fault::LostDisk | Fault::OldDisk | Fault::OldWal) {
         // A removal may still be in flight. With two nodes left, none of them may be lost.
         cluster.run_for(REMOVAL_WAIT);
         cluster.complete();
@@ -81,17 +91,47 @@ fn round(cluster: &mut Cluster) {
         Fault::SlowDisk => cluster.set_disk_wait(victim, Duration::from_millis(1500)),
         Fault::LostDisk => cluster.lose_disk(victim),
         Fault::OldDisk => cluster.bring_back_old_disk(victim),
+        Fault::OldWal => bring_back_old_wal(cluster, victim),
+        Fault::FullDisk => cluster.leave_free(victim, 1000),
+        Fault::LargePacketsLost => {
+            others.iter().for_each(|other| cluster.filter(victim, other, MTU));
+            cluster.order(victim, Order::AppendLarge);
+        }
+        Fault::CallsBlocked => others.iter().for_each(|other| cluster.filter(other, victim, 0)),
     }
-    change(cluster, fault, victim, other);
+    let is_removing = change(cluster, fault, victim, other);
     let time = Duration::from_millis(cluster.random.within(100..=6000));
     cluster.run_for(time);
+    let has_healthy_quorum = !is_removing && !matches!(fault, Fault::AllWithoutPower);
+    if has_healthy_quorum {
+        cluster.demand_appends();
+    }
     cluster.heal();
     cluster.run_until_appended(5);
     cluster.complete();
+    if !is_removing {
+        cluster.demand_catching_up();
+    }
+    is_removing
 }
 
-/// Mostly changes the cluster in some way.
-fn change(cluster: &mut Cluster, fault: Fault, victim: &str, other: &str) {
+/// Restores a node's WAL alone. The other nodes have all entries by then, or the cluster might lose some.
+fn bring_back_old_wal(cluster: &mut Cluster, name: &'static str) {
+    cluster.demand_catching_up();
+    let old = cluster.copy_disk(name);
+    let age = Duration::from_millis(cluster.random.within(0..=500));
+    cluster.run_for(age);
+    cluster.crash(name, End::Killed);
+    cluster.run_until_appended(5);
+    cluster.run_for(Duration::from_secs(1));
+    cluster.restore(name, "/log/wal", &old);
+    cluster.replace_if_damaged(name);
+    // A leader notices lost entries with its next message.
+    cluster.run_for(Duration::from_secs(2));
+}
+
+/// Mostly changes the cluster in some way. Returns whether it asks for a removal.
+fn change(cluster: &mut Cluster, fault: Fault, victim: &str, other: &str) -> bool {
     let orders = [
         None,
         Some(Order::Truncate),
@@ -101,7 +141,7 @@ fn change(cluster: &mut Cluster, fault: Fault, victim: &str, other: &str) {
         Some(Order::Change(ClusterChange::Remove(other.to_owned()))),
     ];
     let n_orders = match fault {
-        Fault::LostDisk | Fault::OldDisk => 4,
+        Fault::LostDisk | Fault::OldDisk | Fault::OldWal => 4,
         _ => orders.len() as u64,
     };
     let number = cluster.random.within(0..=n_orders - 1) as usize;
@@ -111,6 +151,7 @@ fn change(cluster: &mut Cluster, fault: Fault, victim: &str, other: &str) {
         let asked = pick(cluster, &names);
         cluster.order(asked, order);
     }
+    matches!(orders[number], Some(Order::Change(ClusterChange::Remove(_))))
 }
 
 pub(crate) fn live(seed: u64) -> Outcome {
@@ -118,8 +159,9 @@ pub(crate) fn live(seed: u64) -> Outcome {
         if seed.is_multiple_of(4) { &["a", "b", "c", "d", "e"] } else { &["a", "b", "c"] };
     let mut cluster = Cluster::new(seed, names);
     cluster.run_until_appended(5);
+    let mut is_removing = false;
     for _ in 0..N_ROUNDS {
-        round(&mut cluster);
+        is_removing = round(&mut cluster, is_removing);
     }
     cluster.conclude()
 }

@@ -5,17 +5,16 @@ use std::process::{Child, Command, Stdio};
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
-use crate::history::Summary;
-use crate::{cases, random_faults};
+use crate::{cases, random_faults, standstills};
 
-/// What the clients of a cluster were told, and how many records it has in the end.
-pub(crate) type Outcome = Result<(Summary, usize), String>;
+/// A summary of what the clients of a cluster were told, or what was wrong.
+pub(crate) type Outcome = Result<String, String>;
 
 /// Simulates a cluster with this seed.
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 10] = [
+const SIMULATIONS: [(&str, Simulation); 15] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -26,6 +25,11 @@ const SIMULATIONS: [(&str, Simulation); 10] = [
     ("join during removal", cases::join_during_removal),
     ("half a change", cases::half_a_change),
     ("initial voter without disk", cases::initial_voter_without_disk),
+    ("old WAL", standstills::old_wal),
+    ("full disks", standstills::full_disks),
+    ("lost large packets", standstills::lost_large_packets),
+    ("blocked follower", standstills::blocked_follower),
+    ("blocked leader", standstills::blocked_leader),
 ];
 
 /// The environment variables by which a test tells another process what to simulate.
@@ -83,9 +87,7 @@ fn one_simulation() {
     }
     let (_, run) = SIMULATIONS.iter().find(|(known, _)| *known == name).expect("a simulation");
     match simulate(seed, || run(seed)) {
-        Ok((summary, n_records)) => {
-            note(&format!("{name}: {n_records} records, {summary}: 0 lost, 0 wrong"));
-        }
+        Ok(summary) => note(&format!("{name}: {summary}")),
         Err(error) => panic!("{error}"),
     }
 }

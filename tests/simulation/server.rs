@@ -6,17 +6,20 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::simulation::{Machine, start_node};
-use proglog::cluster::{ClusterLog, NodeConfig, Peer, Seeds, Timing};
-use proglog::log::LogConfig;
-use proglog::service::{CommitLog, Offset, ProgressNote, ScanLimits, ServiceError};
+use proglog::cluster::simulation::{Machine, start_node_behind};
+use proglog::cluster::{ClusterLog, Node, NodeConfig, Peer, Seeds, Timing};
+use proglog::log::{LogConfig, LogError};
+use proglog::service::{
+    CommitLog, DiskUse, DiskWatch, Offset, ProgressNote, ScanLimits, ServiceError, Watermarks,
+};
 use tokio::time::sleep;
 use turmoil::net::TcpListener;
 
 use crate::clients;
-use crate::history::Records;
+use crate::firewall::Filtered;
+use crate::history::{Batch, Records};
 use crate::runs::note;
-use crate::world::{Order, World};
+use crate::world::{Order, World, now};
 
 const PORT: u16 = 8401;
 
@@ -34,6 +37,21 @@ fn machine(name: &'static str, world: &World) -> Machine {
         Duration::from_micros(state.random.within(0..=longest))
     };
     Machine { files, wait: Arc::new(wait) }
+}
+
+fn disk_watch(name: &'static str, world: World) -> DiskWatch {
+    let gauge = move || {
+        let host = &world.state().hosts[name];
+        let used_bytes = host.disk.store_bytes();
+        let size_bytes = host.disk_bytes;
+        Ok(DiskUse {
+            used_bytes,
+            available_bytes: size_bytes.saturating_sub(used_bytes),
+            size_bytes,
+        })
+    };
+    let watermarks = Watermarks::new(80, 75).ok();
+    DiskWatch { gauge: Box::new(gauge), watermarks, pause: Duration::from_secs(1) }
 }
 
 fn config(name: &'static str, initial_voters: &[&'static str]) -> NodeConfig {
@@ -64,10 +82,18 @@ pub(crate) async fn run(
 ) -> turmoil::Result {
     machine(name, &world).enter();
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
-    let Ok(node) = start_node(listener, config(name, &initial_voters)).await else {
-        // Its disk has failed. The test stops the machine.
-        return pending().await;
+    let filtering = world.clone();
+    let filter = move |stream| Filtered::new(stream, name, filtering.clone());
+    let node = match start_node_behind(listener, filter, config(name, &initial_voters)).await {
+        Ok(node) => node,
+        // The test stops the machine.
+        Err(error) => {
+            let is_damaged = matches!(error, LogError::NodeDamaged { .. });
+            world.state().hosts.get_mut(name).expect("a host").is_damaged = is_damaged;
+            return pending().await;
+        }
     };
+    node.log().watch_disk(disk_watch(name, world.clone()))?;
     let number = {
         let mut state = world.state();
         let host = state.hosts.get_mut(name).expect("a host");
@@ -81,7 +107,12 @@ pub(crate) async fn run(
     }
     tokio::spawn(clients::read(node.log(), world.clone()));
     let owners = world.state().owners.clone();
-    tokio::spawn(owners.clone().call(node.logs(), world.clone()));
+    tokio::spawn(owners.call(node.logs(), world.clone()));
+    follow_orders(name, &node, &world).await
+}
+
+async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoil::Result {
+    let owners = world.state().owners.clone();
     loop {
         sleep(ORDER_INTERVAL).await;
         let order = world.state().hosts.get_mut(name).expect("a host").orders.pop_front();
@@ -89,7 +120,7 @@ pub(crate) async fn run(
             Some(Order::Read) if !world.state().is_busy && !owners.check(&node.logs()).await => {
                 world.state().hosts.get_mut(name).expect("a host").orders.push_back(Order::Read);
             }
-            Some(Order::Read) => match read_all(name, &node.log(), &world).await {
+            Some(Order::Read) => match read_all(name, &node.log(), world).await {
                 Ok(end) => world.state().hosts.get_mut(name).expect("a host").end = Some(end),
                 Err(error) => {
                     note(&format!("{name} can't read: {error}"));
@@ -103,10 +134,17 @@ pub(crate) async fn run(
                 }
             },
             Some(Order::Truncate) => {
-                if let Ok(end) = read_all(name, &node.log(), &world).await {
+                if let Ok(end) = read_all(name, &node.log(), world).await {
                     // It may be rejected, like any call.
                     let _ = node.log().truncate_before(Offset(end / 2)).await;
                 }
+            }
+            Some(Order::AppendLarge) => {
+                let name = format!("{name}.large.{}", now().as_millis());
+                let batch = Batch { name, n_records: 30, expected_offset: None };
+                let log = node.log();
+                let world = world.clone();
+                tokio::spawn(async move { clients::send(&log, &world, batch).await });
             }
             Some(Order::Change(change)) => {
                 let _ = node.log().change_cluster(change).await;

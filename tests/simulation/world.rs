@@ -15,6 +15,9 @@ use crate::random::Random;
 /// The longest time that a call takes which may wait for an intact disk.
 pub(crate) const DISK_WAIT: Duration = Duration::from_millis(2);
 
+/// The size of a disk that is far from full.
+pub(crate) const DISK_BYTES: u64 = 1 << 30;
+
 /// Clones are the same one.
 #[derive(Clone)]
 pub(crate) struct World(Arc<Mutex<State>>);
@@ -43,6 +46,11 @@ pub(crate) struct Host {
     pub(crate) old_disk: Option<MemoryDisk>,
     /// The longest time that a call takes which may wait for the disk.
     pub(crate) disk_wait: Duration,
+    pub(crate) disk_bytes: u64,
+    /// For the nodes whose calls are filtered: the longest write that arrives.
+    pub(crate) longest_from: BTreeMap<&'static str, usize>,
+    /// Whether the node has rejected its directory as damaged.
+    pub(crate) is_damaged: bool,
     /// The log, as long as the node runs.
     pub(crate) log: Weak<ClusterLog>,
     pub(crate) orders: VecDeque<Order>,
@@ -58,6 +66,8 @@ pub(crate) enum Order {
     Read,
     /// Read all records, and then remove about the first half.
     Truncate,
+    /// Append a batch that takes more than one packet.
+    AppendLarge,
     Change(ClusterChange),
 }
 
@@ -68,6 +78,9 @@ impl World {
                 disk: MemoryDisk::new(true),
                 old_disk: None,
                 disk_wait: DISK_WAIT,
+                disk_bytes: DISK_BYTES,
+                longest_from: BTreeMap::new(),
+                is_damaged: false,
                 log: Weak::new(),
                 orders: VecDeque::new(),
                 end: None,

@@ -151,6 +151,42 @@ impl MemoryDisk {
         }
     }
 
+    /// A copy of the disk, while the program continues.
+    #[allow(dead_code, reason = "only simulated clusters need it")]
+    pub(super) fn copy(&self, random: &mut Random) -> MemoryDisk {
+        let left = self.state().left.clone();
+        let copy = self.after(End::Killed, random);
+        self.state().left = left;
+        copy
+    }
+
+    /// Replaces a folder by its copy on another disk.
+    #[allow(dead_code, reason = "only simulated clusters need it")]
+    pub(super) fn restore(&self, folder: &str, from: &MemoryDisk) {
+        let mut state = self.state();
+        let from = from.state();
+        let State { files, names: Names { now, durable }, .. } = &mut *state;
+        now.retain(|path, _| !path.starts_with(folder));
+        durable.retain(|path, _| !path.starts_with(folder));
+        for (path, file) in from.names.now.iter().filter(|(path, _)| path.starts_with(folder)) {
+            let number = from.files.get(*file).map_or(DIRECTORY, |content| {
+                files.push(Arc::clone(content));
+                files.len() - 1
+            });
+            now.insert(path.clone(), number);
+            durable.insert(path.clone(), number);
+        }
+    }
+
+    /// The bytes of all stores.
+    #[allow(dead_code, reason = "only simulated clusters need it")]
+    pub(super) fn store_bytes(&self) -> u64 {
+        let state = self.state();
+        let stores =
+            state.names.now.iter().filter(|(path, _)| path.extension() == Some("store".as_ref()));
+        stores.map(|(_, file)| lock(&state.files[*file]).now.len as u64).sum()
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("no panic in a call")
     }
