@@ -3,6 +3,7 @@
 //! - `bootstrap`: how nodes find or bootstrap a cluster
 //! - `damage`: files and directories that vanish while a node runs
 //! - `directories`: nodes that have lost files, and idle ones
+//! - `divergence`: nodes that have executed different commands
 //! - `failures`: what happens to appends when a node is gone
 //! - `logs`, `retries`: named logs, cursors and idempotent appends, through any node
 //! - `members`: who may get or lose a vote
@@ -13,6 +14,7 @@
 //! - `processes`: the program itself, killed and stopped under many clients
 //! - `stale_reads`, `streams`: linearizable offsets and streams without holes, through each interface
 //! - `status`: what the status says, and what it advises
+//! - `snapshots`: catching up while logs come and go
 //! - `slow_links`: slow transfers, long round trips and short pauses
 //!
 //! `nodes` starts and stops nodes within the test's process, `servers` as processes.
@@ -21,6 +23,7 @@ mod appends;
 mod bootstrap;
 mod damage;
 mod directories;
+mod divergence;
 mod failures;
 mod logs;
 mod members;
@@ -34,6 +37,7 @@ mod released;
 mod retries;
 mod servers;
 mod slow_links;
+mod snapshots;
 mod stale_reads;
 mod status;
 mod streams;

@@ -1,5 +1,6 @@
 //! Links that are slow or long, and pauses below the election timeout.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -67,33 +68,38 @@ impl Link {
     }
 }
 
-/// A cluster of one, and a node that it reaches over `link`.
-async fn two_nodes(link: &Arc<Link>, dir: &std::path::Path) -> (Nodes, Node) {
+/// A cluster of one, and `N` nodes that it reaches over `link`.
+async fn near_and_far<const N: usize>(link: &Arc<Link>, dir: &Path) -> (Nodes, [Node; N]) {
     let nodes =
         Nodes::bootstrap_with(&["a"], |config| NodeConfig { timing: Timing::default(), ..config })
             .await;
-    let (listener, address) = listen().await;
-    let seeds = Seeds::Join(vec![nodes.peers[0].address.clone()]);
-    let config = config("b", dir.join("b"), &link.to(address).await, seeds);
-    let config = NodeConfig { timing: Timing::default(), wants_vote: true, ..config };
-    let far = Node::start(listener, config, None).await.expect("a node that joins");
-    until("it votes", async || far.log().unready().is_none().then_some(())).await;
-    (nodes, far)
+    let mut all_far = Vec::new();
+    for name in &["b", "c"][..N] {
+        let (listener, address) = listen().await;
+        let seeds = Seeds::Join(vec![nodes.peers[0].address.clone()]);
+        let config = config(name, dir.join(name), &link.to(address).await, seeds);
+        let config = NodeConfig { timing: Timing::default(), wants_vote: true, ..config };
+        let far = Node::start(listener, config, None).await.expect("a node that joins");
+        until("it votes", async || far.log().unready().is_none().then_some(())).await;
+        all_far.push(far);
+    }
+    (nodes, all_far.try_into().ok().expect("all of them"))
 }
 
+/// The two followers could elect another leader, which would be no faster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_that_outlasts_a_ping_is_not_cancelled() {
     let (link, dir) = (Link::new(70_000), tempfile::tempdir().expect("a directory"));
-    let (nodes, far) = two_nodes(&link, dir.path()).await;
+    let (nodes, [far, _other]) = near_and_far(&link, dir.path()).await;
     nodes.log(0).append(batch(&[&"x".repeat(1_000_000)])).await.expect("an append of 14 s");
     far.log().read(Offset(0)).await.expect("the record");
-    assert!(link.n_carried.load(Ordering::Relaxed) < 1_500_000, "it was sent once");
+    assert!(link.n_carried.load(Ordering::Relaxed) < 2_900_000, "it was sent once to each");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_round_trip_of_260_ms_works_and_a_longer_one_is_named() {
     let (link, dir) = (Link::new(u32::MAX), tempfile::tempdir().expect("a directory"));
-    let (nodes, far) = two_nodes(&link, dir.path()).await;
+    let (nodes, [far]) = near_and_far(&link, dir.path()).await;
     let term = nodes.metric(0, "proglog_raft_term");
     link.delay_ms.store(130, Ordering::Relaxed);
     let begun = Instant::now();

@@ -53,7 +53,8 @@ class Nodes:
         """The status is 0 if there is no response."""
         connection = http.client.HTTPConnection(self.address(name, "http"), timeout=TIMEOUT_SECONDS)
         with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-            connection.request(method, path, body)
+            is_json = isinstance(body, str) and path.endswith("/truncate")
+            connection.request(method, path, body, {"Content-Type": "application/json"} if is_json else {})
             response = connection.getresponse()
             return response.status, response.read()
         return 0, b""
