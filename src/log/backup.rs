@@ -87,10 +87,18 @@ impl BackupDir {
         Ok(BackupDir { default, logs })
     }
 
+    /// Whether the backup has the mark of a first copy.
+    pub(crate) fn is_incomplete(&self) -> Result<bool, LogError> {
+        Ok(self.default.dir().list()?.is_incomplete)
+    }
+
+    pub(crate) fn has_default_records(&self) -> bool {
+        self.default.lowest_offset() < self.default.next_offset()
+    }
+
     /// Removes the mark of a first copy, if there is one. All that was copied has to be durable.
     pub(crate) fn mark_complete(&self) -> Result<(), LogError> {
-        let dir = self.default.dir();
-        if dir.list()?.is_incomplete { dir.mark_complete() } else { Ok(()) }
+        if self.is_incomplete()? { self.default.dir().mark_complete() } else { Ok(()) }
     }
 
     /// Gives the backup a random id unless it has one. With it an upload can tell a new backup from the one it continues.
@@ -111,7 +119,7 @@ impl BackupDir {
         self.logs.list()
     }
 
-    /// Opens a log that the catalog lists. A damaged one is an error.
+    /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error.
     pub(crate) fn open_log(&self, entry: &LogEntry) -> Result<LogCopy, LogError> {
         let is_default = entry.name.is_default();
         let log = match is_default {
@@ -122,7 +130,7 @@ impl BackupDir {
         Ok(LogCopy { log, is_default, buffer: WriteBuffer::default() })
     }
 
-    /// Creates an empty named log with the id and the settings of `entry`.
+    /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.
     pub(crate) fn create(&self, entry: &LogEntry, first_offset: Offset) -> Result<(), LogError> {
         let commit = |change| self.logs.catalog().file.change(change).map(drop);
         self.logs.create_at((&entry.name, entry.id), entry.settings, first_offset, commit)
@@ -144,6 +152,16 @@ impl BackupDir {
     pub(crate) fn set_aside(&self, entry: &LogEntry) -> Result<PathBuf, LogError> {
         self.logs.catalog().file.update(|catalog| (catalog.remove_log(&entry.name), true))?;
         Ok(self.logs.catalog().path_of(entry))
+    }
+
+    /// The directory of a log that the catalog doesn't list, if that has segments.
+    pub(crate) fn find_set_aside(&self, entry: &LogEntry) -> Result<Option<PathBuf>, LogError> {
+        let dir = self.logs.catalog().file.folder.log_dir(&entry.name, entry.id);
+        match dir.list() {
+            Ok(listing) => Ok((!listing.segments.is_empty()).then_some(dir.path)),
+            Err(LogError::NoSuchLog { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     /// Gives logs the settings and the cursors of these entries. The records before the cursors have to be durable.

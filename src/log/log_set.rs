@@ -1,5 +1,6 @@
 //! `LogSet`: creates, opens and deletes the named logs of a directory.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -153,12 +154,21 @@ impl LogSet {
         let (folder, config) =
             (&self.file().folder, LogConfig { initial_offset, ..new_log(&self.config) });
         let dir = folder.log_dir(name, id);
+        // A backup may have set aside a log with this id.
+        let is_new = match dir.fs.is_dir(&dir.path) {
+            Ok(_) => false,
+            Err(error) if error.kind() == ErrorKind::NotFound => true,
+            Err(error) => return Err(LogError::io("create the directory", &dir.path, error)),
+        };
         let created = folder.create(&dir).and_then(|()| {
             Log::open_on(Arc::clone(&dir.fs), &dir.path, config)?.close()?;
             commit(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
         });
         // After an I/O error the catalog may list it all the same.
-        if created.is_err() && self.list().is_ok_and(|now| now.find(name, Some(id)).is_err()) {
+        if created.is_err()
+            && is_new
+            && self.list().is_ok_and(|now| now.find(name, Some(id)).is_err())
+        {
             let _ = folder.remove(&dir.path);
         }
         created

@@ -482,3 +482,45 @@ fn an_unfinished_restore_is_rejected_until_it_is_finished_or_accepted() {
     source.in_copy("verify --all");
     source.assert_equal("orders");
 }
+
+#[test]
+fn a_copy_that_was_set_aside_is_checked_when_its_log_returns() {
+    let source = Source { place: Place::new(), is_served: false };
+    source.run("logs create orders");
+    source.run("logs create other");
+    for (dir, numbers) in [("shorter", 0..2), ("whole", 2..3)] {
+        source.append("orders", numbers);
+        source.run(&format!("backup {dir}"));
+    }
+    source.back_up("").success();
+    let aside = folder_of(&source.copy(), "orders");
+    source.run("logs delete orders --yes");
+    source.run("logs create orders");
+    source.back_up("").success();
+    let before = files(&aside);
+    assert_fails(source.place.run_bare("-d shorter backup copy"), 5, "out of the backup");
+    assert!(files(&aside) == before, "CHANGED");
+    assert!(source.place.run_bare("-d whole backup copy").success().contains("set aside"));
+    assert_eq!(source.in_copy("--log orders read --format %o"), "0\n1\n2\n");
+    source.in_copy("verify --all");
+}
+
+#[test]
+fn a_first_copy_fails_while_it_leaves_out_a_log_that_it_has_begun() {
+    let source = Source { place: Place::new(), is_served: false };
+    source.run("logs create a");
+    source.append("@default", 0..1);
+    source.append("a", 0..1);
+    source.back_up("").success();
+    let mark = source.copy().join("incomplete");
+    for flags in [" --log a", " --log @default", " --exclude a", " --exclude @default"] {
+        fs::write(&mark, "").expect("written");
+        assert_fails(source.back_up(flags), 3, "without --log and --exclude");
+        assert!(mark.exists(), "UNMARKED by{flags}");
+        source.back_up("").success();
+        source.back_up(flags).success();
+    }
+    fs::write(&mark, "").expect("written");
+    source.in_copy("repair --yes --accept-loss");
+    source.back_up(" --log a").success();
+}

@@ -80,6 +80,31 @@ pub(super) fn nothing_in_common(lacking: &LogName, backup: &Path) -> Failure {
     ))
 }
 
+/// Adds the way out to a mismatch with a copy that was set aside in `dir`.
+pub(super) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
+    if failure.code != CODE {
+        return failure;
+    }
+    failure.hint(format!(
+        "this copy was set aside earlier; to copy the log anew, move {} out of the backup",
+        quoted(dir.as_os_str())
+    ))
+}
+
+/// A first copy has begun this log, which the pass has left out.
+pub(super) fn unfinished(log: &LogName, backup: &Path) -> Failure {
+    let dir = quoted(backup.as_os_str());
+    let message = format!(
+        "the first copy into {dir} hasn't finished: it includes {log}, which this run left out"
+    );
+    Failure::new(Exit::Damaged, "incomplete_copy", message).field("log", log.as_str()).hint(
+        format!(
+            "run it once without --log and --exclude, or accept the copy as it is with \
+         `proglog -d {dir} repair --yes --accept-loss`"
+        ),
+    )
+}
+
 /// A failure of the backup's own files. The usual hints are about the source.
 pub(super) fn in_backup(error: &LogError, backup: &Path) -> Failure {
     let (failure, dir) = (Failure::from(error), quoted(backup.as_os_str()));

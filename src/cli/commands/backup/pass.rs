@@ -101,10 +101,7 @@ impl Pass<'_> {
         if !self.options.is_restore {
             self.own(self.backup.ensure_id())?;
         }
-        if self.finishes_first_copy(&catalog, outcome) {
-            self.own(self.backup.mark_complete())?;
-        }
-        Ok(())
+        self.finish_first_copy(&catalog, outcome)
     }
 
     fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
@@ -183,13 +180,21 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Whether another run could add nothing to a first copy. A backup can't get past damage, which its exit code
-    /// reports. A pass over one log says nothing about others that an interrupted one has left.
-    fn finishes_first_copy(&self, catalog: &Catalog, outcome: &Outcome) -> bool {
+    /// Removes the mark of a first copy if another run could add nothing. A backup can't get past damage, which its exit
+    /// code reports. A pass says nothing about logs that an interrupted one has begun and this one leaves out.
+    fn finish_first_copy(&self, catalog: &Catalog, outcome: &mut Outcome) -> Result<(), Failure> {
         let is_final =
             |failure: &Failure| failure.exit == Exit::Damaged && !self.options.is_restore;
-        let has_others =
-            |only: &LogName| catalog.logs().any(|own| !own.name.is_default() && own.name != *only);
-        outcome.failures.iter().all(is_final) && !self.options.only.as_ref().is_some_and(has_others)
+        if !outcome.failures.iter().all(is_final) {
+            return Ok(());
+        }
+        let is_begun = |name: &LogName| !name.is_default() || self.backup.has_default_records();
+        let left_out =
+            catalog.logs().find(|own| !self.options.selects(&own.name) && is_begun(&own.name));
+        let Some(own) = left_out else { return self.own(self.backup.mark_complete()) };
+        if self.own(self.backup.is_incomplete())? {
+            outcome.failures.push(mismatch::unfinished(&own.name, self.path));
+        }
+        Ok(())
     }
 }

@@ -13,11 +13,21 @@ impl Pass<'_> {
     /// Fails unless the backup's log with this id, if there is one, is a prefix of the source's.
     pub(super) fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, Failure> {
         let entry = log.with_cursors(self.source.cursors(log)?);
-        let Ok(own) = catalog.find(&log.name, Some(log.id)) else {
-            let bounds = self.source.bounds(log, Offset(0))?;
-            return Ok(Checked { entry, bounds, copied: None, has_common_record: false });
-        };
-        let copy = self.own(self.backup.open_log(own))?;
+        if catalog.find(&log.name, Some(log.id)).is_ok() {
+            return self.check_copy(entry);
+        }
+        if let Some(dir) = self.own(self.backup.find_set_aside(log))? {
+            let checked = self.check_copy(entry).map_err(|it| mismatch::of_set_aside(it, &dir))?;
+            // Like a new log, this one has yet to enter the catalog.
+            return Ok(Checked { copied: None, ..checked });
+        }
+        let bounds = self.source.bounds(log, Offset(0))?;
+        Ok(Checked { entry, bounds, copied: None, has_common_record: false })
+    }
+
+    fn check_copy(&self, entry: LogEntry) -> Result<Checked, Failure> {
+        let log = &entry;
+        let copy = self.own(self.backup.open_log(log))?;
         let copied = copy.offsets();
         let bounds = self.source.bounds(log, copied.end)?;
         let Range { start: lowest, end: next } = bounds.offsets;
