@@ -54,9 +54,10 @@ pub(crate) fn parse_header(text: &str) -> Result<Header, String> {
     split_header(text.as_bytes()).ok_or_else(|| format!("`{text}` is not a header: use name:value"))
 }
 
-/// Splits a header at its first `:` or `=`. The value is all the rest, spaces included.
+/// Splits a header at its first `:`, or without one at its first `=`. The value is all the rest, spaces included.
 pub(crate) fn split_header(text: &[u8]) -> Option<Header> {
-    let separator = memchr::memchr2(b':', b'=', text).filter(|position| *position > 0)?;
+    let separator = memchr::memchr(b':', text).or_else(|| memchr::memchr(b'=', text));
+    let separator = separator.filter(|position| *position > 0)?;
     let name = str::from_utf8(&text[..separator]).ok()?;
     Some(Header { name: name.to_owned(), value: text[separator + 1..].to_vec() })
 }

@@ -135,6 +135,7 @@ fn a_request_without_an_offset_leaves_the_cursor_where_it_is() {
         "{cursor}"
     );
     put("c?expect_offset=0", 412);
+    put("missing?expect_offset=none", 400);
     put("missing", 404);
 }
 
@@ -180,4 +181,25 @@ fn a_command_that_exits_with_0_has_consumed_its_input_unless_more_was_to_come() 
     assert_eq!(place.run("read --cursor c").success(), "");
     place.run_with("append", &[b'b'; 1 << 20]).success();
     assert_fails(place.run("read --cursor c -- true"), 1, "ended before it had read all records");
+}
+
+#[test]
+fn after_a_signal_no_child_of_the_command_sees_the_end_of_its_input() {
+    let place = Place::new();
+    place.run_with("append", b"a\n").success();
+    let job = "mkfifo pipe; (cat pipe; echo TORN) & exec 3>pipe
+        trap 'exec 3>&-; wait' TERM; kill -KILL $PPID; wait";
+    place.write("job", job, 0o600);
+    let output = place.run("read --cursor c -- sh job");
+    assert_eq!((output.exit, &*output.stdout), (None, ""));
+}
+
+#[test]
+fn a_signal_does_not_make_a_record_look_like_poison() {
+    let place = Place::new();
+    place.run_with("append", b"a\n").success();
+    place.write("job", "kill -TERM $PPID $$", 0o600);
+    let output = place.run("read --cursor c --follow -- sh job");
+    assert!(!output.stderr.contains("skips"), "{}", output.stderr);
+    assert_fails(output, 1, "the same input again");
 }

@@ -29,7 +29,7 @@ pub(super) struct CommandFailure {
 struct Running {
     process: Child,
     input: PipeWriter,
-    watchdog: Watchdog,
+    watchdog: Option<Watchdog>,
 }
 
 impl Running {
@@ -39,15 +39,21 @@ impl Running {
             io::Error::other(format!("its watchdog, /proc/self/exe, didn't start: {error}"))
         })?;
         let process = Command::new(&words[0]).args(&words[1..]).stdin(reader).spawn()?;
-        watchdog.watch(&process);
+        if let Some(watchdog) = &watchdog {
+            watchdog.watch(&process);
+        }
         Ok(Running { process, input, watchdog })
     }
 
     fn wait(mut self) -> io::Result<ExitStatus> {
         drop(self.input);
-        self.watchdog.end_input();
+        if let Some(watchdog) = &self.watchdog {
+            watchdog.end_input();
+        }
         let status = self.process.wait()?;
-        self.watchdog.dismiss();
+        if let Some(watchdog) = self.watchdog {
+            watchdog.dismiss();
+        }
         Ok(status)
     }
 }

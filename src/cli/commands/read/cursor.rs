@@ -102,7 +102,7 @@ impl Consumer<'_> {
     fn round(&mut self, stopping: &AtomicBool, out: &mut impl Write) -> anyhow::Result<()> {
         let end = self.end()?;
         loop {
-            self.batch(end, out)?;
+            self.batch(end, stopping, out)?;
             if self.range.from >= end
                 || self.remaining == Some(0)
                 || stopping.load(Ordering::SeqCst)
@@ -113,7 +113,12 @@ impl Consumer<'_> {
     }
 
     /// Handles the next records before `end`, and moves the cursor. After a failed read, those before it still count.
-    fn batch(&mut self, end: Offset, out: &mut impl Write) -> anyhow::Result<()> {
+    fn batch(
+        &mut self,
+        end: Offset,
+        stopping: &AtomicBool,
+        out: &mut impl Write,
+    ) -> anyhow::Result<()> {
         let printed = if self.args.command.is_empty() {
             let printed = self.print(end, out);
             // After a failed write it is unknown what was written.
@@ -126,7 +131,7 @@ impl Consumer<'_> {
         } else {
             let mut input = CommandInput::new(&self.args.command);
             let printed = self.print(end, &mut input);
-            input.finish().map_err(|failure| self.command_failed(failure))?;
+            input.finish().map_err(|failure| self.command_failed(failure, stopping))?;
             printed
         };
         self.commit()?;
@@ -134,7 +139,11 @@ impl Consumer<'_> {
     }
 
     /// Leaves the cursor at the first record that the command got, so that `+1` skips that one also after a filter.
-    fn command_failed(&mut self, CommandFailure { message, has_run }: CommandFailure) -> Failure {
+    fn command_failed(
+        &mut self,
+        CommandFailure { message, has_run }: CommandFailure,
+        stopping: &AtomicBool,
+    ) -> Failure {
         let failure = |message| Failure::new(Exit::Failed, "command_failed", message);
         let Some(Range { start: first, end }) = self.written.take().filter(|_| has_run) else {
             return failure(format!("{message}; the cursor stays where it was"))
@@ -152,6 +161,9 @@ impl Consumer<'_> {
                 "--batch-records 1 finds the one that fails".to_owned(),
             )
         };
+        // The signal may have reached the command, too, so no record is to blame.
+        let advice =
+            if stopping.load(Ordering::SeqCst) { "a signal has stopped this one" } else { &advice };
         failure(format!("{message} with {offsets} as its input; the cursor stays at {first}"))
             .hint(format!("the next run gets the same input again; {advice}"))
             .field("first_offset", first.0)

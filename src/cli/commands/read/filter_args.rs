@@ -1,13 +1,14 @@
 //! The filters of `read`. They have no variables: `PROGLOG_KEY` and `PROGLOG_HEADER` are those of `append`.
 
 use std::ffi::OsString;
+use std::mem;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
 use crate::cli::reporting::failure::Failure;
-use crate::log::{Header, RecordRef};
+use crate::log::Header;
 use crate::text::filter::{RecordFilter, parse_header};
 use crate::text::values::split_header;
 
@@ -19,8 +20,8 @@ pub(super) struct FilterArgs {
 
     /// Only records with this header, also as NAME:VALUE; repeatable
     #[arg(short = 'H', long, value_name = "NAME=VALUE")]
-    #[arg(value_parser = OsStringValueParser::new().try_map(|text| HeaderChoice::parse(text.as_bytes())))]
-    header: Vec<HeaderChoice>,
+    #[arg(value_parser = OsStringValueParser::new().try_map(|text| parse_either(text.as_bytes())))]
+    header: Vec<Header>,
 
     /// Only records whose value has a match of this regular expression, in the syntax of ripgrep
     #[arg(short, long, value_name = "REGEX", allow_hyphen_values = true)]
@@ -36,44 +37,19 @@ pub(super) struct FilterArgs {
 
     #[arg(skip)]
     filter: RecordFilter,
-
-    /// The conditions on headers that have two meanings. `filter` lacks them.
-    #[arg(skip)]
-    pub(super) header_choices: Vec<HeaderChoice>,
 }
 
-/// The headers that a `--header` may stand for. `a:b=c` is `a` with the value `b=c`, as `append` stores it, or the
-/// name `a:b`, as Kafka's clients may write it.
-#[derive(Clone, Debug)]
-pub(super) struct HeaderChoice(Vec<Header>);
-
-impl HeaderChoice {
-    fn parse(text: &[u8]) -> Result<HeaderChoice, &'static str> {
-        let mut headers = Vec::from_iter(split_header(text).into_iter().chain(parse_header(text)));
-        headers.dedup();
-        if headers.is_empty() {
-            Err("use NAME=VALUE or NAME:VALUE")
-        } else {
-            Ok(HeaderChoice(headers))
-        }
-    }
-
-    pub(super) fn matches(&self, record: &RecordRef<'_>) -> bool {
-        let is_wanted = |header| self.0.iter().any(|it| header == (&*it.name, &*it.value));
-        record.headers.iter().any(is_wanted)
-    }
+/// Splits a header at its first `=`, or without one at its first `:`.
+fn parse_either(text: &[u8]) -> Result<Header, &'static str> {
+    let header = if text.contains(&b'=') { parse_header(text).ok() } else { split_header(text) };
+    header.ok_or("use NAME=VALUE or NAME:VALUE")
 }
 
 impl FilterArgs {
     /// Builds the filter. `-i` and `-F` become part of the pattern, so that any server understands them.
     pub(super) fn compile(&mut self) -> Result<(), Failure> {
         self.filter.key = self.key.take().map(OsString::into_vec);
-        for choice in self.header.drain(..) {
-            match &*choice.0 {
-                [header] => self.filter.headers.push(header.clone()),
-                _ => self.header_choices.push(choice),
-            }
-        }
+        self.filter.headers = mem::take(&mut self.header);
         let Some(text) = self.grep.take() else {
             return match self.ignore_case || self.fixed_strings {
                 true => Err(Failure::usage("-i and -F need --grep").hint("add --grep TEXT")),

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use indicatif::ProgressBar;
 
-use super::filter_args::HeaderChoice;
 use crate::cli::reporting::context::Context;
 use crate::log::{Corruption, LogError, Offset, RecordRef, Scan};
 use crate::text::filter::RecordFilter;
@@ -39,8 +38,6 @@ pub(crate) struct Printer<'a, W> {
     pub(crate) start_time_us: Option<u64>,
     /// Records of a scan that don't match it are skipped.
     pub(crate) filter: Option<RecordFilter>,
-    /// Further conditions, which a server can't check.
-    pub(super) header_choices: &'a [HeaderChoice],
     /// The number of records still to be printed, if it is limited.
     pub(crate) remaining: Option<u64>,
     pub(crate) skips_corrupt: bool,
@@ -89,10 +86,6 @@ impl<W: Write> Printer<'_, W> {
     }
 
     pub(super) fn print_one(&mut self, record: &RecordRef<'_>) -> io::Result<()> {
-        if !self.header_choices.iter().all(|choice| choice.matches(record)) {
-            self.pass(record);
-            return Ok(());
-        }
         self.written.get_or_insert(record.offset..record.offset).end = record.offset.next();
         self.format.write(record, self.delimiter, self.out)?;
         self.remaining = self.remaining.map(|remaining| remaining - 1);

@@ -107,11 +107,10 @@ fn in_any_order(addresses: &str) -> String {
 /// breaks.
 fn options<W>(args: &ReadArgs, printer: &Printer<'_, W>, next: Offset) -> RecordsOptions {
     let end_now = (!args.follow).then_some(next);
-    let count = printer.remaining.filter(|_| printer.header_choices.is_empty());
     RecordsOptions {
         end: printer.range.to.into_iter().chain(end_now).min(),
         follow: args.follow,
-        max_records: count.map_or(0, |n_records| u32::try_from(n_records).unwrap_or(0)),
+        max_records: printer.remaining.map_or(0, |n_records| u32::try_from(n_records).unwrap_or(0)),
         max_bytes: 0,
         skip_corrupt: args.skip_corrupt,
     }

@@ -23,19 +23,17 @@ pub(super) fn start_time(offset: OffsetSpec, now_us: u64) -> Option<u64> {
 
 /// A printer for a range of a log that ends before offset `next`.
 pub(super) fn printer<'a, W: Write>(
-    args: &'a ReadArgs,
+    args: &ReadArgs,
     format: RecordFormat,
     context: &'a Context,
     out: &'a mut W,
     (range, next): (ReadRange, Offset),
 ) -> Printer<'a, W> {
     let filter = args.filter.to_filter();
-    let header_choices = &args.filter.header_choices;
     // The bar counts the records that are scanned.
-    let count = args.count.filter(|_| filter.is_none() && header_choices.is_empty());
+    let count = args.count.filter(|_| filter.is_none());
     Printer {
         filter,
-        header_choices,
         context,
         out,
         format,

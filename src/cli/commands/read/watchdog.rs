@@ -38,17 +38,21 @@ pub(super) struct Watchdog {
 }
 
 impl Watchdog {
-    /// Starts a watchdog for the readers of this pipe, and waits until it is ready.
-    pub(super) fn start(input: &PipeWriter) -> io::Result<Watchdog> {
+    /// Starts a watchdog for the readers of this pipe, and waits until it is ready. There is none without `/proc`.
+    pub(super) fn start(input: &PipeWriter) -> io::Result<Option<Watchdog>> {
+        let program = Path::new("/proc/self/exe");
+        if !program.exists() {
+            return Ok(None);
+        }
         let (mut socket, far_end) = UnixStream::pair()?;
-        let process = Command::new("/proc/self/exe")
+        let process = Command::new(program)
             .arg0(NAME)
             .stdin(OwnedFd::from(far_end))
             .stdout(input.try_clone()?)
             .process_group(0)
             .spawn()?;
         socket.read_exact(&mut [0])?;
-        Ok(Watchdog { process, socket })
+        Ok(Some(Watchdog { process, socket }))
     }
 
     pub(super) fn watch(&self, command: &Child) {
@@ -101,12 +105,13 @@ pub(crate) fn run() -> io::Result<()> {
     Ok(())
 }
 
-/// Asks the command to end, then kills all of its processes. They are stopped first, so that none of them sees another
-/// one's output end within a record. A process group would be simpler, but would cut them off from the terminal.
+/// Asks the command to end, then kills all of its processes. The others stay stopped, so that none of them sees
+/// another one's output end within a record. A process group would be simpler, but would cut them off from the
+/// terminal.
 fn terminate(command: Option<i32>, pipe: &Path) {
     let processes = stop_all(BTreeSet::from_iter(command), pipe);
     signal_all(&command, Signal::TERM);
-    signal_all(&processes, Signal::CONT);
+    signal_all(&command, Signal::CONT);
     let deadline = Instant::now() + GRACE;
     while command.and_then(parent_of).is_some() && Instant::now() < deadline {
         thread::sleep(CHECK_INTERVAL);

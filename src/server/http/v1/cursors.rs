@@ -18,6 +18,7 @@ use crate::server::admission::Action;
 use crate::text::time::display_time;
 
 const EXPECT: &str = "expect_offset";
+const SET_BODY: &str = r#"one JSON object, such as {"offset":7}"#;
 
 /// The cursors of a log.
 #[derive(Serialize, ToSchema)]
@@ -124,13 +125,16 @@ pub(super) async fn get_cursor(context: Context, request: Request) -> Result<Res
 pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Response, Problem> {
     let name = cursor_name(&request);
     let (body, query) = json_body::read(&context, request, &[EXPECT]).await?;
-    let SetCursor { offset, note, hold } =
-        json_body::parse(&body, r#"one JSON object, such as {"offset":7}"#)?;
+    let SetCursor { offset, note, hold } = json_body::parse(&body, SET_BODY)?;
     if hold == Some(true) {
         context.caller.require(context.name(), Action::Admin)?;
     }
     let name = name?;
     let expected = expected(&query)?;
+    if offset.is_none() && expected == Expected::Absent {
+        let reason = "a new cursor needs an offset".to_owned();
+        return Err(RequestError::Malformed { reason, expected: SET_BODY }.into());
+    }
     let logs = context.app.logs.set()?;
     let keeps_offset = offset.is_none() && expected == Expected::Any;
     let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
@@ -142,7 +146,7 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
                 let found =
                     logs.cursors(context.name(), context.log_id, Some(name.clone())).await?;
                 let offset = found.first().map_or(Offset(0), |status| status.cursor.offset);
-                (offset, if keeps_offset { Expected::At(offset) } else { expected })
+                (offset, Expected::At(offset))
             }
         };
         let update =
