@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::service::ServiceError;
 
@@ -20,8 +20,10 @@ const MAX_SMALL_BYTES: usize = 2 << 20;
 pub(crate) struct ByteBudget {
     /// One permit for each free byte. Neither semaphore is ever closed.
     free: Arc<Semaphore>,
-    /// Large reservations need these permits, too. They queue here, where they hold up no small one.
+    /// Large reservations need these permits, too. They queue only here, where they hold up no small one.
     free_for_large: Arc<Semaphore>,
+    /// Wakes the large reservations that wait for `free`. In its queue they would take all permits that are left.
+    released: Arc<Notify>,
     max_bytes: usize,
 }
 
@@ -30,6 +32,18 @@ pub(crate) struct ByteBudget {
 pub(crate) struct Reservation {
     bytes: Permits,
     large_bytes: Permits,
+    /// The last field, so that it is dropped after the permits.
+    signal: Option<ReleaseSignal>,
+}
+
+/// Notifies [`ByteBudget::released`] when it is dropped.
+#[derive(Debug)]
+struct ReleaseSignal(Arc<Notify>);
+
+impl Drop for ReleaseSignal {
+    fn drop(&mut self) {
+        self.0.notify_waiters();
+    }
 }
 
 impl ByteBudget {
@@ -39,6 +53,7 @@ impl ByteBudget {
         ByteBudget {
             free: Arc::new(Semaphore::new(max_bytes)),
             free_for_large: Arc::new(Semaphore::new(max_large_bytes(max_bytes))),
+            released: Arc::default(),
             max_bytes,
         }
     }
@@ -61,8 +76,26 @@ impl ByteBudget {
     /// Waits until `n_bytes` are free, and reserves them.
     pub(crate) async fn reserve(&self, n_bytes: usize) -> Reservation {
         let (n_bytes, n_large_bytes) = self.permits_for(n_bytes);
-        let large_bytes = Permits::acquire(&self.free_for_large, n_large_bytes).await;
-        Reservation { bytes: Permits::acquire(&self.free, n_bytes).await, large_bytes }
+        // A wait that is cancelled releases permits, too.
+        let mut reservation =
+            Reservation { signal: self.signal(n_bytes), ..Reservation::default() };
+        if n_large_bytes == 0 {
+            reservation.bytes = Permits::acquire(&self.free, n_bytes).await;
+            return reservation;
+        }
+        reservation.large_bytes = Permits::acquire(&self.free_for_large, n_large_bytes).await;
+        loop {
+            // Created before the attempt, so that no release is missed.
+            let released = self.released.notified();
+            if reservation.bytes.resize(&self.free, n_bytes) {
+                return reservation;
+            }
+            released.await;
+        }
+    }
+
+    fn signal(&self, n_bytes: usize) -> Option<ReleaseSignal> {
+        (n_bytes > 0).then(|| ReleaseSignal(Arc::clone(&self.released)))
     }
 
     /// Reserves `n_bytes` without waiting.
@@ -84,7 +117,8 @@ impl ByteBudget {
         n_bytes: usize,
     ) -> Result<(), ServiceError> {
         let (n_bytes, n_large_bytes) = self.permits_for(n_bytes);
-        let Reservation { bytes, large_bytes } = reservation;
+        let Reservation { bytes, large_bytes, signal } = reservation;
+        let shrinks = n_bytes < bytes.count();
         let n_large_before = large_bytes.count();
         if !large_bytes.resize(&self.free_for_large, n_large_bytes) {
             return Err(self.busy());
@@ -92,6 +126,11 @@ impl ByteBudget {
         if !bytes.resize(&self.free, n_bytes) {
             large_bytes.resize(&self.free_for_large, n_large_before);
             return Err(self.busy());
+        }
+        if shrinks {
+            self.released.notify_waiters();
+        } else if signal.is_none() {
+            *signal = self.signal(n_bytes);
         }
         Ok(())
     }
@@ -190,6 +229,8 @@ impl Permits {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[test]
@@ -214,13 +255,32 @@ mod tests {
         let stuck = budget.try_reserve(usize::MAX).expect("it is served alone");
         budget.try_reserve(MAX_SMALL_BYTES + 1).expect_err("the rest is for small ones");
         let mut large = std::pin::pin!(budget.reserve(32 << 20));
-        assert!(futures_util::FutureExt::now_or_never(large.as_mut()).is_none());
+        assert!(large.as_mut().now_or_never().is_none());
         let mut small = budget.try_reserve(MAX_SMALL_BYTES).expect("it passes the queue");
         budget.grow(&mut small, 1).expect_err("it would be large");
         drop((stuck, small));
         drop(large.await);
         assert_eq!(budget.free_for_large.available_permits(), 56 << 20);
         assert_eq!(budget.reserved_bytes(), 0);
+    }
+
+    #[test]
+    fn a_large_reservation_that_waits_for_small_ones_holds_up_none() {
+        let budget = ByteBudget::new(8 << 20);
+        for shrinks in [false, true] {
+            let mut small = budget.try_reserve(MAX_SMALL_BYTES).expect("all are free");
+            let mut large = std::pin::pin!(budget.reserve(7 << 20));
+            assert!(large.as_mut().now_or_never().is_none());
+            assert_eq!(budget.free_bytes(), 6 << 20);
+            assert!(budget.reserve(MAX_SMALL_BYTES).now_or_never().is_some());
+            assert!(large.as_mut().now_or_never().is_none());
+            if shrinks {
+                budget.resize(&mut small, 1).expect("less than before");
+            } else {
+                drop(small);
+            }
+            assert_eq!(large.now_or_never().expect("it was woken").n_bytes(), 7 << 20);
+        }
     }
 
     #[test]
