@@ -11,6 +11,9 @@ use crate::text::filter::RecordFilter;
 /// The memory of the records that one step of a search reads, unless its only record is longer.
 pub(crate) const SEARCH_STEP_BYTES: usize = 1 << 20;
 
+/// The least that a step reads at a time.
+const MIN_SCAN_BYTES: usize = 8 << 10;
+
 /// When a step with a slow pattern ends early. A step can't be cancelled, and other readers may wait for it.
 const MAX_STEP_TIME: Duration = Duration::from_millis(250);
 
@@ -25,25 +28,60 @@ pub(crate) async fn search(
     limits: ScanLimits,
     filter: Option<&Arc<RecordFilter>>,
 ) -> Result<Chunk, ServiceError> {
-    let Some(filter) = filter.cloned() else { return log.scan(from, limits).await };
-    let step = ScanLimits { max_records: usize::MAX, max_bytes: SEARCH_STEP_BYTES, ..limits };
-    let chunk = log.scan(from, step).await?;
-    // A pattern may be slow, so it holds up neither a storage thread nor the runtime.
-    let selected = spawn_blocking(move || select(chunk, &filter, &limits, MAX_STEP_TIME)).await;
-    selected.map_err(|error| ServiceError::Internal { message: error.to_string() })
+    let Some(filter) = filter else { return log.scan(from, limits).await };
+    // A pattern's cache grows to megabytes. A clone has its own, so a tailing reader keeps none between steps.
+    let filter = Arc::new(RecordFilter::clone(filter));
+    let deadline = Instant::now() + MAX_STEP_TIME;
+    let mut found = Chunk { next: from, ..Chunk::default() };
+    let mut read_bytes = 0;
+    loop {
+        // Whatever follows a full chunk is read again, so scans start at the chunk's size and double.
+        let max_bytes = limits.max_bytes.max(MIN_SCAN_BYTES).max(read_bytes);
+        let max_bytes = max_bytes.min(SEARCH_STEP_BYTES - read_bytes);
+        let scan = ScanLimits { max_records: usize::MAX, max_bytes, ..limits };
+        let scanned = match log.scan(found.next, scan).await {
+            // The next step meets the error again.
+            Err(_) if found.next > from => return Ok(found),
+            scanned => scanned?,
+        };
+        read_bytes += max_bytes.max(memory_bytes(&scanned));
+        let scanned_to = scanned.next;
+        let filter = Arc::clone(&filter);
+        // A pattern may be slow, so it holds up neither a storage thread nor the runtime.
+        let selected =
+            spawn_blocking(move || select(found, scanned, &filter, &limits, MAX_STEP_TIME));
+        found = selected
+            .await
+            .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+        let is_full = found.next < scanned_to
+            || found.records.len() >= limits.max_records
+            || memory_bytes(&found) > limits.max_bytes / 2;
+        let is_at_end =
+            found.next >= log.info().next || limits.end.is_some_and(|end| found.next >= end);
+        if is_full || is_at_end || read_bytes >= SEARCH_STEP_BYTES || Instant::now() >= deadline {
+            return Ok(found);
+        }
+    }
 }
 
+fn memory_bytes(chunk: &Chunk) -> usize {
+    chunk.records.iter().map(Record::memory_bytes).sum()
+}
+
+/// Adds the matches in `scanned` to `found`, up to the limits.
 fn select(
-    mut chunk: Chunk,
+    mut found: Chunk,
+    scanned: Chunk,
     filter: &RecordFilter,
     limits: &ScanLimits,
     max_time: Duration,
 ) -> Chunk {
     let deadline = Instant::now() + max_time;
-    let mut records = Vec::<Record>::new();
-    let mut selected_bytes = 0;
+    let mut selected_bytes = memory_bytes(&found);
     let mut untimed_bytes = 0;
-    for record in chunk.records {
+    found.next = scanned.next;
+    found.missing.extend(scanned.missing);
+    for record in scanned.records {
         let is_late = untimed_bytes >= CLOCK_BYTES && Instant::now() >= deadline;
         let n_bytes = record.memory_bytes();
         untimed_bytes = n_bytes + if untimed_bytes >= CLOCK_BYTES { 0 } else { untimed_bytes };
@@ -51,15 +89,16 @@ fn select(
             continue;
         }
         selected_bytes += n_bytes;
-        let is_full = records.len() >= limits.max_records || selected_bytes > limits.max_bytes;
-        if is_late || (is_full && !records.is_empty()) {
-            chunk.next = record.offset;
-            chunk.missing.retain(|missing| missing.offsets.start < record.offset);
+        let is_full =
+            found.records.len() >= limits.max_records || selected_bytes > limits.max_bytes;
+        if is_late || (is_full && !found.records.is_empty()) {
+            found.next = record.offset;
+            found.missing.retain(|missing| missing.offsets.start < record.offset);
             break;
         }
-        records.push(record);
+        found.records.push(record);
     }
-    Chunk { records, ..chunk }
+    found
 }
 
 #[cfg(test)]
@@ -83,7 +122,7 @@ mod tests {
         for (max_time, n_records) in [(Duration::ZERO, 1), (Duration::from_secs(3600), 5)] {
             let records = (0..5).map(record).collect();
             let chunk = Chunk { records, missing: Vec::new(), next: Offset(5) };
-            let chunk = select(chunk, &filter, &limits, max_time);
+            let chunk = select(Chunk::default(), chunk, &filter, &limits, max_time);
             assert_eq!((chunk.records.len() as u64, chunk.next.0), (n_records, n_records));
         }
     }

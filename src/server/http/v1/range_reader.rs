@@ -246,6 +246,27 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_search_with_little_room_returns_each_match_once() {
+        let logs = LargeLogs::new().await;
+        let log = logs.registry.default_log().expect("the log");
+        let limits =
+            ScanLimits { end: None, max_records: 99, max_bytes: 8 << 10, skips_corrupt: false };
+        let end = log.info().next;
+        for (pattern, expected) in [("x", 0..end.0), ("y", 0..0)] {
+            let filter = Arc::new(RecordFilter::default().grep(pattern).expect("a pattern"));
+            let mut offsets = Vec::new();
+            let mut from = Offset(0);
+            while from < end {
+                let chunk = search(log, from, limits, Some(&filter)).await.expect("a step");
+                assert!(chunk.next > from && chunk.records.len() <= 8);
+                offsets.extend(chunk.records.iter().map(|record| record.offset.0));
+                from = chunk.next;
+            }
+            assert_eq!(offsets, Vec::from_iter(expected));
+        }
+    }
+
+    #[tokio::test]
     async fn an_abandoned_search_stops() {
         let logs = LargeLogs::new().await;
         let log = logs.registry.default_log().expect("the log");
