@@ -63,6 +63,8 @@ pub(in crate::server) struct Broker {
     pub(super) request_budget: ByteBudget,
     pub(super) element_budget: ByteBudget,
     pub(super) decoding_budget: ByteBudget,
+    /// The memory for the elements of fetches. They hold it while they wait, so no other request depends on it.
+    pub(super) fetch_budget: ByteBudget,
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
@@ -84,6 +86,7 @@ impl Broker {
             request_budget: ByteBudget::new(config.max_bodies_bytes),
             element_budget: ByteBudget::new(config.max_bodies_bytes),
             decoding_budget: ByteBudget::new(config.max_bodies_bytes),
+            fetch_budget: ByteBudget::new(config.max_bodies_bytes),
             response_budget: ResponseBudget::new(
                 config.max_record_bytes,
                 config.write_stall_timeout,

@@ -173,7 +173,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         while let Some((response, InFlight { open, wants_response, .. })) =
             next.and_then(|response| Some((response, self.in_flight.pop_front()?)))
         {
-            // Closing the connection for one damaged log would lose the batches for healthy ones.
+            // Closing the connection for one damaged log would lose the batches for healthy ones. A transient storage
+            // error ends it through `causes_retry`.
             let has_failed = ![NONE, KAFKA_STORAGE_ERROR].contains(&response.main_error);
             self.is_ending |= response.causes_retry;
             self.finish(open, response, wants_response).await?;
@@ -286,12 +287,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// Decodes a request, and reserves memory for its elements. While it waits for that, only its bytes are kept.
     async fn admit(&mut self, bytes: Bytes) -> Result<(DecodedRequest, Reservation), End> {
-        let budget = &self.broker.element_budget;
         let decoded =
             DecodedRequest::of(bytes.clone(), &mut self.header).map_err(End::Violation)?;
         let DecodedRequest { api, element_bytes, .. } = decoded;
+        let budget = match api {
+            ApiKey::Fetch => &self.broker.fetch_budget,
+            _ => &self.broker.element_budget,
+        };
         if let Ok(memory) = budget.try_reserve(element_bytes) {
-            return Ok((decoded, memory));
+            return Ok((decoded.limit_wait(budget, Duration::ZERO), memory));
         }
         drop(decoded);
         let started = Instant::now();
@@ -304,7 +308,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             () = self.shutdown.requested() => return Err(End::Quiet),
         };
         let decoded = DecodedRequest::of(bytes, &mut self.header).map_err(End::Violation)?;
-        Ok((decoded.after(started.elapsed()), memory))
+        Ok((decoded.limit_wait(budget, started.elapsed()), memory))
     }
 
     /// A request that waits is given up with its connection. Any other is completed.

@@ -10,12 +10,16 @@ use super::api::fetch::MAX_WAIT;
 use super::protocol::api_key::ApiKey;
 use super::protocol::reader::{Malformed, Reader};
 use super::protocol::request::{Header, Other, Request};
+use crate::server::limits::byte_budget::ByteBudget;
 
 /// The most memory that an element of an array takes while its request is served, its part of the response included.
 const ELEMENT_BYTES: usize = 768;
 
 /// The elements that need no reservation, so that heartbeats and small fetches never wait for memory.
 const N_FREE_ELEMENTS: usize = 64;
+
+/// The longest wait of a fetch while memory is short. Without any wait, idle consumers would poll in a busy loop.
+const SHORT_WAIT: Duration = Duration::from_millis(100);
 
 pub(super) struct DecodedRequest {
     pub(super) api: ApiKey,
@@ -39,12 +43,17 @@ impl DecodedRequest {
         Ok(DecodedRequest { api, request, element_bytes })
     }
 
-    /// Counts the wait for memory towards a fetch's own wait. Otherwise queued fetches would each wait in turn.
-    pub(super) fn after(mut self, waited: Duration) -> DecodedRequest {
+    /// Limits the wait of a fetch that has reserved its memory from `budget`.
+    ///
+    /// Long waits hold at most half of the budget, so that other fetches can take turns with the rest. The wait for
+    /// memory counts towards the fetch's own. Otherwise queued fetches would each wait in turn.
+    pub(super) fn limit_wait(mut self, budget: &ByteBudget, waited: Duration) -> DecodedRequest {
         if let Request::Other(Other::Fetch(fetch)) = &mut self.request {
+            let is_short = self.element_bytes > 0 && budget.reserved_bytes() > budget.free_bytes();
+            let max_wait = if is_short { SHORT_WAIT } else { MAX_WAIT };
             let waited_ms = i32::try_from(waited.as_millis()).unwrap_or(i32::MAX);
             fetch.max_wait_ms =
-                fetch.max_wait_ms.min(MAX_WAIT.as_millis() as i32).saturating_sub(waited_ms);
+                fetch.max_wait_ms.min(max_wait.as_millis() as i32).saturating_sub(waited_ms);
         }
         self
     }

@@ -8,9 +8,9 @@ use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
 impl From<ServiceError> for Failure {
     fn from(error: ServiceError) -> Failure {
         let mut failure = code_of(&error).because(format!("{error}; {}", error.hint()));
-        // Any other storage error is that of one log, which rejects the next batch as well.
-        failure.is_transient |=
-            matches!(error, ServiceError::DiskFull(_) | ServiceError::DiskNearlyFull { .. });
+        // A damaged or failed log rejects the next batch as well. Any other storage error may clear.
+        let is_permanent = matches!(error, ServiceError::Damaged(_) | ServiceError::Failed(_));
+        failure.is_transient |= failure.code == code::KAFKA_STORAGE_ERROR && !is_permanent;
         failure
     }
 }

@@ -6,6 +6,7 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::fetched::FetchedRecord;
 use crate::server::kafka::protocol::reader::{Topics, repeated};
 use crate::server::kafka::protocol::writer::Writer;
+use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 
 const LATEST: i64 = -1;
@@ -36,7 +37,8 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
                         code::INVALID_REQUEST.because("the request names the partition twice")
                     );
                 }
-                find(&call.partition(&topic, index).await?, timestamp).await
+                let log = call.partition(&topic, index).await?;
+                find(&log, timestamp, &call.broker.response_budget).await
             };
             let found = found.await;
             out.i32(index).outcome(Resource::Partition(name, index), &found);
@@ -46,13 +48,17 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
     }
 }
 
-async fn find(log: &LogHandle, timestamp: i64) -> Result<(i64, i64), Failure> {
+async fn find(
+    log: &LogHandle,
+    timestamp: i64,
+    budget: &ResponseBudget,
+) -> Result<(i64, i64), Failure> {
     match timestamp {
         LATEST => Ok((-1, log.info().next.0.cast_signed())),
         EARLIEST => Ok((-1, log.info().lowest.0.cast_signed())),
         ..0 => Err(code::UNSUPPORTED_VERSION
             .because("only the earliest offset, the latest, or a time can be asked for")),
-        _ => search(log, timestamp).await.map_err(|error| match error {
+        _ => search(log, timestamp, budget).await.map_err(|error| match error {
             // Retention has removed the record meanwhile, and the client asks again.
             ServiceError::OutOfRange { .. } => code::LEADER_NOT_AVAILABLE.unlogged(),
             error => error.into(),
@@ -62,7 +68,11 @@ async fn find(log: &LogHandle, timestamp: i64) -> Result<(i64, i64), Failure> {
 
 /// Finds the first record whose producer's time is `timestamp` or later. The log's own times only say where to begin:
 /// they never go back, and a record without a time gets that of its append.
-async fn search(log: &LogHandle, timestamp: i64) -> Result<(i64, i64), ServiceError> {
+async fn search(
+    log: &LogHandle,
+    timestamp: i64,
+    budget: &ResponseBudget,
+) -> Result<(i64, i64), ServiceError> {
     let end = log.info().next;
     let limits = ScanLimits {
         end: Some(end),
@@ -75,16 +85,20 @@ async fn search(log: &LogHandle, timestamp: i64) -> Result<(i64, i64), ServiceEr
     };
     let mut from = log.offset_at_time(timestamp.cast_unsigned().saturating_mul(1000)).await?;
     while from < end {
-        let chunk = log.scan(from, limits).await?;
-        if let Some(found) =
-            chunk.records.iter().map(time_and_offset).find(|(time, _)| *time >= timestamp)
-        {
+        let step = || async move {
+            let chunk = log.scan(from, limits).await?;
+            let mut records = chunk.records.iter().map(time_and_offset);
+            Ok((records.find(|(time, _)| *time >= timestamp), chunk.next))
+        };
+        // The budget limits concurrent reads. No record outlives the step, so it needs no reservation.
+        let ((found, next), _) = budget.read(None, step, |_| 0).await?;
+        if let Some(found) = found {
             return Ok(found);
         }
-        if chunk.next <= from {
+        if next <= from {
             break;
         }
-        from = chunk.next;
+        from = next;
     }
     Ok(NOT_FOUND)
 }

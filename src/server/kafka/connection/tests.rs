@@ -6,12 +6,17 @@ use tokio::io::{AsyncReadExt, DuplexStream, duplex};
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::log::LogSettings;
+use crate::log::{LogError, LogSettings};
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
+use crate::server::kafka::protocol::error_code::Failure;
 use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
+use crate::service::ServiceError;
 use crate::telemetry::Metrics;
+
+/// The next offset of the large log.
+const END: i64 = 2001;
 
 struct Server {
     broker: Arc<Broker>,
@@ -163,10 +168,39 @@ async fn stuck_consumers_hold_up_no_other() {
 }
 
 #[tokio::test]
-async fn waiting_fetches_count_their_partitions() {
-    const END: i64 = 2001;
+async fn fetches_hold_up_no_other_request_and_wait_briefly_while_memory_is_short() {
     let server = Server::start().await;
-    let budget = &server.broker.element_budget;
+    let take = || server.broker.fetch_budget.try_reserve(1 << 20).ok();
+    let mut held = Vec::from_iter(std::iter::from_fn(take));
+    let mut names = Writer::bare();
+    names.array(0..1000, |out, number| out.string(&format!("topic-{number}")));
+    assert!(server.send(ApiKey::Metadata, &names).await.length().await.is_some());
+    held.truncate(held.len() / 2);
+    let mut idle = server.send(ApiKey::Fetch, &fetch(END, 1000, 30_000)).await;
+    assert!(timeout(PATIENCE / 2, idle.length()).await.expect("a short wait").is_some());
+}
+
+#[test]
+fn storage_errors_are_transient_unless_the_log_has_failed() {
+    let disk_full = ServiceError::DiskNearlyFull { used_percent: 99, low_percent: 90 };
+    // Only the outer variant counts.
+    let cause = LogError::Closed;
+    for (error, is_transient) in [
+        (disk_full, true),
+        (ServiceError::Io(cause.clone()), true),
+        (ServiceError::InUse(cause.clone()), true),
+        (ServiceError::Damaged(cause.clone()), false),
+        (LogError::Failed { cause: cause.into() }.into(), false),
+    ] {
+        let failure = Failure::from(error);
+        assert_eq!((failure.code, failure.is_transient), (KAFKA_STORAGE_ERROR, is_transient));
+    }
+}
+
+#[tokio::test]
+async fn waiting_fetches_count_their_partitions() {
+    let server = Server::start().await;
+    let budget = &server.broker.fetch_budget;
     let waiting = server.send(ApiKey::Fetch, &fetch(END, 40_000, 30_000)).await;
     let is_counted = async {
         while budget.reserved_bytes() < 28 << 20 {
