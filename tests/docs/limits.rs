@@ -5,11 +5,13 @@
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http_body_util::Full;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use proglog::cluster::{NodeConfig, Timing};
 use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
 use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
 use proglog::service::{
@@ -267,7 +269,9 @@ async fn of_a_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_a_batch_in_a_cluster() {
-    let nodes = Nodes::bootstrap(&["a", "b"]).await;
+    // A debug build on a busy machine takes seconds for such a batch, which must not count as a stall.
+    let timing = Timing { heartbeat: Duration::from_secs(2), election: Duration::from_secs(6) };
+    let nodes = Nodes::bootstrap_with(&["a", "b"], |config| NodeConfig { timing, ..config }).await;
     let follower = nodes.log(1 - nodes.leader().await);
     let [most, per_record] = limits_of("a batch in a cluster")[..] else { panic!("two limits") };
     for (more, expected) in [(1, Err("batch_too_large")), (0, Ok(Offset(15)))] {
@@ -334,7 +338,7 @@ async fn of_the_batches_of_a_stream() {
             in_flight.push_back(response);
         }
         // On a slow machine this may pass by mistake, but never fail.
-        let one_more = timeout(std::time::Duration::from_millis(50), asked.recv()).await;
+        let one_more = timeout(Duration::from_millis(50), asked.recv()).await;
         assert!(one_more.is_err(), "more than {n_batches} are in flight");
         let appended =
             Appended { first_offset: offset, last_offset: offset, durability: Durability::Os };

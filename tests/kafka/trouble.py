@@ -114,5 +114,6 @@ def expect_the_batch_limit(brokers: str) -> None:
 def check_one_batch_limit_for_a_server_and_a_cluster() -> None:
     with server():
         expect_the_batch_limit(KAFKA)
-    with cluster("proglog", "--kafka-addr={kafka}") as nodes:
+    # A debug build on a busy machine takes seconds for such a batch, which must not count as a stall.
+    with cluster("proglog", "--kafka-addr={kafka}", "--election-timeout=6s") as nodes:
         expect_the_batch_limit(nodes.all("kafka"))
