@@ -62,10 +62,8 @@ impl Cluster {
 
     /// What is wrong with the cluster, as its leader sees it.
     fn next_to_heal(&self) -> Option<Repair> {
-        // No fault of a minority may lead to that, and a new disk would hide it.
-        if let Some(name) = self.names.iter().find(|name| self.has_diverged(name)) {
-            panic!("DIVERGED: {name} has executed something else than the others");
-        }
+        // A new disk would hide a divergence.
+        self.demand_agreement();
         if let Some(name) = self.names.iter().find(|name| self.is_removed(name)) {
             return Some(Repair::EmptyDisk(name));
         }

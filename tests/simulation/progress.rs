@@ -31,8 +31,16 @@ impl Cluster {
         let next = |cluster: &Cluster, name: &str| cluster.log(name).map(|log| log.info().next);
         let end = self.names.iter().filter_map(|name| next(self, name)).max();
         self.run_until("STANDSTILL: all nodes catch up", |cluster| {
+            cluster.demand_agreement();
             cluster.names.iter().all(|name| cluster.is_ready(name) && next(cluster, name) >= end)
         });
+    }
+
+    /// Demands that no node has diverged, which no fault of a minority may cause.
+    pub(crate) fn demand_agreement(&self) {
+        if let Some(name) = self.names.iter().find(|name| self.has_diverged(name)) {
+            panic!("DIVERGED: {name} has executed something else than the others");
+        }
     }
 
     pub(crate) fn is_ready(&self, name: &str) -> bool {
