@@ -128,9 +128,14 @@ impl Nodes {
         .await
     }
 
+    /// All metrics of a node, in the classic format.
+    pub(crate) fn scrape(&self, number: usize) -> String {
+        self.metrics[number].render(ExpositionFormat::Classic)
+    }
+
     /// A metric of a node, by its name and labels as a scrape has them.
     pub(crate) fn metric(&self, number: usize, series: &str) -> Option<f64> {
-        let shown = self.metrics[number].render(ExpositionFormat::Classic);
+        let shown = self.scrape(number);
         let mut lines = shown.lines().filter_map(|line| line.strip_prefix(series));
         lines.find_map(|rest| rest.strip_prefix(' ')).map(|value| value.parse().expect("a number"))
     }

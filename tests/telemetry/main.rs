@@ -10,6 +10,9 @@
 mod call_log;
 mod collector;
 mod names;
+#[allow(dead_code, reason = "tests/cluster uses the rest")]
+#[path = "../support/nodes.rs"]
+mod nodes;
 #[path = "../support/serving/mod.rs"]
 mod serving;
 mod support;
@@ -18,22 +21,26 @@ mod traces;
 use std::collections::BTreeSet;
 
 use names::{mentioned_in, shown_in};
+use nodes::Nodes;
 use support::{Server, scrape};
 
 const ALERTS: &str = include_str!("../../deploy/helm/proglog/files/alerts.yml");
 const DASHBOARD: &str = include_str!("../../deploy/helm/proglog/files/dashboard.json");
 const DOCUMENTATION: &str = include_str!("../../docs/metrics.md");
 
-/// Returns all metrics of a server after one request of each kind.
+/// Returns all metrics of a server after one request of each kind, and those of a cluster node.
 async fn all_shown() -> BTreeSet<String> {
     let server = Server::start().await;
     server.use_all().await;
-    let shown = shown_in(&scrape(server.http, "*/*").await.text);
+    let mut shown = shown_in(&scrape(server.http, "*/*").await.text);
     server.stop().await;
+    let nodes = Nodes::bootstrap(&["a"]).await;
+    nodes.leader().await;
+    shown.extend(shown_in(&nodes.scrape(0)));
     shown
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn the_documentation_lists_exactly_what_is_shown() {
     let listed = DOCUMENTATION.lines().filter_map(|line| line.strip_prefix("| `"));
     let listed: Vec<_> = listed.filter_map(|line| line.split('`').next()).collect();
@@ -42,7 +49,7 @@ async fn the_documentation_lists_exactly_what_is_shown() {
     assert_eq!(names, all_shown().await);
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn alerts_and_dashboard_speak_of_what_is_shown() {
     let shown = all_shown().await;
     for (file, text, at_least) in [("alerts", ALERTS, 7), ("dashboard", DASHBOARD, 15)] {
