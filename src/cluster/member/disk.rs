@@ -196,7 +196,10 @@ impl Disk {
         space: Space,
         claimant: Claimant,
     ) -> Result<Reservation, ServiceError> {
-        if let Ok(reservation) = self.try_reserve(space, claimant) {
+        // New logs always get a new measurement: another program can take all inodes in less than its interval.
+        if space.n_inodes == 0
+            && let Ok(reservation) = self.try_reserve(space, claimant)
+        {
             return Ok(reservation);
         }
         let disk = Arc::clone(self);

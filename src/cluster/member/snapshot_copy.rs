@@ -75,11 +75,12 @@ impl Member {
         received.await.map_err(|error| Status::internal(error.to_string()))?
     }
 
-    /// Removes the copies of a snapshot that entries have made unnecessary. Blocks.
+    /// Removes the copies of a snapshot that entries have made unnecessary, or whose space a write waits for. Blocks.
     pub(super) fn discard_stale_copies(&self) -> Result<(), LogError> {
         let next_index = self.consensus.visible().borrow().next_index;
+        let lacks_space = self.consensus.waits_for_free_space();
         match self.receiving.is_busy.try_lock() {
-            Ok(_busy) if self.receiving.forget_before(next_index) => {
+            Ok(_busy) if self.receiving.forget_before(next_index) || lacks_space => {
                 self.consensus.replica().discard_copies()
             }
             _ => Ok(()),
