@@ -133,10 +133,11 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
                         .push_back(Order::Read);
                 }
             },
-            Some(Order::Truncate) => {
+            Some(order @ (Order::Truncate | Order::Empty)) => {
                 if let Ok(end) = read_all(name, &node.log(), world).await {
+                    let before = if matches!(order, Order::Empty) { end } else { end / 2 };
                     // It may be rejected, like any call.
-                    let _ = node.log().truncate_before(Offset(end / 2)).await;
+                    let _ = node.log().truncate_before(Offset(before)).await;
                 }
             }
             Some(Order::AppendLarge) => {

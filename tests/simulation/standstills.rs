@@ -52,7 +52,8 @@ pub(crate) fn full_disks(seed: u64) -> Outcome {
     let leader = cluster.wait_for_leader();
     cluster.crash(leader, End::Killed);
     cluster.sim.bounce(leader);
-    cluster.run_until_ordered("STANDSTILL: all nodes are freed", Order::Truncate, |cluster| {
+    // Half of a growing log would never fit on the smallest disk.
+    cluster.run_until_ordered("STANDSTILL: all nodes are freed", Order::Empty, |cluster| {
         cluster.names.iter().all(|name| cluster.is_ready(name))
             && cluster
                 .names

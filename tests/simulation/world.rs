@@ -66,6 +66,8 @@ pub(crate) enum Order {
     Read,
     /// Read all records, and then remove about the first half.
     Truncate,
+    /// Read all records, and then remove them.
+    Empty,
     /// Append a batch that takes more than one packet.
     AppendLarge,
     Change(ClusterChange),
