@@ -52,7 +52,7 @@ impl Node {
     /// Like [`Node::start`], with other limits than the default ones.
     ///
     /// # Errors
-    /// Those of [`Node::start`].
+    /// The errors of [`Node::start`].
     pub async fn start_with_limits(
         listener: TcpListener,
         config: NodeConfig,

@@ -16,7 +16,7 @@ use crate::service::KafkaAddresses;
 /// checkpoints and snapshots, and logs are often closed.
 ///
 /// # Errors
-/// Those of [`Node::start`].
+/// The errors of [`Node::start`].
 pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Node, LogError> {
     start_node_behind(listener, |stream| stream, config).await
 }
@@ -24,7 +24,7 @@ pub async fn start_node(listener: TcpListener, config: NodeConfig) -> Result<Nod
 /// Like [`start_node`], with a filter on each incoming connection.
 ///
 /// # Errors
-/// Those of [`Node::start`].
+/// The errors of [`Node::start`].
 pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     listener: TcpListener,
     filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,

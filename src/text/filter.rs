@@ -63,7 +63,7 @@ impl RecordFilter {
     /// The value has to contain a match of this regular expression, in the syntax of the crate `regex`.
     ///
     /// # Errors
-    /// It is malformed, longer than 1 KiB, or takes more than 10 MiB when it is compiled.
+    /// The pattern is malformed, longer than 1 KiB, or takes more than 10 MiB when it is compiled.
     pub fn grep(self, pattern: &str) -> Result<RecordFilter, BadPattern> {
         Ok(RecordFilter { grep: Some(parse_pattern(pattern).map_err(BadPattern)?), ..self })
     }

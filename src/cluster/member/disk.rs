@@ -190,7 +190,7 @@ impl Disk {
     /// Reserves space for records or logs.
     ///
     /// # Errors
-    /// They don't fit, also by a new measurement.
+    /// The space isn't free, also by a new measurement.
     pub(crate) async fn reserve(
         self: &Arc<Disk>,
         space: Space,

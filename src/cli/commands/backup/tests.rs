@@ -53,7 +53,8 @@ fn grow(dir: &Path) {
 fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
     let (root, (log, output)) = (dir.to_owned(), Default::default());
     let context = &Context { dir: root.clone(), root, log, output, progress: false, quiet: true };
-    let (source, path) = (&DirectorySource::open(dir, context, false)?, Path::new(BACKUP));
+    let source = &DirectorySource::open(dir, context, false)?;
+    let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
     let backup = backup.map_err(|error| Failure::from(&error))?;
     let options = &Options::default();

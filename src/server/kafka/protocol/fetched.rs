@@ -59,7 +59,10 @@ pub(crate) fn write_batch<'a>(out: &mut Writer, records: impl Iterator<Item = Re
     let Some(base) = records.peek().map(|first| (first.record.offset.0, first.timestamp())) else {
         return;
     };
-    let (start, mut count, mut last_delta, mut max_timestamp) = (out.bytes.len(), 0, 0, base.1);
+    let start = out.bytes.len();
+    let mut count = 0;
+    let mut last_delta = 0;
+    let mut max_timestamp = base.1;
     out.raw(&[0; HEADER_BYTES]);
     for record in records {
         // The next fetch begins after a gap that a batch can't express.

@@ -105,7 +105,8 @@ impl Pass<'_> {
         report: &mut Copied,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let (source, mut from) = (self.source, copy.offsets().end);
+        let source = self.source;
+        let mut from = copy.offsets().end;
         thread::scope(|scope| {
             let (sender, received) = mpsc::sync_channel(0);
             scope.spawn(move || {
@@ -119,7 +120,8 @@ impl Pass<'_> {
             });
             received.into_iter().try_for_each(|frames| {
                 self.stop.check()?;
-                let (frames, first) = (frames?, copy.offsets().end);
+                let frames = frames?;
+                let first = copy.offsets().end;
                 // The source may have been replaced since the last read.
                 self.follows(log, copy, first, &frames)?;
                 match copy.append(&frames) {
