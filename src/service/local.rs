@@ -25,9 +25,10 @@ use self::storage::{DEFAULT_DEDUP_BYTES, Storage, blocking};
 use super::meter::Meter;
 use super::producer::Content;
 use super::retention::enforcer::{RetentionEnforcer, TICK};
+use super::types::chunk;
 use super::{
     Batch, Chunk, CommitLog, DiskWatch, LocalLogConfig, LogDetails, LogInfo, PendingAppend,
-    Producer, Record, Retention, ScanLimits, ServiceError, chunk,
+    Producer, Record, Retention, ScanLimits, ServiceError,
 };
 use crate::log::{Frames, Log, LogError, Offset};
 use crate::telemetry::Metrics;

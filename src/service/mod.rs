@@ -14,64 +14,53 @@
 //! - No async worker waits for a disk: writes have threads of their own, and reads run on the runtime's blocking
 //!   threads.
 
-mod append_span;
-mod chunk;
-mod cluster;
-mod commit_log;
+mod appends;
 mod disk;
 mod error;
-mod handle;
-mod info;
-mod leader;
 mod local;
 mod local_set;
-mod log_set;
-mod message;
+mod logs;
 mod meter;
-mod pending;
 mod periodic;
 mod producer;
-mod queue;
-mod record;
-mod registry;
 mod retention;
-mod search;
-mod starting;
+mod types;
 
 pub(crate) use self::retention::enforcer::{
     RetainedLog, RetentionEnforcer, TICK as RETENTION_TICK, timestamps,
 };
-pub(crate) use append_span::AppendSpan;
-pub(crate) use chunk::read as read_chunk;
-pub use chunk::{Chunk, Missing, ScanLimits};
-pub use cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
-pub use commit_log::CommitLog;
+pub(crate) use appends::append_span::AppendSpan;
+pub use appends::queue::LocalLogConfig;
+pub(crate) use appends::queue::{Job, Queue};
 pub(crate) use disk::{DiskLevel, Usage, disk_figures};
 pub use disk::{DiskUse, DiskWatch, WatermarkError, Watermarks};
 pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
-pub(crate) use handle::LogHandle;
-pub use info::{LogDetails, LogInfo};
-pub(crate) use leader::{BrokerInfo, KafkaAddresses, Leadership, SetReply};
 pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
-pub(crate) use log_set::{
+pub use logs::commit_log::CommitLog;
+pub(crate) use logs::handle::LogHandle;
+pub(crate) use logs::leader::{BrokerInfo, KafkaAddresses, Leadership, SetReply};
+pub(crate) use logs::log_set::{
     AnyLogSet, IsVisible, any_log_set, check_record_limit, kept_for_hold, log_set_stats,
 };
+pub(crate) use logs::registry::LogRegistry;
+pub(crate) use logs::search::{SEARCH_STEP_BYTES, search};
+pub use logs::starting::StartingLog;
 pub use meter::observer;
 pub(crate) use meter::{AppendStats, Meter, figures};
-pub use pending::{AppendAnswer, PendingAppend, Receipt};
 pub(crate) use periodic::Background;
 pub use producer::Producer;
 pub(crate) use producer::rebuild::rebuild as rebuild_producers;
 pub(crate) use producer::table::{Decision, ProducerTable};
 pub(crate) use producer::{Content, SEQUENCE_MODULUS};
-pub use queue::LocalLogConfig;
-pub(crate) use queue::{Job, Queue};
-pub use record::{Batch, BatchSize, NewRecord, Record};
-pub(crate) use registry::LogRegistry;
 pub use retention::Retention;
-pub(crate) use search::{SEARCH_STEP_BYTES, search};
-pub use starting::{ProgressNote, StartingLog};
+pub(crate) use types::chunk::read as read_chunk;
+pub use types::chunk::{Chunk, Missing, ScanLimits};
+pub use types::cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
+pub use types::info::{LogDetails, LogInfo};
+pub use types::pending::{AppendAnswer, PendingAppend, Receipt};
+pub use types::progress::ProgressNote;
+pub use types::record::{Batch, BatchSize, NewRecord, Record};
 
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};

@@ -10,11 +10,11 @@ use tokio::sync::mpsc;
 
 use super::slot::Slot;
 use crate::log::{Appended, Log, LogError, Offset, WriteBuffer};
-use crate::service::append_span::AppendSpan;
+use crate::service::appends::append_span::AppendSpan;
+use crate::service::appends::queue::Job;
 use crate::service::meter::{AppendStats, Meter};
 use crate::service::producer::rebuild::rebuild;
 use crate::service::producer::table::{Decision, ProducerTable};
-use crate::service::queue::Job;
 use crate::service::{NewRecord, Receipt, ServiceError};
 
 /// The jobs of a group, their outcomes, and what counts them.

@@ -18,7 +18,7 @@ use std::{fmt, io, mem, process};
 
 use crate::log::WriteBuffer;
 use crate::service::ServiceError;
-use crate::service::queue::Job;
+use crate::service::appends::queue::Job;
 
 /// The most threads. They mostly wait for syncs, which a disk serves best many at a time.
 const MAX_THREADS: usize = 16;

@@ -10,9 +10,9 @@ use super::pool::Pool;
 use super::slot::Slot;
 use crate::log::LogError;
 use crate::service::ServiceError;
+use crate::service::appends::queue::{LocalLogConfig, QueueBudget};
 use crate::service::disk::DiskLevel;
 use crate::service::periodic::Background;
-use crate::service::queue::{LocalLogConfig, QueueBudget};
 
 /// The default of how much of a log is read to recognize retries from before it was opened.
 pub(in crate::service) const DEFAULT_DEDUP_BYTES: u64 = 64 << 20;

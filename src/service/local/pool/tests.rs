@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use super::*;
-use crate::service::queue::QueueBudget;
+use crate::service::appends::queue::QueueBudget;
 use crate::service::{Batch, LocalLogConfig, NewRecord};
 
 /// A log that reports the values of each group, and then waits for permission to finish it.

@@ -3,11 +3,11 @@
 use std::future::Future;
 use std::ops::Range;
 
-use super::{
+use crate::log::{Appended, Frames, LogError, Offset};
+use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, LogDetails, LogInfo, PendingAppend, Producer, Record,
     ScanLimits, ServiceError,
 };
-use crate::log::{Appended, Frames, LogError, Offset};
 
 /// A commit log for async callers, wherever its records are stored.
 ///

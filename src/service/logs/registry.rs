@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use tokio::sync::SetOnce;
 
-use super::{
+use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
+use crate::service::{
     AnyLogSet, ClusterInfo, CommitLog, LocalLogSet, LogHandle, ProgressNote, ServiceError,
 };
-use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
 
 /// The default and the largest number of logs in a page.
 const MAX_PAGE_LOGS: u64 = 1000;

@@ -6,8 +6,8 @@ use std::task::{Context, Poll, ready};
 
 use tokio::sync::oneshot;
 
-use super::ServiceError;
 use crate::log::Appended;
+use crate::service::ServiceError;
 
 /// The outcome of a batch that is in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

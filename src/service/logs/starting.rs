@@ -1,15 +1,15 @@
 //! A stand-in for a log that is still being opened, so that a server can listen while its log is recovered.
 
 use std::ops::Range;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::OnceLock;
 
 use tokio::sync::watch;
 
-use super::{
+use crate::log::{Durability, Frames, LogConfig, Offset};
+use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, PendingAppend,
-    Producer, Record, ScanLimits, ServiceError,
+    Producer, ProgressNote, Record, ScanLimits, ServiceError,
 };
-use crate::log::{Durability, Frames, LogConfig, LogError, Offset, RecoveryProgress};
 
 /// A log that is still being opened. Calls fail with [`ServiceError::Starting`] until [`open`](StartingLog::open)
 /// installs the log, which gets all calls from then on.
@@ -23,51 +23,8 @@ pub struct StartingLog<L> {
     is_replicated: bool,
 }
 
-/// How far the opening of a log is, shared between the log that is being opened and those that report it.
-#[derive(Clone, Debug, Default)]
-pub struct ProgressNote(Arc<RwLock<Progress>>);
-
-#[derive(Clone, Debug, Default)]
-struct Progress {
-    recovery: RecoveryProgress,
-    /// Why the node still waits for its cluster, if it does.
-    wait: Option<String>,
-}
-
-impl ProgressNote {
-    /// Replaces the progress of recovery.
-    pub(super) fn set(&self, progress: RecoveryProgress) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).recovery = progress;
-    }
-
-    /// Returns the latest progress of recovery.
-    #[must_use]
-    pub fn get(&self) -> RecoveryProgress {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).recovery
-    }
-
-    /// Notes why the node still waits for its cluster, as a clause.
-    pub(crate) fn wait(&self, reason: String) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).wait = Some(reason);
-    }
-
-    /// The error of calls until the log is open.
-    pub(super) fn refusal(&self) -> ServiceError {
-        match self.reason_to_wait() {
-            Some(reason) => ServiceError::Failed(LogError::WaitsForCluster { reason }),
-            None => ServiceError::Starting { progress: self.get() },
-        }
-    }
-
-    /// Returns why the node still waits for its cluster, if it does.
-    #[must_use]
-    pub fn reason_to_wait(&self) -> Option<String> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).wait.clone()
-    }
-}
-
 impl<L: CommitLog> StartingLog<L> {
-    /// Stands in for a log that is opened with `config`. An [`observer`](super::observer) in that configuration
+    /// Stands in for a log that is opened with `config`. An [`observer`](crate::service::observer) in that configuration
     /// updates `progress`.
     #[must_use]
     pub fn new(config: &LogConfig, progress: ProgressNote) -> StartingLog<L> {
@@ -222,7 +179,7 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::log::Log;
+    use crate::log::{Log, RecoveryProgress};
     use crate::service::{LocalLog, LocalLogConfig, NewRecord};
 
     fn starting() -> (StartingLog<LocalLog>, ProgressNote) {

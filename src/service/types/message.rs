@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::{
+use crate::service::{
     Checksums, ClusterChange, ClusterInfo, Durability, Header, Missing, NewRecord, Offset, Record,
     ServerInfo, ServerRole,
 };

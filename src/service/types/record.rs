@@ -6,7 +6,7 @@ use crate::log::{self, Header, Headers, Offset, Position, RecordRef};
 pub use crate::text::NewRecord;
 
 /// The memory that a record takes in addition to its bytes. Counting it bounds the number of empty records, too.
-pub(super) const BYTES_PER_RECORD: u64 = 64;
+pub(in crate::service) const BYTES_PER_RECORD: u64 = 64;
 
 impl NewRecord {
     /// Rejects a record that a log with this limit would reject.

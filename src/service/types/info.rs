@@ -1,7 +1,7 @@
 //! Facts about a log: its offsets, its limits, its size.
 
-use super::{DiskUse, ServiceError};
 use crate::log::{Durability, Ends, Offset, Recovery, SegmentInfo};
+use crate::service::{DiskUse, ServiceError};
 
 /// The offsets and limits of a log at one moment. They are in memory, so asking costs nothing.
 #[derive(Clone, Debug)]

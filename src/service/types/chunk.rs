@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
 
-use super::record::{BYTES_PER_RECORD, Record};
 use crate::log::{Header, LogError, Offset, RecordRef, Scan};
+use crate::service::types::record::{BYTES_PER_RECORD, Record};
 
 /// The limits of a chunk, and what happens at damaged records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

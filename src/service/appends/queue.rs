@@ -9,13 +9,13 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
-use super::append_span::AppendSpan;
-use super::producer::Content;
-use super::record::BatchSize;
-use super::{AppendAnswer, Batch, PendingAppend, Producer, ServiceError};
 use crate::log::DEFAULT_MAX_WAITING_BYTES;
+use crate::service::appends::append_span::AppendSpan;
+use crate::service::producer::Content;
+use crate::service::types::record::BatchSize;
+use crate::service::{AppendAnswer, Batch, PendingAppend, Producer, ServiceError};
 
-/// The limits of the appends that wait for the storage thread of a [`LocalLog`](super::LocalLog).
+/// The limits of the appends that wait for the storage thread of a [`LocalLog`](crate::service::LocalLog).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocalLogConfig {
     /// Bytes of batches that may wait. Default 8 MiB, at most 4 GiB. A larger batch waits until it is alone.
@@ -45,7 +45,7 @@ impl Default for LocalLogConfig {
 pub(crate) struct Job {
     pub(crate) batch: Batch,
     pub(crate) size: BatchSize,
-    pub(super) producer: Option<(Producer, Content)>,
+    pub(in crate::service) producer: Option<(Producer, Content)>,
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
@@ -56,7 +56,7 @@ pub(crate) struct Job {
 
 /// Bounds the batches that wait, in bytes and in number.
 #[derive(Debug)]
-pub(super) struct QueueBudget {
+pub(in crate::service) struct QueueBudget {
     capacity: Arc<Semaphore>,
     max_bytes: u32,
     min_batch_bytes: u32,
@@ -64,7 +64,7 @@ pub(super) struct QueueBudget {
 }
 
 impl QueueBudget {
-    pub(super) fn new(config: &LocalLogConfig) -> QueueBudget {
+    pub(in crate::service) fn new(config: &LocalLogConfig) -> QueueBudget {
         let max_bytes = u32::try_from(config.max_waiting_bytes).unwrap_or(u32::MAX);
         let max_batches = u32::try_from(config.max_waiting_batches).unwrap_or(u32::MAX).max(1);
         QueueBudget {
@@ -76,7 +76,7 @@ impl QueueBudget {
     }
 
     /// Makes a job of a batch as soon as there is capacity.
-    pub(super) async fn admit(
+    pub(in crate::service) async fn admit(
         &self,
         batch: Batch,
         started: Option<std::time::Instant>,
@@ -99,7 +99,7 @@ impl QueueBudget {
     }
 
     /// Rejects further batches, including those that wait for capacity.
-    pub(super) fn close(&self) {
+    pub(in crate::service) fn close(&self) {
         self.capacity.close();
     }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::spawn_blocking;
 
-use super::{Chunk, LogHandle, Offset, Record, ScanLimits, ServiceError};
+use crate::service::{Chunk, LogHandle, Offset, Record, ScanLimits, ServiceError};
 use crate::text::filter::RecordFilter;
 
 /// The memory of the records that one step of a search reads, unless its only record is longer.

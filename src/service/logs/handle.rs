@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-use super::{
+use crate::log::{Frames, LogId};
+use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Offset,
     PendingAppend, Producer, Record, ScanLimits, ServiceError,
 };
-use crate::log::{Frames, LogId};
 
 /// A log of any kind. Cheap to clone.
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Offset;
+use crate::service::Offset;
 
 /// The cluster that holds a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

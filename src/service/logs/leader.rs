@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::ServiceError;
 use crate::log::{Catalog, Change, LogId, LogName, Offset};
+use crate::service::ServiceError;
 
 pub(crate) type SetReply<'a, T> = futures_util::future::BoxFuture<'a, Result<T, ServiceError>>;
 

@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use super::LogHandle;
-use super::leader::{Leadership, SetReply};
 use crate::log::{
     Catalog, CatalogError, ConfigError, CursorStatus, CursorUpdate, Expected, LogConfig, LogEntry,
     LogError, LogId, LogName, LogSettings, LogSummary, Offset, SegmentInfo, SettingsChange,
     held_before,
 };
+use crate::service::LogHandle;
+use crate::service::logs::leader::{Leadership, SetReply};
 use crate::telemetry::{CursorStats, LogFigures, LogMetrics, LogSetStats, NamedLogStats};
 
 /// The most logs, and the most cursors, that get series of their own.

@@ -1,0 +1,49 @@
+//! The progress of a server's start.
+
+use std::sync::{Arc, PoisonError, RwLock};
+
+use crate::log::{LogError, RecoveryProgress};
+use crate::service::ServiceError;
+
+/// How far the opening of a log is, shared between the log that is being opened and those that report it.
+#[derive(Clone, Debug, Default)]
+pub struct ProgressNote(Arc<RwLock<Progress>>);
+
+#[derive(Clone, Debug, Default)]
+struct Progress {
+    recovery: RecoveryProgress,
+    /// Why the node still waits for its cluster, if it does.
+    wait: Option<String>,
+}
+
+impl ProgressNote {
+    /// Replaces the progress of recovery.
+    pub(in crate::service) fn set(&self, progress: RecoveryProgress) {
+        self.0.write().unwrap_or_else(PoisonError::into_inner).recovery = progress;
+    }
+
+    /// Returns the latest progress of recovery.
+    #[must_use]
+    pub fn get(&self) -> RecoveryProgress {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).recovery
+    }
+
+    /// Notes why the node still waits for its cluster, as a clause.
+    pub(crate) fn wait(&self, reason: String) {
+        self.0.write().unwrap_or_else(PoisonError::into_inner).wait = Some(reason);
+    }
+
+    /// The error of calls until the log is open.
+    pub(in crate::service) fn refusal(&self) -> ServiceError {
+        match self.reason_to_wait() {
+            Some(reason) => ServiceError::Failed(LogError::WaitsForCluster { reason }),
+            None => ServiceError::Starting { progress: self.get() },
+        }
+    }
+
+    /// Returns why the node still waits for its cluster, if it does.
+    #[must_use]
+    pub fn reason_to_wait(&self) -> Option<String> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).wait.clone()
+    }
+}
