@@ -60,6 +60,11 @@ mod encoding;
 #[doc(hidden)]
 #[path = "../fuzz/properties/mod.rs"]
 pub mod fuzzing;
+#[cfg_attr(
+    any(not(feature = "program"), feature = "shuttle"),
+    allow(dead_code, unused_imports, reason = "some of it is for servers")
+)]
+mod locks;
 pub mod log;
 #[cfg(feature = "program")]
 mod net;

@@ -1,10 +1,11 @@
 //! What a client knows of its log: the id that it is bound to, a recent next offset, and its idle producers.
 
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 
+use crate::locks::Mutex;
 use crate::log::{LogId, LogName, LogSummary, Offset};
 use crate::service::{Appended, SEQUENCE_MODULUS};
 use crate::wire::v1;
@@ -42,22 +43,18 @@ impl Binding {
         Binding { name, ..Binding::default() }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn producers(&self) -> Producers {
-        self.state().producers
+        self.state.lock().producers
     }
 
     pub(super) fn set_producers(&self, producers: Producers) {
-        self.state().producers = producers;
+        self.state.lock().producers = producers;
     }
 
     /// Notes the result of a lookup. Only a server with producers can make one.
     pub(super) fn bind(&self, log: &LogSummary) {
         if *self.id.get_or_init(|| log.id) == log.id {
-            self.state().next = log.next;
+            self.state.lock().next = log.next;
         }
         self.set_producers(Producers::Supported);
     }
@@ -65,20 +62,20 @@ impl Binding {
     /// A producer for one batch. Nobody else uses it until [`Binding::acknowledged`] returns it, so after a call that
     /// fails or is dropped, its sequence is never used for other records.
     pub(super) fn take_producer(&self) -> v1::Producer {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let idle = state.idle.pop();
         producer(idle.unwrap_or_else(|| (random_id(), 0)), state.next)
     }
 
     /// A new producer, for a batch whose first one the log has forgotten.
     pub(super) fn new_producer(&self, next: Option<Offset>) -> v1::Producer {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.next = next.unwrap_or(state.next);
         producer((random_id(), 0), state.next)
     }
 
     pub(super) fn acknowledged(&self, producer: v1::Producer, appended: &Appended) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.next = appended.last_offset.next();
         let sequence = u64::from(producer.sequence) + state.next.since(appended.first_offset);
         state.idle.push((producer.id, (sequence % SEQUENCE_MODULUS) as u32));

@@ -6,7 +6,7 @@
 //! - Once the cluster ID is known, no node of another cluster is used.
 //! - Failover aborts no call: the old connection closes after its last call in flight.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Uri;
@@ -16,6 +16,7 @@ use super::attempt::AttemptFailure;
 use super::connection::{Connection, LogCalls};
 use super::dialer::{Candidate, Dialer, cluster_of};
 use super::{ClientConfig, ClientError, authority, mixed_clusters};
+use crate::locks::Mutex;
 use crate::wire::v1::{GetServersRequest, GetServersResponse};
 
 /// How often an active client refreshes its list of nodes.
@@ -135,7 +136,7 @@ impl Servers {
 
     /// All servers, in the order in which they are tried.
     fn candidates(&self, previous: Option<&PreviousServer>) -> Vec<Candidate> {
-        let discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
+        let discovered = self.discovered.lock();
         let cluster = discovered.cluster;
         let candidate = |is_listed| move |uri| Candidate { uri, is_listed, cluster };
         let listed = rotated(&self.listed, previous).map(candidate(true));
@@ -150,7 +151,7 @@ impl Servers {
 
     /// Refreshes the list of nodes in the background, if it is stale.
     pub(super) fn discover_if_due(self: &Arc<Self>, connection: &Connection) {
-        let mut discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut discovered = self.discovered.lock();
         let is_fresh = discovered
             .refreshed
             .is_some_and(|(id, at)| id == connection.id && at.elapsed() < DISCOVERY_INTERVAL);
@@ -174,7 +175,7 @@ impl Servers {
     fn record_discovery(&self, connection: &Connection, response: GetServersResponse) {
         // A server that is starting doesn't know yet. It is asked again after the first call that succeeds.
         let Some(cluster) = cluster_of(&response) else { return };
-        let mut discovered = self.discovered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut discovered = self.discovered.lock();
         discovered.refreshed = Some((connection.id, Instant::now()));
         if cluster == 0 {
             return;
@@ -222,7 +223,7 @@ mod tests {
         let config = ClientConfig::default();
         let servers = Servers::new(listed, &config).expect("addresses");
         let uris = discovered.iter().map(|address| uri(address, &config).expect("an address"));
-        servers.discovered.lock().expect("no panic").servers = uris.collect();
+        servers.discovered.lock().servers = uris.collect();
         servers
     }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use thiserror::Error;
@@ -11,6 +11,7 @@ use tonic::service::Interceptor;
 use tonic::{Request, Status};
 
 use crate::encoding::decode;
+use crate::locks::Mutex;
 use crate::security::{FileError, read_secret};
 use crate::telemetry;
 
@@ -67,7 +68,7 @@ impl Token {
         match &*self.0 {
             TokenSource::Fixed(value) => value.clone(),
             TokenSource::File { path, last } => {
-                let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut last = last.lock();
                 if last.read_at.elapsed() >= MAX_AGE {
                     last.read_at = Instant::now();
                     match read(path) {

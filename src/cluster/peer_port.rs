@@ -1,7 +1,7 @@
 //! The peer port: accepts connections, with TLS if there is any, and serves gRPC on them.
 
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,6 +22,7 @@ use super::peers::channels::{
 use super::peers::inbound::Inbound;
 use super::peers_server::PeersService;
 use super::runtime::machine::Listener;
+use crate::locks::Mutex;
 use crate::security::tls::Alpn;
 use crate::wire::coalesce::Coalescer;
 use crate::wire::peers::peers_server::PeersServer;
@@ -80,7 +81,7 @@ impl HandshakeWarnings {
     const INTERVAL: Duration = Duration::from_secs(60);
 
     fn warn(&self, error: &impl Display) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         if last.is_none_or(|at| at.elapsed() >= Self::INTERVAL) {
             *last = Some(Instant::now());
             tracing::warn!(

@@ -11,7 +11,7 @@ mod server_access;
 mod tailing_readers;
 
 use std::path::Path;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
@@ -212,7 +212,7 @@ impl Log {
     /// An I/O error. The log then rejects appends until it's opened again.
     pub fn sync(&self) -> Result<Offset, LogError> {
         let target = self.view.next();
-        let _syncing = self.syncing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _syncing = self.syncing.lock();
         // The tail may be truncated and rewritten meanwhile. A sync that began before that doesn't count.
         while self.view.durable() < target.min(self.view.next()) {
             if let Some(rejection) = self.refusal() {
@@ -243,7 +243,7 @@ impl Log {
         if self.config.commit == CommitPolicy::OnAppend {
             return;
         }
-        let committing = self.committing.lock().unwrap_or_else(PoisonError::into_inner);
+        let committing = self.committing.lock();
         let up_to = up_to.min(self.view.next());
         if up_to > self.committed.next() {
             self.committed.set_next(up_to);
@@ -289,7 +289,7 @@ impl Log {
     /// `OutOfRange` if `offset` is past the end, `Damaged`, `Closed`, or an I/O error. Segments that were removed
     /// before the failure stay removed.
     pub fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
-        let mut lock = self.removing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lock = self.removing.lock();
         if offset > self.view.next() {
             return Err(self.view.out_of_range(offset));
         }
@@ -314,7 +314,7 @@ impl Log {
     /// I/O error. After an I/O error in mid-truncation, the log rejects appends until it's opened again; after a full
     /// disk [`Log::resume`] finishes the truncation.
     pub fn truncate_after(&self, offset: Offset) -> Result<(), LogError> {
-        let mut lock = self.removing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lock = self.removing.lock();
         // After a failed `truncate_before` the list still begins with the segment that was being
         // removed. It must not become the newest one, since its files may be gone.
         self.remove_below(self.view.lowest(), &mut lock)?;
@@ -329,7 +329,7 @@ impl Log {
         if offset == next {
             return Ok(());
         }
-        let committing = self.committing.lock().unwrap_or_else(PoisonError::into_inner);
+        let committing = self.committing.lock();
         let committed = self.committed_offset();
         if offset < committed {
             return Err(LogError::Committed { offset, committed });
@@ -350,8 +350,7 @@ impl Log {
     /// # Errors
     /// The first I/O error. Acknowledged records are safe all the same, within the durability of the log's policy.
     pub fn close(&self) -> Result<(), LogError> {
-        let background_sync =
-            self.background_sync.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let background_sync = self.background_sync.lock().take();
         drop(background_sync);
         let result = self.group_commit.writer().close();
         self.tailing_readers.close();

@@ -30,12 +30,12 @@ mod watermark;
 mod tests;
 
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
 use entry_index::EntryIndex;
 pub use summary::{Seat, Summary};
 
+use crate::locks::{Mutex, MutexGuard};
 use crate::log::checking::losses::OLD_VOTE;
 use crate::log::log::{CommittedLog, Log};
 pub use crate::log::raft::{Boundary, Control, Identity, Vote};
@@ -77,11 +77,11 @@ struct RaftFiles {
 
 impl MemberLog {
     fn files(&self) -> MutexGuard<'_, RaftFiles> {
-        self.files.lock().unwrap_or_else(PoisonError::into_inner)
+        self.files.lock()
     }
 
     fn index(&self) -> MutexGuard<'_, EntryIndex> {
-        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+        self.index.lock()
     }
 
     pub(in crate::log) const fn log(&self) -> &Log {

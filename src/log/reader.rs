@@ -12,11 +12,12 @@
 mod refresh;
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::locks::Mutex;
 use crate::log::format::record::Record;
 use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;
@@ -101,7 +102,7 @@ impl LogReader {
     /// What an `open` for writing would find and repair.
     #[must_use]
     pub fn recovery(&self) -> Recovery {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner).recovery.clone()
+        self.last.lock().recovery.clone()
     }
 
     /// Reads one record.

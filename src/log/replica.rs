@@ -37,7 +37,7 @@ mod wal_entry;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 pub(crate) use self::applied_log::AppliedLog;
 use self::ballast::Ballast;
@@ -46,6 +46,7 @@ pub(crate) use self::fingerprint::Fingerprint;
 pub(crate) use self::round::{Command, Round};
 pub(crate) use self::snapshot::LogCopy;
 pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
+use crate::locks::{Mutex, MutexGuard};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::member::MemberLog;
@@ -106,13 +107,9 @@ impl State {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Replica {
     fn state(&self) -> MutexGuard<'_, State> {
-        locked(&self.state)
+        self.state.lock()
     }
 
     pub(crate) const fn wal(&self) -> &Arc<MemberLog> {
@@ -170,13 +167,13 @@ impl Replica {
     }
 
     pub(crate) fn n_open(&self) -> usize {
-        locked(&self.open).len()
+        self.open.lock().len()
     }
 
     /// Whether a log's files are open. Never blocks.
     pub(crate) fn is_open(&self, id: LogId) -> bool {
         let is_it = |open: &Weak<AppliedLog>| open.upgrade().is_some_and(|log| log.id == id);
-        id == LogId::default() || locked(&self.open).iter().any(is_it)
+        id == LogId::default() || self.open.lock().iter().any(is_it)
     }
 
     /// What opening the WAL found and repaired.
@@ -211,7 +208,7 @@ impl Replica {
         let checkpointed = self
             .checkpoint()
             .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) });
-        let (_checkpointing, _applier) = (locked(&self.checkpointing), locked(&self.applier));
+        let (_checkpointing, _applier) = (self.checkpointing.lock(), self.applier.lock());
         self.fail(LogError::Closed);
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         let closed = logs.iter().map(|log| log.stop()).fold(Ok(()), Result::and);

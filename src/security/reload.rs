@@ -9,11 +9,13 @@
 //! - Files that can't be used change nothing. They are logged once, not at each poll, and so is their recovery.
 
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use tokio::time::{MissedTickBehavior, interval};
+
+use crate::locks::Mutex;
 
 /// Files that a value is built from.
 pub(super) trait FileSource: Send + Sync + 'static {
@@ -102,7 +104,7 @@ impl<S: FileSource> LiveValue<S> {
     /// Reads the files, and builds a new value if their contents changed. Blocks on the disk, so async code
     /// must not call it.
     pub(super) fn reload_if_changed(&self) -> Comparison {
-        let mut history = self.history.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut history = self.history.lock();
         let name = self.source.name();
         let contents = match self.source.read() {
             Ok(contents) => contents,

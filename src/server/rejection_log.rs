@@ -3,10 +3,11 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+use crate::locks::Mutex;
 
 /// The rate limit: warnings per code and interval. A flood of one kind hides no other kind.
 const MAX_WARNINGS: u32 = 10;
@@ -123,7 +124,7 @@ impl RejectionLog {
     /// If a warning may be written, returns how many were suppressed since the last one.
     fn admit(&self, code: &str) -> Option<u64> {
         let now = Instant::now();
-        let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut windows = self.windows.lock();
         let first = Window { start: now, n_written: 0, n_suppressed: 0 };
         let window = windows.entry(code.to_owned()).or_insert(first);
         if now - window.start >= INTERVAL {

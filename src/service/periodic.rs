@@ -1,10 +1,11 @@
 //! Work that is repeated on a thread of its own. It is a thread and no task, since the work waits for disks.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{io, mem};
+
+use crate::locks::Mutex;
 
 /// The periodic threads of a log. Dropping this ends them.
 #[derive(Debug, Default)]
@@ -19,15 +20,13 @@ impl Background {
         work: impl FnMut() + Send + 'static,
     ) -> io::Result<()> {
         let thread = PeriodicThread::start(name, pause, work)?;
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(thread);
+        self.0.lock().push(thread);
         Ok(())
     }
 
     /// Takes the threads, for dropping them where waiting for their work may block.
     pub(crate) fn take(&self) -> Background {
-        Background(Mutex::new(mem::take(
-            &mut self.0.lock().unwrap_or_else(PoisonError::into_inner),
-        )))
+        Background(Mutex::new(mem::take(&mut self.0.lock())))
     }
 }
 

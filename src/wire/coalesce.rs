@@ -18,7 +18,7 @@ mod frames;
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
 use hyper::body::{Body, Frame, SizeHint};
@@ -28,6 +28,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use self::frames::{Frames, Reader, TAG_NAME, Tag};
 use super::preface_deadline::PREFACE_BYTES;
+use crate::locks::Mutex;
 
 pub(crate) use self::frames::TAG_LIST_BYTES;
 
@@ -39,10 +40,6 @@ pub(crate) struct Coalescer(Arc<Mutex<Connections>>);
 struct Connections {
     n_made: u32,
     open: Vec<(u32, Weak<Mutex<Frames>>)>,
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Coalescer {
@@ -57,7 +54,7 @@ impl Coalescer {
     }
 
     fn connection<S>(&self, stream: S, preface_bytes: usize) -> Coalesced<S> {
-        let mut connections = lock(&self.0);
+        let mut connections = self.0.lock();
         let number = connections.n_made;
         connections.n_made = number.wrapping_add(1);
         let frames = Arc::new(Mutex::new(Frames::new(number, preface_bytes)));
@@ -76,7 +73,7 @@ impl Coalescer {
     /// Wraps the body that has arrived with these headers.
     pub(crate) fn body<B>(&self, headers: &mut HeaderMap, body: B) -> CoalescedBody<B> {
         let stream = take_tag(headers).and_then(|tag| {
-            let connections = lock(&self.0);
+            let connections = self.0.lock();
             let found = connections.open.iter().find(|(number, _)| *number == tag.connection);
             Some((found?.1.upgrade()?, tag.stream))
         });
@@ -108,12 +105,12 @@ impl<S: AsyncRead + Unpin> AsyncRead for Coalesced<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let n_before = buffer.filled().len();
-        while !lock(&self.frames).deliver(buffer, context.waker()) {
+        while !self.frames.lock().deliver(buffer, context.waker()) {
             ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
             if buffer.filled().len() == n_before {
                 break;
             }
-            lock(&self.frames).receive(&buffer.filled()[n_before..]);
+            self.frames.lock().receive(&buffer.filled()[n_before..]);
             buffer.set_filled(n_before);
         }
         Poll::Ready(Ok(()))
@@ -160,7 +157,7 @@ pub(crate) struct CoalescedBody<B> {
 impl<B> CoalescedBody<B> {
     fn report(&self, reader: Reader) {
         if let Some((frames, id)) = &self.stream {
-            lock(frames).set_reader(*id, reader);
+            frames.lock().set_reader(*id, reader);
         }
     }
 }

@@ -2,8 +2,9 @@
 
 use super::source::Source;
 
-/// What each module at the top of the crate may import from its siblings.
-const LAYERS: [(&str, &[&str]); 13] = [
+/// What each module at the top of the crate may import from its siblings, besides `locks`.
+const LAYERS: [(&str, &[&str]); 14] = [
+    ("locks", &[]),
     ("log", &[]),
     ("encoding", &[]),
     ("net", &[]),
@@ -47,7 +48,7 @@ pub(crate) fn upward_imports(source: &Source) -> Vec<String> {
     let mut violations = Vec::new();
     for at in 0..source.tokens.len() {
         for target in targets(source, at) {
-            if target != layer && !allowed.contains(&target) {
+            if target != layer && target != "locks" && !allowed.contains(&target) {
                 violations.push(format!("{}: {layer} must not use {target}", source.place(at)));
             }
         }

@@ -1,7 +1,7 @@
 //! Exports the state of Raft and of the logs as metrics.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -10,6 +10,7 @@ use super::monitor::Health;
 use super::voters::count_voters;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
+use crate::locks::Mutex;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{LogEntry, LogId};
 use crate::service::{Meter, figures, log_set_stats};
@@ -44,7 +45,7 @@ impl Meters {
         if id == LogId::default() {
             return self.default.clone();
         }
-        let mut named = self.named.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut named = self.named.lock();
         if !named.contains_key(&id) && named.len() as u64 > 2 * replica.catalog().n_named() {
             named.retain(|id, _| replica.log(*id).is_some());
         }

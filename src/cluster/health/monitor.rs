@@ -1,7 +1,7 @@
 //! The health of this node. One task computes it each second and after each change in Raft, publishes it, and logs what
 //! has changed.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -57,7 +57,7 @@ pub(crate) async fn monitor(
     let mut step_down = StepDownCheck::default();
     loop {
         if consensus.leader().is_some() {
-            *state.led_at.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+            *state.led_at.lock() = Instant::now();
         }
         let rejection = rejection::find(&state, &member);
         let progress = Progress {

@@ -8,12 +8,13 @@
 use std::collections::BTreeMap;
 use std::ops::{Add, Sub};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
 use crate::cluster::runtime::machine::spawn_blocking;
+use crate::locks::Mutex;
 use crate::log::replica::Growth;
 use crate::service::{DiskLevel, DiskUse, DiskWatch, ServiceError, Usage, Watermarks};
 
@@ -105,14 +106,10 @@ pub(crate) struct Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         state.pending = state.pending - self.space;
         state.written = state.written + self.space;
     }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl DiskState {
@@ -145,43 +142,43 @@ impl Disk {
     }
 
     pub(crate) fn set_watch(&self, watch: DiskWatch) {
-        *locked(&self.watch) = Some(watch);
+        *self.watch.lock() = Some(watch);
     }
 
     pub(crate) fn usage(&self) -> Option<DiskUse> {
-        locked(&self.state).level.usage
+        self.state.lock().level.usage
     }
 
     /// The used share of the bytes or of the inodes, whichever is higher.
     pub(crate) fn used_percent(&self) -> Option<u8> {
-        locked(&self.state).level.used_percent()
+        self.state.lock().level.used_percent()
     }
 
     pub(crate) fn rejection(&self) -> Option<ServiceError> {
-        locked(&self.state).level.rejection.clone()
+        self.state.lock().level.rejection.clone()
     }
 
     /// Why this node would reject appends as the leader.
     pub(crate) fn rejection_as_leader(&self) -> Option<ServiceError> {
-        let state = locked(&self.state);
+        let state = self.state.lock();
         state.level.rejection.clone().or_else(|| state.quorum_rejection.clone())
     }
 
     /// Whether this node rejects the leader's entries for lack of space.
     pub(crate) fn is_out_of_space(&self) -> bool {
-        locked(&self.state).rejected_at.is_some_and(|at| at.elapsed() < OUT_OF_SPACE_TIME)
+        self.state.lock().rejected_at.is_some_and(|at| at.elapsed() < OUT_OF_SPACE_TIME)
     }
 
     /// The size of the ballast, if there are watermarks and space for it.
     pub(crate) fn ballast_bytes(&self) -> Option<u64> {
-        let state = locked(&self.state);
+        let state = self.state.lock();
         let headroom = state.watermarks?.headroom(state.level.usage?.bytes());
         let n_bytes = (headroom / 4).min(MAX_BALLAST_BYTES);
         state.check(Space { n_bytes, n_inodes: 0 }, Claimant::Leader).is_ok().then_some(n_bytes)
     }
 
     fn try_reserve(&self, space: Space, claimant: Claimant) -> Result<Reservation, ServiceError> {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         state.check(space, claimant)?;
         state.pending = state.pending + space;
         Ok(Reservation { state: Arc::clone(&self.state), space })
@@ -214,17 +211,17 @@ impl Disk {
         index: u64,
         space: Space,
     ) -> Result<(), ServiceError> {
-        locked(&self.entries).remove(&index);
+        self.entries.lock().remove(&index);
         let reserved = self.reserve(space, Claimant::Follower).await;
         let reservation =
-            reserved.inspect_err(|_| locked(&self.state).rejected_at = Some(Instant::now()))?;
-        locked(&self.entries).insert(index, reservation);
+            reserved.inspect_err(|_| self.state.lock().rejected_at = Some(Instant::now()))?;
+        self.entries.lock().insert(index, reservation);
         Ok(())
     }
 
     /// Ends the reservations of the entries before this one.
     pub(crate) fn release_entries(&self, next_index: u64) {
-        let mut entries = locked(&self.entries);
+        let mut entries = self.entries.lock();
         while let Some(first) = entries.first_entry().filter(|first| *first.key() < next_index) {
             first.remove();
         }
@@ -235,7 +232,7 @@ impl Disk {
         let n_with_space = rejections.iter().filter(|rejection| rejection.is_none()).count();
         let full =
             rejections.iter().flatten().next().filter(|_| n_with_space <= rejections.len() / 2);
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         match (&state.quorum_rejection, full) {
             (None, Some(_)) => {
                 tracing::warn!("no quorum has free disk space: appends are rejected");
@@ -250,13 +247,13 @@ impl Disk {
 
     /// Measures the disk once, and returns the time until the next measurement. Blocks.
     pub(crate) fn measure(&self) -> Option<Duration> {
-        let watch = locked(&self.watch);
+        let watch = self.watch.lock();
         let watch = watch.as_ref()?;
-        let written = locked(&self.state).written;
+        let written = self.state.lock().written;
         // Without a measurement nothing changes.
         if let Ok(usage) = (watch.gauge)() {
             let inodes = Usage::of_inodes(&self.dir);
-            let mut state = locked(&self.state);
+            let mut state = self.state.lock();
             state.level.note(usage, inodes, watch.watermarks);
             state.watermarks = watch.watermarks;
             state.written = state.written - written;

@@ -1,9 +1,9 @@
 //! The replication lag of each peer, as it was last measured.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use crate::cluster::runtime::machine::now_us;
+use crate::locks::Mutex;
 use crate::log::member::Lag;
 
 /// The last results, by node ID.
@@ -12,11 +12,11 @@ pub(crate) struct Lags(Mutex<BTreeMap<u64, Lag>>);
 
 impl Lags {
     pub(crate) fn get(&self, id: u64) -> Option<Lag> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&id).copied()
+        self.0.lock().get(&id).copied()
     }
 
     pub(crate) fn set(&self, lags: BTreeMap<u64, Lag>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = lags;
+        *self.0.lock() = lags;
     }
 }
 

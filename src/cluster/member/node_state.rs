@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::{Mutex, OnceCell};
@@ -24,6 +24,7 @@ use crate::cluster::raft::{Consensus, Links, RaftStatus};
 use crate::cluster::runtime::directory::{failed, random_id};
 use crate::cluster::runtime::machine::{files, now_us, resolve, spawn_blocking};
 use crate::cluster::runtime::thread::TaskThread;
+use crate::locks;
 use crate::log::LogError;
 use crate::log::member::Boundary;
 use crate::log::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
@@ -51,7 +52,7 @@ pub(crate) struct NodeState {
     /// Where Kafka's clients reach this node.
     pub(crate) kafka: KafkaAddresses,
     /// When this node last knew a leader, or was started.
-    pub(crate) led_at: std::sync::Mutex<Instant>,
+    pub(crate) led_at: locks::Mutex<Instant>,
     pub(crate) inbound: Inbound,
 }
 
@@ -66,7 +67,7 @@ impl NodeState {
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
         let (member, deciding) = (OnceCell::new(), Mutex::default());
         let (peer_table, removed) = (Arc::default(), AtomicBool::new(false));
-        let (retention, led_at) = (OnceLock::new(), Instant::now().into());
+        let (retention, led_at) = (OnceLock::new(), locks::Mutex::new(Instant::now()));
         NodeState {
             config,
             limits,
@@ -177,7 +178,7 @@ impl NodeState {
 
     /// For how long this node has known no leader, to within a second.
     pub(crate) fn leaderless_for(&self) -> Duration {
-        self.led_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+        self.led_at.lock().elapsed()
     }
 
     /// What this node gossips about itself.

@@ -1,10 +1,11 @@
 //! The progress of a snapshot that this node receives.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::locks::Mutex;
 use crate::log::replica::Checkpoint;
 
 /// How long a copy may take before the status mentions it.
@@ -44,12 +45,8 @@ impl Attempt {
 }
 
 impl Receiving {
-    fn last(&self) -> MutexGuard<'_, Option<Attempt>> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn begin(&self, snapshot: &Checkpoint, n_lacking: u64) {
-        let mut last = self.last();
+        let mut last = self.last.lock();
         let before = last.take();
         *last = Some(Attempt {
             next_index: snapshot.next_index(),
@@ -64,21 +61,21 @@ impl Receiving {
 
     /// Counts records that an earlier attempt has copied, or that were removed.
     pub(super) fn note_skipped(&self, n_records: u64) {
-        if let Some(attempt) = &mut *self.last() {
+        if let Some(attempt) = &mut *self.last.lock() {
             attempt.n_copied = (attempt.n_copied + n_records).min(attempt.n_lacking);
         }
     }
 
     pub(super) fn note_copied(&self, n_records: u64) {
         self.note_skipped(n_records);
-        if let Some(attempt) = &mut *self.last() {
+        if let Some(attempt) = &mut *self.last.lock() {
             attempt.failure = None;
         }
     }
 
     /// Ends the attempt. Returns whether it has failed for a new reason.
     pub(super) fn end(&self, failure: Option<String>) -> bool {
-        let mut last = self.last();
+        let mut last = self.last.lock();
         let Some(attempt) = &mut *last else { return false };
         let is_new = failure.is_some() && failure != attempt.failure;
         attempt.ended_at = Some(Instant::now());
@@ -88,23 +85,23 @@ impl Receiving {
 
     /// Forgets a snapshot that the applied entries have passed. Returns whether there was one.
     pub(super) fn forget_before(&self, next_index: u64) -> bool {
-        self.last().take_if(|last| last.is_over() && last.next_index <= next_index).is_some()
+        self.last.lock().take_if(|last| last.is_over() && last.next_index <= next_index).is_some()
     }
 
     /// Whether a copy makes progress, or has just ended.
     pub(crate) fn is_copying(&self) -> bool {
-        self.last().as_ref().is_some_and(|last| last.failure.is_none() && !last.is_over())
+        self.last.lock().as_ref().is_some_and(|last| last.failure.is_none() && !last.is_over())
     }
 
     /// The records that all logs have ever got, as far as they are copied.
     pub(crate) fn n_appended(&self) -> Option<u64> {
-        let last = self.last();
+        let last = self.last.lock();
         last.as_ref().map(|last| last.n_appended.saturating_sub(last.n_lacking - last.n_copied))
     }
 
     /// The progress or the failure of a snapshot that is ahead of the applied entries, for the operator.
     pub(crate) fn status(&self, next_index: u64) -> Option<String> {
-        let last = self.last();
+        let last = self.last.lock();
         let Attempt { n_lacking, n_copied, since, failure, .. } =
             last.as_ref().filter(|last| last.next_index > next_index)?;
         let progress =

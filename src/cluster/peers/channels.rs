@@ -1,7 +1,7 @@
 //! The connections to peers.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Uri;
@@ -12,6 +12,7 @@ use tonic::transport::Endpoint;
 use tower::service_fn;
 
 use crate::cluster::runtime::machine::connect_lazily;
+use crate::locks::Mutex;
 use crate::net::{self, Transport};
 use crate::security::tls::{self, ClientTls, TlsConnector};
 use crate::wire::channel::Channel;
@@ -60,7 +61,7 @@ impl Channels {
 
     /// An RPC client for the node at `address`.
     pub(crate) fn to(&self, address: &str, lane: Lane) -> Result<PeersClient<Channel>, Status> {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock();
         let channel = match open.get(&(address.to_owned(), lane)) {
             Some(channel) => channel.clone(),
             None => {

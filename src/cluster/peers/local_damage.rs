@@ -1,9 +1,8 @@
 //! Tracks damage that this node finds in its log while it runs. It then serves its peers' copies.
 
-use std::sync::{Mutex, PoisonError};
-
 use rustix::io::Errno;
 
+use crate::locks::Mutex;
 use crate::log::LogError;
 
 /// The first damage that this node has found since it started.
@@ -19,7 +18,7 @@ impl Damage {
         {
             return;
         }
-        let mut first = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut first = self.0.lock();
         if first.is_none() {
             let damage = damage.to_string();
             tracing::error!("{damage}; `proglog cluster status` says what to do");
@@ -28,7 +27,7 @@ impl Damage {
     }
 
     pub(crate) fn first(&self) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 

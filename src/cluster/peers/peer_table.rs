@@ -4,13 +4,13 @@ mod divergence;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::fencing::{self, FenceReason, FencingState, Incarnation};
 use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible};
+use crate::locks::Mutex;
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 
 /// How long gossip counts as proof that its sender runs. Nodes gossip each second.
@@ -118,16 +118,12 @@ impl PeerState {
 }
 
 impl PeerTable {
-    fn all_locked(&self) -> MutexGuard<'_, BTreeMap<u64, PeerState>> {
-        self.all.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records a peer's gossip. Fences the peer if its incarnation is stale, and adopts the fences that it reports.
     pub(crate) fn note_gossip(&self, info: NodeInfo) {
         if info.id == 0 {
             return;
         }
-        let mut all = self.all_locked();
+        let mut all = self.all.lock();
         let peer = all.entry(info.id).or_default();
         let incarnation = Incarnation::from(info.incarnation);
         if !peer.accepts(incarnation) {
@@ -162,7 +158,7 @@ impl PeerTable {
 
     /// Notes the round trip of a call to a member, or why it failed.
     pub(crate) fn note_call(&self, id: u64, result: Result<Duration, CallFailure>) {
-        let mut all = self.all_locked();
+        let mut all = self.all.lock();
         let peer = all.entry(id).or_default();
         let failing_since = peer.failure.take().map(|(_, since)| since);
         match result {
@@ -178,7 +174,7 @@ impl PeerTable {
 
     /// What others should know of a member: that it is fenced, has diverged, or can't be reached.
     pub(crate) fn report(&self, member: &peers::Member) -> Option<PeerReport> {
-        let all = self.all_locked();
+        let all = self.all.lock();
         let peer = all.get(&member.id)?;
         let (fence, outage) = (peer.fencing.fence(), peer.outage());
         (fence != Fence::Unspecified || peer.has_diverged || outage.is_some()).then(|| PeerReport {
@@ -192,12 +188,12 @@ impl PeerTable {
 
     /// Records a response from a peer.
     pub(crate) fn note_response(&self, id: u64) {
-        self.all_locked().entry(id).or_default().last_contact = Some(Instant::now());
+        self.all.lock().entry(id).or_default().last_contact = Some(Instant::now());
     }
 
     /// Records entries or a heartbeat from a leader.
     pub(crate) fn follow(&self, id: u64, protocol: u32) {
-        let mut all = self.all_locked();
+        let mut all = self.all.lock();
         let peer = all.entry(id).or_default();
         (peer.last_contact, peer.led) = (Some(Instant::now()), Some(Instant::now()));
         peer.protocol = protocol;
@@ -205,7 +201,7 @@ impl PeerTable {
 
     /// Whether a peer is known to speak protocol 2. There is no downgrade.
     pub(crate) fn is_upgraded(&self, id: u64) -> bool {
-        self.all_locked().get(&id).is_some_and(|peer| {
+        self.all.lock().get(&id).is_some_and(|peer| {
             let gossiped = peer.gossip.as_ref().map_or(0, |(info, _)| info.highest_protocol);
             peer.protocol.max(gossiped) >= WAL_PROTOCOL
         })
@@ -213,18 +209,18 @@ impl PeerTable {
 
     /// Whether a peer has acted as the leader within this time. One that has restarted may no longer be the leader.
     pub(crate) fn has_led(&self, id: u64, within: Duration) -> bool {
-        let led = self.all_locked().get(&id).and_then(|peer| peer.led);
+        let led = self.all.lock().get(&id).and_then(|peer| peer.led);
         led.is_some_and(|at| at.elapsed() <= within)
     }
 
     /// The time since the last contact with a peer; `None` if there was none since this node started.
     pub(crate) fn silence(&self, id: u64) -> Option<Duration> {
-        Some(self.all_locked().get(&id)?.last_contact?.elapsed())
+        Some(self.all.lock().get(&id)?.last_contact?.elapsed())
     }
 
     /// Whether a peer was in contact within this time, and counts towards a quorum.
     pub(crate) fn is_available(&self, id: u64, within: Duration) -> bool {
-        let all = self.all_locked();
+        let all = self.all.lock();
         let Some(peer) = all.get(&id) else { return false };
         let has_failed =
             peer.gossip.as_ref().is_some_and(|(gossip, _)| !gossip.unavailable_reason.is_empty());
@@ -239,26 +235,26 @@ impl PeerTable {
         id: u64,
         incarnation: Option<peers::Incarnation>,
     ) -> bool {
-        self.all_locked().entry(id).or_default().accepts(Incarnation::from(incarnation))
+        self.all.lock().entry(id).or_default().accepts(Incarnation::from(incarnation))
     }
 
     /// The address that a peer has gossiped.
     pub(crate) fn address(&self, id: u64) -> Option<String> {
-        let all = self.all_locked();
+        let all = self.all.lock();
         let (info, _) = all.get(&id)?.gossip.as_ref()?;
         Some(info.peer_address.clone()).filter(|address| !address.is_empty())
     }
 
     /// The last gossip of each peer, if it is no older than `within`.
     pub(crate) fn recent_gossip(&self, within: Duration) -> Vec<NodeInfo> {
-        let all = self.all_locked();
+        let all = self.all.lock();
         let gossip = all.values().filter_map(|peer| peer.gossip.as_ref());
         gossip.filter(|(_, at)| at.elapsed() <= within).map(|(info, _)| info.clone()).collect()
     }
 
     /// A peer's current clock, extrapolated from recent gossip.
     pub(crate) fn time_us(&self, id: u64) -> Option<u64> {
-        let all = self.all_locked();
+        let all = self.all.lock();
         let (info, at) = all.get(&id)?.gossip.as_ref()?;
         let elapsed = Some(at.elapsed()).filter(|elapsed| *elapsed < GOSSIP_MAX_AGE)?;
         info.time_us.checked_add(u64::try_from(elapsed.as_micros()).ok()?)
@@ -266,23 +262,23 @@ impl PeerTable {
 
     /// Whether a peer is certain to be running.
     pub(crate) fn has_recent_gossip(&self, id: u64) -> bool {
-        let all = self.all_locked();
+        let all = self.all.lock();
         let gossip = all.get(&id).and_then(|peer| peer.gossip.as_ref());
         gossip.is_some_and(|(_, at)| at.elapsed() < GOSSIP_MAX_AGE)
     }
 
     pub(crate) fn ids(&self) -> Vec<u64> {
-        self.all_locked().keys().copied().collect()
+        self.all.lock().keys().copied().collect()
     }
 
     /// Why traffic with a peer is blocked, if it is.
     pub(crate) fn block_reason(&self, id: u64) -> Option<&'static str> {
-        self.all_locked().get(&id)?.block_reason()
+        self.all.lock().get(&id)?.block_reason()
     }
 
     /// Whether a node is fenced, so that it has to be replaced.
     pub(crate) fn is_fenced(&self, id: u64) -> bool {
-        self.all_locked().get(&id).is_some_and(|peer| peer.fence_reason().is_some())
+        self.all.lock().get(&id).is_some_and(|peer| peer.fence_reason().is_some())
     }
 
     /// Why traffic between two nodes is blocked, if it is: either may be fenced.
@@ -292,20 +288,20 @@ impl PeerTable {
 
     /// Records that a peer has all committed entries below `end`.
     pub(crate) fn acknowledge(&self, id: u64, end: u64) {
-        let mut all = self.all_locked();
+        let mut all = self.all.lock();
         all.entry(id).or_default().fencing.acknowledge(end);
     }
 
     /// Records that a peer has this leader's entries below `end`, committed or not. Within the term it must keep them.
     pub(crate) fn note_matched(&self, id: u64, term: u64, end: u64) {
-        let mut all = self.all_locked();
+        let mut all = self.all.lock();
         let peer = all.entry(id).or_default();
         peer.matched = peer.matched.max((term, end));
     }
 
     /// Records that a peer lacks the entry `index`. If it had acknowledged that entry, fences it and returns `true`.
     pub(crate) fn note_missing(&self, id: u64, term: u64, index: u64) -> bool {
-        let mut all = self.all_locked();
+        let mut all = self.all.lock();
         let peer = all.entry(id).or_default();
         let had_matched = peer.matched.0 == term && index < peer.matched.1;
         let has_lost = had_matched || peer.fencing.has_acknowledged(index);
@@ -318,7 +314,7 @@ impl PeerTable {
     }
 
     pub(crate) fn get(&self, id: u64) -> Option<PeerState> {
-        self.all_locked().get(&id).cloned()
+        self.all.lock().get(&id).cloned()
     }
 
     /// Loads the persisted fencing state.
@@ -327,16 +323,16 @@ impl PeerTable {
         let peer = |(id, fencing): (&u64, &FencingState)| {
             (*id, PeerState { fencing: *fencing, ..PeerState::default() })
         };
-        *self.all_locked() = fencing.iter().map(peer).collect();
-        self.saved.lock().unwrap_or_else(PoisonError::into_inner).facts = fencing;
+        *self.all.lock() = fencing.iter().map(peer).collect();
+        self.saved.lock().facts = fencing;
     }
 
     /// Persists the fencing state if it has changed. After a failure, the next call retries. Blocks on the disk.
     pub(crate) fn save(&self, file: &Path) {
-        let all = self.all_locked().clone();
+        let all = self.all.lock().clone();
         let facts: BTreeMap<u64, FencingState> =
             all.into_iter().map(|(id, peer)| (id, peer.fencing)).collect();
-        let mut saved = self.saved.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut saved = self.saved.lock();
         if saved.facts == facts {
             return;
         }

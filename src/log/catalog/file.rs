@@ -1,7 +1,7 @@
 //! The file `logs/catalog`. Any process may change it, under a lock on its folder: read, compare, replace.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -10,6 +10,7 @@ use super::codec;
 use super::cursor::Cursor;
 use super::folder::LogsFolder;
 use super::state::{Catalog, Change};
+use crate::locks::Mutex;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::DecodeError;
 use crate::log::raft::RaftDir;
@@ -47,7 +48,7 @@ impl CatalogFile {
         if raft.has_checkpoint()? {
             return Ok(Checkpoint::load(&raft)?.catalog);
         }
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         let read = self.read(&mut last);
         // A node that has lost `raft/id` or its checkpoint has no catalog file either, and must not be told to make one.
         let is_node = match &read {
@@ -129,7 +130,7 @@ impl CatalogFile {
         &self,
         change: impl FnOnce(&mut Catalog) -> (T, bool),
     ) -> Result<T, LogError> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if !self.folder.exists()? {
             self.folder.create(&self.folder.dir)?;
         }

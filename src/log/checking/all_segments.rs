@@ -1,10 +1,10 @@
 //! Checks the segments of a log, several at a time.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use super::segment_check::{SegmentCheck, check_segment};
+use crate::locks::Mutex;
 use crate::log::opening::examine::OtherWriter;
 use crate::log::segments::processor_slot::ProcessorSlot;
 use crate::log::system::dir::{LogDir, SegmentFiles};
@@ -29,7 +29,7 @@ pub(super) fn check_all(
             let is_live = live_writer && Some(files.base) == newest;
             let other_writer = if is_live { OtherWriter::Live } else { OtherWriter::None };
             let check = check_segment(dir, files, other_writer, progress);
-            checks.lock().unwrap_or_else(PoisonError::into_inner).push((files.base, check));
+            checks.lock().push((files.base, check));
         }
     };
     thread::scope(|scope| {
@@ -39,7 +39,7 @@ pub(super) fn check_all(
         }
         work();
     });
-    let mut checks = checks.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let mut checks = checks.into_inner();
     checks.sort_by_key(|(base, _)| *base);
     checks
         .into_iter()
@@ -50,5 +50,5 @@ pub(super) fn check_all(
 }
 
 fn pop(unchecked: &Mutex<VecDeque<SegmentFiles>>) -> Option<SegmentFiles> {
-    unchecked.lock().unwrap_or_else(PoisonError::into_inner).pop_front()
+    unchecked.lock().pop_front()
 }

@@ -1,7 +1,5 @@
 //! Empties a log.
 
-use std::sync::PoisonError;
-
 use crate::log::log::Log;
 use crate::log::types::{LogError, Offset};
 
@@ -9,12 +7,12 @@ impl Log {
     /// Removes all records, and lets the log continue at `offset`. A crash may leave the older segments, so the caller
     /// must have recorded the wipe durably first.
     pub(in crate::log) fn reset_to(&self, offset: Offset) -> Result<(), LogError> {
-        let mut lock = self.removing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lock = self.removing.lock();
         let mut writer = self.group_commit.writer();
         if let Some(rejection) = writer.rejection() {
             return Err(rejection);
         }
-        let committing = self.committing.lock().unwrap_or_else(PoisonError::into_inner);
+        let committing = self.committing.lock();
         // Until the segments are gone, users see an empty log that begins there: the records before it were removed,
         // and none is still to come.
         self.committed.raise_log_start(offset);

@@ -1,6 +1,5 @@
 //! Wakes tailing readers: threads that wait for new records.
 
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -21,13 +20,13 @@ impl TailingReaders {
         // the new records.
         fence(Ordering::SeqCst);
         if self.n_waiting.load(Ordering::SeqCst) > 0 {
-            drop(self.closed.lock().unwrap_or_else(PoisonError::into_inner));
+            drop(self.closed.lock());
             self.arrived.notify_all();
         }
     }
 
     pub(super) fn close(&self) {
-        *self.closed.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        *self.closed.lock() = true;
         self.arrived.notify_all();
     }
 
@@ -35,7 +34,7 @@ impl TailingReaders {
         let deadline = Instant::now().checked_add(timeout);
         self.n_waiting.fetch_add(1, Ordering::SeqCst);
         fence(Ordering::SeqCst);
-        let mut closed = self.closed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut closed = self.closed.lock();
         let arrived = loop {
             if is_there() {
                 break true;
@@ -45,8 +44,7 @@ impl TailingReaders {
             if *closed || left.is_zero() {
                 break false;
             }
-            (closed, _) =
-                self.arrived.wait_timeout(closed, left).unwrap_or_else(PoisonError::into_inner);
+            closed = self.arrived.wait_timeout(closed, left);
         };
         drop(closed);
         self.n_waiting.fetch_sub(1, Ordering::SeqCst);

@@ -1,10 +1,11 @@
 //! Creates and opens the log of a cluster node. Opening finishes what a crash has interrupted.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use super::entry_index::EntryIndex;
 use super::{MemberLog, RaftFiles};
+use crate::locks::Mutex;
 use crate::log::catalog::LogsFolder;
 use crate::log::checking::losses;
 use crate::log::log::Log;

@@ -1,8 +1,7 @@
 //! Keeps the files `durable` and `committed` up to date.
 
-use std::sync::{MutexGuard, PoisonError};
-
 use super::MemberLog;
+use crate::locks::MutexGuard;
 use crate::log::raft::{CommittedEnd, DurableFile, Watermark};
 use crate::log::types::LogError;
 
@@ -10,7 +9,7 @@ impl MemberLog {
     /// A removal holds this lock from lowering the watermark until the index has dropped the entries, so that nobody
     /// raises it in between.
     pub(super) fn durable_file(&self) -> MutexGuard<'_, DurableFile> {
-        self.durable_file.lock().unwrap_or_else(PoisonError::into_inner)
+        self.durable_file.lock()
     }
 
     /// Raises the watermark to the entries that are durable. To be called before they are acknowledged.

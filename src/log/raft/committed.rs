@@ -1,10 +1,11 @@
 //! The file `committed`: a hint for readers in other processes, which may show only committed records. After a power
 //! cut it may be ahead of the log. A second item follows it: a copy of the watermark, for when `durable` is lost.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use super::dir::RaftDir;
 use super::durable::Watermark;
+use crate::locks::Mutex;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::DecodeError;
 use crate::log::system::fs::{self, Access, StorageFile};
@@ -54,7 +55,7 @@ impl CommittedFile {
             message.fixed_64(4, committed.next_index);
         })?;
         let bytes = [item, copy.encode()?].concat();
-        let mut stored = self.stored.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stored = self.stored.lock();
         if *stored == bytes {
             return Ok(());
         }

@@ -1,8 +1,8 @@
 //! Refreshes a reader: finds what a writer has changed in the directory.
 
 use std::mem;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 use super::{DirectoryState, LogReader, RecordTail};
 use crate::log::opening::examine::{self, OtherWriter, live_extent};
@@ -23,7 +23,7 @@ impl LogReader {
     /// # Errors
     /// An I/O error. The next call retries.
     pub fn refresh(&self) -> Result<bool, LogError> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         let before = self.view.offsets();
         let mut state = self.directory_state()?;
         if state == last.state && !last.has_failed && !self.has_seen_truncation() {

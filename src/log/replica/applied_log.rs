@@ -1,8 +1,9 @@
 //! One log of a node, whether its files are open or not.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use crate::locks::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::catalog::{Extent, StoredLog};
 use crate::log::log::Log;
 use crate::log::reading::view::SegmentInfo;
@@ -59,15 +60,15 @@ impl AppliedLog {
     }
 
     fn locked_extent(&self) -> MutexGuard<'_, Extent> {
-        self.extent.lock().unwrap_or_else(PoisonError::into_inner)
+        self.extent.lock()
     }
 
     pub(super) fn files(&self) -> RwLockReadGuard<'_, Files> {
-        self.files.read().unwrap_or_else(PoisonError::into_inner)
+        self.files.read()
     }
 
     pub(super) fn exclusive(&self) -> RwLockWriteGuard<'_, Files> {
-        self.files.write().unwrap_or_else(PoisonError::into_inner)
+        self.files.write()
     }
 
     /// Its applied records. Never blocks.

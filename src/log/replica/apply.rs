@@ -6,7 +6,7 @@ use super::applied_log::AppliedLog;
 use super::open_logs::open_unsynced;
 use super::round::Command;
 use super::wal_entry::WalEntry;
-use super::{Replica, State, locked};
+use super::{Replica, State};
 use crate::log::catalog::{Catalog, Extent, LogSettings};
 use crate::log::format::message::DecodeError;
 use crate::log::reading::view::SegmentInfo;
@@ -25,7 +25,7 @@ impl Replica {
         entry: Option<WalEntry<'_>>,
         changed: &mut dyn FnMut(LogId),
     ) -> Result<bool, LogError> {
-        let mut applier = locked(&self.applier);
+        let mut applier = self.applier.lock();
         self.check_working()?;
         let last_round = self.last_round();
         let round = entry.map(|entry| entry.to_round(last_round)).transpose();

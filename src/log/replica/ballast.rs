@@ -2,8 +2,8 @@
 //! removed one by one, so that the node can still vote, commit a deletion, and take the checkpoint that frees space.
 
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 
+use crate::locks::Mutex;
 use crate::log::catalog::LogsFolder;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{self, Access};
@@ -35,7 +35,7 @@ impl Ballast {
 
     /// Creates the files that are missing, so that all take `n_bytes` together.
     pub(super) fn fill(&self, n_bytes: u64) -> Result<(), LogError> {
-        let mut is_whole = self.is_whole.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_whole = self.is_whole.lock();
         if *is_whole {
             return Ok(());
         }
@@ -85,7 +85,7 @@ impl Ballast {
 
     /// Removes one file, and returns whether there was one to spare.
     fn release(&self, n_kept: u64) -> bool {
-        let mut is_whole = self.is_whole.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_whole = self.is_whole.lock();
         *is_whole = false;
         (n_kept..N_FILES).rev().any(|number| self.dir.fs.remove_file(&self.path(number)).is_ok())
     }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Replica;
 use super::applied_log::AppliedLog;
-use super::{Replica, locked};
 use crate::log::catalog::{Checkpoint, StoredLog};
 use crate::log::member::Boundary;
 use crate::log::raft::RaftDir;
@@ -57,7 +57,7 @@ impl Replica {
     /// Makes the applied state durable, and then removes what was trimmed or deleted. After a full disk it can be
     /// called again.
     pub(crate) fn checkpoint(&self) -> Result<(), LogError> {
-        let _checkpointing = locked(&self.checkpointing);
+        let _checkpointing = self.checkpointing.lock();
         self.check_working()?;
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         for log in logs.iter().filter(|log| log.stored().needs_sealing()) {
@@ -93,7 +93,7 @@ impl Replica {
 
     /// `None` while an entry is half applied.
     fn capture(&self) -> Result<Option<Captured>, LogError> {
-        let applier = locked(&self.applier);
+        let applier = self.applier.lock();
         if applier.n_executed > 0 {
             return Ok(None);
         }

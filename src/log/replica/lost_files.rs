@@ -43,7 +43,7 @@ impl Replica {
 
     fn find_loss(&self) -> Result<Option<String>, LogError> {
         // Checkpoints and the installation of a snapshot remove directories.
-        let Ok(_checkpointing) = self.checkpointing.try_lock() else { return Ok(None) };
+        let Some(_checkpointing) = self.checkpointing.try_lock() else { return Ok(None) };
         let root = &self.folder.root;
         if !RaftDir::of(root).is_member()? {
             return Ok(Some("raft/id is missing".to_owned()));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use super::applied_log::AppliedLog;
 use super::ballast::Ballast;
@@ -10,6 +10,7 @@ use super::config::{READ_BYTES, ReplicaConfig};
 use super::rollback::roll_back;
 use super::wal_entry::WalEntry;
 use super::{Replica, State, migrate};
+use crate::locks::Mutex;
 use crate::log::catalog::{Checkpoint, LogsFolder};
 use crate::log::checking::{losses, replica as checks};
 use crate::log::format::item::FileKind;

@@ -3,8 +3,8 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
+use super::Replica;
 use super::applied_log::{AppliedLog, Files};
-use super::{Replica, locked};
 use crate::log::log::Log;
 use crate::log::system::dir::LogDir;
 use crate::log::system::writer_lock::WriterLock;
@@ -57,7 +57,7 @@ impl Replica {
         opened.raise_log_start(extent.lowest);
         *files = Files::Open(Box::new(opened));
         if !log.name.is_default() {
-            locked(&self.open).push(Arc::downgrade(log));
+            self.open.lock().push(Arc::downgrade(log));
         }
         Ok(())
     }
@@ -73,9 +73,9 @@ impl Replica {
         if n_excess == 0 {
             return;
         }
-        let mut open = Vec::from_iter(locked(&self.open).iter().filter_map(Weak::upgrade));
+        let mut open = Vec::from_iter(self.open.lock().iter().filter_map(Weak::upgrade));
         open.sort_by_cached_key(|log| log.last_use.load(Ordering::Relaxed));
-        let idle = open.iter().filter_map(|log| Some((log, log.files.try_write().ok()?)));
+        let idle = open.iter().filter_map(|log| Some((log, log.files.try_write()?)));
         for (log, mut files) in idle.take(n_excess) {
             // The next entry or checkpoint reports the failure.
             let _ = self.close_log(log, &mut files);
@@ -89,14 +89,14 @@ impl Replica {
             Files::Open(open) if open.permanent_rejection().is_none() => open.resume()?,
             _ => {}
         }
-        locked(&self.open).retain(|open| !std::ptr::eq(open.as_ptr(), log));
+        self.open.lock().retain(|open| !std::ptr::eq(open.as_ptr(), log));
         files.close().map_err(|failure| self.fail(failure))
     }
 
     /// Closes a deleted log, whose records no longer matter.
     pub(super) fn discard_log(&self, log: &AppliedLog) {
         let _ = log.exclusive().close();
-        locked(&self.open).retain(|open| !std::ptr::eq(open.as_ptr(), log));
+        self.open.lock().retain(|open| !std::ptr::eq(open.as_ptr(), log));
     }
 
     /// Starts a new segment, so that the active one can be removed.

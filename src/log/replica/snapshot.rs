@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::applied_log::{AppliedLog, Files};
 use super::open_logs::open_unsynced;
 use super::rollback::roll_back;
-use super::{Replica, State, locked};
+use super::{Replica, State};
 use crate::log::catalog::{Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
 use crate::log::log::Log;
@@ -66,7 +66,7 @@ impl Replica {
 
     /// Frees the space of the records and the copies that the cluster has removed before this snapshot.
     pub(crate) fn trim_to(&self, snapshot: &Checkpoint) -> Result<(), LogError> {
-        let applier = locked(&self.applier);
+        let applier = self.applier.lock();
         if self.state().next_index() >= snapshot.next_index() {
             return Ok(());
         }
@@ -131,7 +131,7 @@ impl Replica {
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records were copied. Any failure is final.
     pub(crate) fn install(&self, snapshot: &Checkpoint) -> Result<(), LogError> {
-        let (_checkpointing, _applier) = (locked(&self.checkpointing), locked(&self.applier));
+        let (_checkpointing, _applier) = (self.checkpointing.lock(), self.applier.lock());
         self.check_working()?;
         self.replace_state(snapshot).map_err(|failure| self.fail(failure))
     }

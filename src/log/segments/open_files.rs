@@ -9,13 +9,14 @@
 use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use arc_swap::{ArcSwapOption, Guard};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
 use super::index::Index;
+use crate::locks::Mutex;
 use crate::log::system::fs::StorageFile;
 use crate::log::system::threading;
 
@@ -53,7 +54,7 @@ impl OpenFiles {
         &self,
         sync: impl FnOnce(&dyn StorageFile) -> io::Result<()>,
     ) -> io::Result<()> {
-        let mut failed = self.failed_sync.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failed = self.failed_sync.lock();
         if let Some(error) = *failed {
             return Err(io::Error::from_raw_os_error(error));
         }
@@ -102,7 +103,7 @@ impl FileSlot {
         // Dropped after the lock is released: closing the last handle of a removed file may take
         // the system long.
         let mut closed = Vec::new();
-        let mut closable = CLOSABLE.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut closable = CLOSABLE.lock();
         closable.push_back(Arc::downgrade(self));
         let most = most_open_segments(getrlimit(Resource::Nofile).current);
         // Second-chance (CLOCK) eviction: a recently used slot is spared once, so two rounds find enough.

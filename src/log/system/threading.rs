@@ -3,16 +3,24 @@
 //! (`tests/shuttle`).
 
 #[cfg(not(feature = "shuttle"))]
-pub(in crate::log) use std::sync::{
-    Condvar, Mutex, MutexGuard,
-    atomic::{AtomicU32, AtomicU64, fence},
+pub(in crate::log) use {
+    crate::locks::{Condvar, Mutex, MutexGuard},
+    std::sync::atomic::{AtomicU32, AtomicU64, fence},
 };
 
 #[cfg(feature = "shuttle")]
-pub(in crate::log) use shuttle::sync::{
-    Condvar, Mutex, MutexGuard,
-    atomic::{AtomicU32, AtomicU64, fence},
-};
+pub(in crate::log) use scheduled::*;
+
+#[cfg(feature = "shuttle")]
+#[allow(dead_code, reason = "the log needs only some of the methods")]
+mod scheduled {
+    use std::sync::PoisonError;
+
+    pub(in crate::log) use shuttle::sync::MutexGuard;
+    pub(in crate::log) use shuttle::sync::atomic::{AtomicU32, AtomicU64, fence};
+
+    crate::locks::mutex_and_condvar!(shuttle);
+}
 
 /// Blocks while the word is `expected`, until it's woken. May return early.
 #[cfg(not(feature = "shuttle"))]
@@ -42,7 +50,7 @@ pub(in crate::log) struct Word {
 
 #[cfg(feature = "shuttle")]
 pub(in crate::log) fn wait_while(word: &Word, expected: u32) {
-    let waiting = word.waiting.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+    let waiting = word.waiting.lock();
     if word.value.load(std::sync::atomic::Ordering::SeqCst) == expected {
         drop(word.woken.wait(waiting));
     }

@@ -4,11 +4,12 @@
 //! log rejects appends.
 
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use super::group_commit::GroupCommit;
+use crate::locks::{Condvar, Mutex};
 use crate::log::types::ObserverHandle;
 
 /// A thread that syncs a log at intervals. Dropping this ends it.
@@ -45,7 +46,7 @@ impl BackgroundSync {
 
 impl Drop for BackgroundSync {
     fn drop(&mut self) {
-        *self.stop.requested.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        *self.stop.requested.lock() = true;
         self.stop.signal.notify_all();
         if let Some(thread) = self.thread.take() {
             // If the thread has panicked, the panic hook has reported that.
@@ -57,9 +58,8 @@ impl Drop for BackgroundSync {
 impl Stop {
     /// Waits for `interval`, or until the thread has to end. Returns whether it has to.
     fn wait(&self, interval: Duration) -> bool {
-        let requested = self.requested.lock().unwrap_or_else(PoisonError::into_inner);
-        let result = self.signal.wait_timeout_while(requested, interval, |requested| !*requested);
-        *result.unwrap_or_else(PoisonError::into_inner).0
+        let requested = self.requested.lock();
+        *self.signal.wait_timeout_while(requested, interval, |requested| !*requested)
     }
 }
 

@@ -14,7 +14,7 @@
 //! - After a panic while writing, the log rejects appends: what the disk holds is unknown.
 
 use std::mem;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use super::batch::{Append, WaitingBatch};
 use super::group::{self, Group};
@@ -56,22 +56,14 @@ impl GroupCommit {
         GroupCommit {
             writer: Mutex::new(writer),
             queue: Mutex::default(),
-            has_capacity: Condvar::new(),
+            has_capacity: Condvar::default(),
             max_waiting_bytes,
         }
     }
 
     /// Locks the writer, once the group that is being written is done.
     pub(in crate::log) fn writer(&self) -> MutexGuard<'_, Writer> {
-        self.writer.lock().unwrap_or_else(|poisoned| {
-            let mut writer = poisoned.into_inner();
-            writer.latch(LogError::Panicked);
-            writer
-        })
-    }
-
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writer.lock_or_recover(|writer| _ = writer.latch(LogError::Panicked))
     }
 
     /// Appends one batch, which may share its write and sync with batches of other threads. If there is no combiner,
@@ -114,7 +106,7 @@ impl GroupCommit {
 
     /// Makes this thread the combiner unless there is one.
     fn try_become_combiner(&self) -> bool {
-        !mem::replace(&mut self.queue().has_combiner, true)
+        !mem::replace(&mut self.queue.lock().has_combiner, true)
     }
 
     /// Writes the batch of a thread that has just become the combiner.
@@ -129,7 +121,7 @@ impl GroupCommit {
     /// writes the batch itself.
     fn join(&self, batch: WaitingBatch, when_busy: WhenBusy) -> Result<Option<Ticket>, LogError> {
         let n_bytes = batch.memory_bytes();
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         while queue.has_combiner
             && queue.n_bytes > 0
             && queue.n_bytes + n_bytes > self.max_waiting_bytes
@@ -138,7 +130,7 @@ impl GroupCommit {
                 return Err(LogError::Busy { waiting_bytes: queue.n_bytes });
             }
             queue.n_blocked += 1;
-            queue = self.has_capacity.wait(queue).unwrap_or_else(PoisonError::into_inner);
+            queue = self.has_capacity.wait(queue);
             queue.n_blocked -= 1;
         }
         if !mem::replace(&mut queue.has_combiner, true) {
@@ -189,7 +181,7 @@ struct Combiner<'a> {
 impl Combiner<'_> {
     /// Writes all batches in the queue as one group.
     fn write_queue(&mut self) {
-        let (batches, waiters) = self.of.take_all(&mut self.of.queue());
+        let (batches, waiters) = self.of.take_all(&mut self.of.queue.lock());
         self.waiters = Some(Arc::clone(&waiters));
         let results = {
             let mut writer = self.of.writer();
@@ -205,7 +197,7 @@ impl Combiner<'_> {
 
     /// Makes a waiter the combiner. If there is none, the next thread that appends becomes it.
     fn pass_on(self) {
-        let mut queue = self.of.queue();
+        let mut queue = self.of.queue.lock();
         if queue.batches.is_empty() {
             queue.has_combiner = false;
             if queue.n_blocked > 0 {
@@ -223,7 +215,7 @@ impl Combiner<'_> {
 impl Drop for Combiner<'_> {
     fn drop(&mut self) {
         let (_, waiting) = {
-            let mut queue = self.of.queue();
+            let mut queue = self.of.queue.lock();
             queue.has_combiner = false;
             self.of.take_all(&mut queue)
         };

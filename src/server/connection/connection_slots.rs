@@ -3,12 +3,14 @@
 //! Connections that have a slot can see that others wait for one, so that an idle connection can be evicted.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
+
+use crate::locks::Mutex;
 
 /// The slots and the queue for them.
 #[derive(Debug)]
@@ -80,7 +82,7 @@ impl ConnectionSlots {
 
     /// Takes a free slot, or else a place in the queue.
     pub(crate) fn claim(self: &Arc<Self>) -> SlotClaim {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.n_free > 0 {
             state.n_free -= 1;
             return SlotClaim::Slot(self.slot());
@@ -106,15 +108,11 @@ impl ConnectionSlots {
 
     /// For how long there has been demand; zero if there is none.
     pub(crate) fn demand_age(&self) -> Duration {
-        self.state().demand_since.map_or(Duration::ZERO, |since| since.elapsed())
+        self.state.lock().demand_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     fn slot(self: &Arc<Self>) -> ConnectionSlot {
         ConnectionSlot { slots: Arc::clone(self), is_ending: false }
-    }
-
-    fn state(&self) -> MutexGuard<'_, SlotState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Publishes whether there is demand. The caller holds the lock, so a stale value never replaces a newer one.
@@ -137,7 +135,7 @@ impl ConnectionSlot {
         if self.is_ending || !self.slots.has_demand() {
             return self.is_ending;
         }
-        let mut state = self.slots.state();
+        let mut state = self.slots.state.lock();
         if state.queue.len() > state.n_ending {
             state.n_ending += 1;
             self.is_ending = true;
@@ -149,7 +147,7 @@ impl ConnectionSlot {
     /// Reverts [`ConnectionSlot::must_end`], so that another connection is asked to end.
     pub(crate) fn keep(&mut self) {
         if std::mem::take(&mut self.is_ending) {
-            let mut state = self.slots.state();
+            let mut state = self.slots.state.lock();
             state.n_ending -= 1;
             self.slots.update_demand(&mut state);
         }
@@ -158,7 +156,7 @@ impl ConnectionSlot {
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        let mut state = self.slots.state();
+        let mut state = self.slots.state.lock();
         state.n_ending -= usize::from(self.is_ending);
         let next = state.queue.pop_front();
         state.n_free += usize::from(next.is_none());
@@ -185,7 +183,7 @@ impl QueueTicket {
 impl Drop for QueueTicket {
     fn drop(&mut self) {
         self.slot.close();
-        let mut state = self.slots.state();
+        let mut state = self.slots.state.lock();
         state.queue.retain(|sender| !sender.is_closed());
         self.slots.update_demand(&mut state);
     }

@@ -6,7 +6,7 @@
 //! that opens more connections is likely to use its idle ones just then. A gRPC connection can end between any two
 //! calls: GOAWAY tells its client which calls were processed.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::body::Body;
@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::connection_slots::{ConnectionSlot, ConnectionSlots};
 use super::open_calls::OpenCalls;
+use crate::locks::Mutex;
 
 /// How long an HTTP connection has to be idle before it is evicted. Node's `fetch` reuses a connection for 4 s, and a
 /// busy client may need some time before its first request.
@@ -100,7 +101,7 @@ impl SlotHolder {
 
     /// Cancels the eviction: the client keeps using this connection, so another one has to end.
     pub(crate) fn keep_slots(&self) {
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         held.iter_mut().for_each(ConnectionSlot::keep);
     }
 
@@ -126,7 +127,7 @@ impl SlotHolder {
     }
 
     fn must_end(&self) -> bool {
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         held.iter_mut().any(ConnectionSlot::must_end)
     }
 }

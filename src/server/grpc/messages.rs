@@ -5,7 +5,7 @@
 //! read. If the budget is exhausted, the call fails with a retryable error.
 
 use std::pin::{Pin, pin};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use tonic::Status;
 
 use super::access;
 use super::status::{status, too_long, too_slow};
+use crate::locks::Mutex;
 use crate::server::ServerConfig;
 use crate::server::admission::{Access, Lease};
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
@@ -109,7 +110,7 @@ pub(super) struct MessageMemory(Mutex<Reservation>);
 
 impl MessageMemory {
     fn resize(&self, n_bytes: usize, budget: &ByteBudget) -> Result<(), Status> {
-        let mut reservation = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reservation = self.0.lock();
         budget.resize(&mut reservation, n_bytes).map_err(|error| status(&error))
     }
 }

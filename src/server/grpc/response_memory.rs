@@ -3,7 +3,7 @@
 //! Methods that read records reserve their memory themselves, and may wait for it. The response of any other method is
 //! counted when it has been encoded, and fails if there is no memory.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use axum::body::{Body, Bytes};
 use http_body_util::BodyExt;
@@ -12,6 +12,7 @@ use hyper::body::Frame;
 use tonic::{Request, Status};
 
 use super::status::status;
+use crate::locks::{Mutex, MutexGuard};
 use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget, ResponseReservation};
 use crate::service::ServiceError;
 
@@ -91,7 +92,7 @@ impl ResponseMemory {
     }
 
     fn reserved(&self) -> MutexGuard<'_, Option<Vec<ResponseReservation>>> {
-        self.0.reserved.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.reserved.lock()
     }
 }
 

@@ -3,12 +3,13 @@
 //! A batch reserves its share before it is queued, and keeps it until it has a result. So a caller that gets
 //! [`ServiceError::Busy`] knows that nothing of its batch was appended.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
+use crate::locks::Mutex;
 use crate::log::DEFAULT_MAX_WAITING_BYTES;
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::producer::Content;
@@ -133,14 +134,14 @@ impl<T> Queue<T> {
     }
 
     pub(crate) fn send(&self, item: T) -> Result<(), ServiceError> {
-        let jobs = self.jobs.lock().unwrap_or_else(PoisonError::into_inner);
+        let jobs = self.jobs.lock();
         jobs.as_ref().and_then(|jobs| jobs.send(item).ok()).ok_or(ServiceError::Closed)
     }
 
     /// Rejects further batches, including those that wait for capacity. Batches in the queue stay.
     pub(crate) fn close(&self) {
         self.budget.close();
-        self.jobs.lock().unwrap_or_else(PoisonError::into_inner).take();
+        self.jobs.lock().take();
     }
 }
 

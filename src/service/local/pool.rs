@@ -12,10 +12,11 @@
 //!   can't be trusted then, and callers must not hang.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::{fmt, io, mem, process};
 
+use crate::locks::{Condvar, Mutex};
 use crate::log::WriteBuffer;
 use crate::service::ServiceError;
 use crate::service::appends::queue::Job;
@@ -55,8 +56,8 @@ impl<L: Send + Sync + 'static> Pool<L> {
         let (queues, ready, threads) = Default::default();
         let state = Mutex::new(State { queues, ready, threads, n_idle: 0, is_closed: false });
         let pool =
-            Pool(Arc::new(Shared { state, has_work: Condvar::new(), max_group_bytes, write }));
-        pool.add_thread(&mut pool.0.state())?;
+            Pool(Arc::new(Shared { state, has_work: Condvar::default(), max_group_bytes, write }));
+        pool.add_thread(&mut pool.0.state.lock())?;
         Ok(pool)
     }
 
@@ -68,7 +69,7 @@ impl<L: Send + Sync + 'static> Pool<L> {
     }
 
     pub(super) fn push(&self, log: &Arc<L>, job: Job) -> Result<(), ServiceError> {
-        let mut state = self.0.state();
+        let mut state = self.0.state.lock();
         if state.is_closed {
             return Err(ServiceError::Closed);
         }
@@ -91,7 +92,7 @@ impl<L: Send + Sync + 'static> Pool<L> {
 impl<L> Pool<L> {
     /// Rejects further batches, and returns the threads, which end when no batch waits.
     pub(super) fn close(&self) -> Vec<JoinHandle<()>> {
-        let mut state = self.0.state();
+        let mut state = self.0.state.lock();
         state.is_closed = true;
         self.0.has_work.notify_all();
         mem::take(&mut state.threads)
@@ -111,23 +112,18 @@ impl<L> fmt::Debug for Pool<L> {
 }
 
 impl<L> Shared<L> {
-    fn state(&self) -> MutexGuard<'_, State<L>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn run(&self) {
-        let (mut state, mut buffer) = (self.state(), WriteBuffer::default());
+        let (mut state, mut buffer) = (self.state.lock(), WriteBuffer::default());
         loop {
             let is_idle = |state: &mut State<L>| state.ready.is_empty() && !state.is_closed;
-            state =
-                self.has_work.wait_while(state, is_idle).unwrap_or_else(PoisonError::into_inner);
+            state = self.has_work.wait_while(state, is_idle);
             let Some(log) = state.ready.pop_front() else { return };
             let key = Arc::as_ptr(&log).addr();
             let group = take_group(state.queues.entry(key).or_default(), self.max_group_bytes);
             state.n_idle -= 1;
             drop(state);
             (self.write)(&log, group, &mut buffer);
-            state = self.state();
+            state = self.state.lock();
             state.n_idle += 1;
             if state.queues.get(&key).is_some_and(|queue| !queue.is_empty()) {
                 state.ready.push_back(log);

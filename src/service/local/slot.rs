@@ -7,11 +7,12 @@
 //! so it keeps no file open.
 
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard};
 
 use tokio::sync::watch;
 
+use crate::locks::{Mutex, MutexGuard, RwLock, RwLockWriteGuard};
 use crate::log::{
     Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, SegmentInfo,
 };
@@ -113,7 +114,7 @@ impl Slot {
         owner: Option<Arc<dyn SlotOwner>>,
     ) -> Slot {
         let slot = Slot::new(Default::default(), Vec::new(), log.config(), meter, owner);
-        slot.install(&mut slot.files.write().unwrap_or_else(PoisonError::into_inner), log);
+        slot.install(&mut slot.files.write(), log);
         slot
     }
 
@@ -127,7 +128,7 @@ impl Slot {
     }
 
     pub(super) fn producers(&self) -> MutexGuard<'_, ProducerTable> {
-        self.producers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.producers.lock()
     }
 
     pub(in crate::service) fn last_use(&self) -> u64 {
@@ -140,10 +141,10 @@ impl Slot {
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
         self.last_use.store(USES.fetch_add(1, Ordering::Relaxed), Ordering::Relaxed);
-        let mut files = self.files.read().unwrap_or_else(PoisonError::into_inner);
+        let mut files = self.files.read();
         if files.is_none() {
             drop(files);
-            let mut opened = self.files.write().unwrap_or_else(PoisonError::into_inner);
+            let mut opened = self.files.write();
             let has_ended = self.state.borrow().end.is_some();
             if let Some(owner) = self.owner.as_ref().filter(|_| opened.is_none() && !has_ended) {
                 self.install(&mut opened, Arc::new(owner.open(self)?));
@@ -158,7 +159,7 @@ impl Slot {
 
     /// Works with the log if it is open. That doesn't count as a use.
     pub(in crate::service) fn if_open<T>(&self, work: impl FnOnce(&Log) -> T) -> Option<T> {
-        self.files.read().unwrap_or_else(PoisonError::into_inner).as_deref().map(work)
+        self.files.read().as_deref().map(work)
     }
 
     fn install(&self, files: &mut Option<Arc<Log>>, log: Arc<Log>) {
@@ -181,7 +182,7 @@ impl Slot {
 
     /// Publishes the state of the open log. Waits for the write or sync in flight.
     pub(in crate::service) fn publish(&self, log: &Log) {
-        let _publishing = self.publishing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _publishing = self.publishing.lock();
         let (next, refusal) = (log.next_offset(), log.refusal().map(ServiceError::from));
         let was_well = matches!(&*self.state.borrow(), LogState { refusal: None, end: None, .. });
         if let Some(refusal) = refusal.as_ref().filter(|_| was_well) {
@@ -199,8 +200,7 @@ impl Slot {
     /// Syncs and closes the log: a named one once nobody uses it. The default log stays readable.
     pub(in crate::service) fn close(&self) -> Result<(), LogError> {
         if !self.name.is_default() {
-            return self
-                .close_files(&mut self.files.write().unwrap_or_else(PoisonError::into_inner));
+            return self.close_files(&mut self.files.write());
         }
         let closed = self.if_open(Log::close).unwrap_or(Ok(()));
         closed.inspect_err(|error| tracing::error!(%error, "closing the log failed"))
@@ -209,7 +209,7 @@ impl Slot {
     /// Closes the log unless it is in use. One that rejects appends stays open, so that the reason is kept. Returns
     /// whether it is closed, and then has called `then` before it can be opened again.
     pub(in crate::service) fn evict(&self, then: impl FnOnce()) -> bool {
-        let Ok(mut files) = self.files.try_write() else { return false };
+        let Some(mut files) = self.files.try_write() else { return false };
         if files.is_some() && self.state.borrow().refusal.is_some() {
             return false;
         }
@@ -221,7 +221,7 @@ impl Slot {
 
     /// Applies new settings. The next use opens the log with them.
     pub(in crate::service) fn reconfigure(&self, config: &LogConfig) -> Result<(), LogError> {
-        let mut files = self.files.write().unwrap_or_else(PoisonError::into_inner);
+        let mut files = self.files.write();
         self.state.send_modify(|now| now.max_record_bytes = config.max_record_bytes);
         let limits = |config: &LogConfig| (config.segment_bytes, config.max_record_bytes);
         match &*files {

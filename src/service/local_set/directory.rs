@@ -1,12 +1,13 @@
 //! A server's directory: its view of the catalog, changes that share a write, and which named logs are open.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwapOption;
 use tokio::sync::oneshot;
 use tokio::task;
 
 use super::config::LocalLogSetConfig;
+use crate::locks::Mutex;
 use crate::log::{
     Catalog, Change, Cursor, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
     SyncPolicy,
@@ -34,10 +35,6 @@ pub(super) struct Directory {
     open: Mutex<Vec<Weak<Slot>>>,
 }
 
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Directory {
     pub(super) fn new(logs: LogSet, log_config: LogConfig, config: LocalLogSetConfig) -> Directory {
         let (catalog, refreshing, changes, open) = Default::default();
@@ -56,7 +53,7 @@ impl Directory {
 
     /// Reads the catalog, with the cursors that other processes have set.
     pub(super) fn refresh(&self) -> Result<Arc<Catalog>, LogError> {
-        let _refreshing = locked(&self.refreshing);
+        let _refreshing = self.refreshing.lock();
         let read = self.logs.list();
         self.catalog.store(read.as_ref().ok().cloned());
         read
@@ -65,7 +62,7 @@ impl Directory {
     /// Applies a change durably. Those that wait together share one write.
     pub(super) fn commit(self: &Arc<Self>, change: Change) -> oneshot::Receiver<Changed> {
         let (sender, result) = oneshot::channel();
-        let mut changes = locked(&self.changes);
+        let mut changes = self.changes.lock();
         if changes.is_none() {
             let directory = Arc::clone(self);
             task::spawn_blocking(move || while directory.write_changes() {});
@@ -80,7 +77,7 @@ impl Directory {
 
     /// Writes the changes that wait. Returns whether there were any.
     fn write_changes(&self) -> bool {
-        let mut waiting = locked(&self.changes);
+        let mut waiting = self.changes.lock();
         let (changes, senders): (Vec<_>, Vec<_>) = waiting.take().into_iter().flatten().unzip();
         if changes.is_empty() {
             return false;
@@ -117,10 +114,10 @@ impl Directory {
         let n_excess = (others.len() + 1).saturating_sub(self.config.max_open_logs.max(1));
         others.sort_by_cached_key(|other| other.last_use());
         let forget =
-            |slot: &Slot| locked(&self.open).retain(|open| !std::ptr::eq(open.as_ptr(), slot));
+            |slot: &Slot| self.open.lock().retain(|open| !std::ptr::eq(open.as_ptr(), slot));
         others.iter().filter(|other| other.evict(|| forget(other))).take(n_excess).for_each(drop);
         forget(slot);
-        locked(&self.open).push(Arc::downgrade(slot));
+        self.open.lock().push(Arc::downgrade(slot));
     }
 }
 
@@ -142,7 +139,7 @@ impl SlotOwner for Directory {
     }
 
     fn open_slots(&self) -> Vec<Arc<Slot>> {
-        let mut open = locked(&self.open);
+        let mut open = self.open.lock();
         open.retain(|slot| slot.strong_count() > 0);
         open.iter().filter_map(Weak::upgrade).collect()
     }

@@ -3,9 +3,10 @@
 //! Invariant: a deleted log has no slot, and is closed before its directory is removed.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use super::directory::{Directory, locked};
+use super::directory::Directory;
+use crate::locks::Mutex;
 use crate::log::{CatalogError, Change, LogEntry, LogError, LogId, LogName, SettingsChange};
 use crate::service::local::slot::Slot;
 
@@ -34,7 +35,7 @@ impl Slots {
     pub(super) fn existing(&self, entry: &LogEntry) -> Option<Arc<Slot>> {
         match entry.name.is_default() {
             true => Some(Arc::clone(&self.default)),
-            false => locked(&self.named).as_ref()?.get(&entry.id).cloned(),
+            false => self.named.lock().as_ref()?.get(&entry.id).cloned(),
         }
     }
 
@@ -45,7 +46,7 @@ impl Slots {
         }
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
-        let mut named = locked(&self.named);
+        let mut named = self.named.lock();
         // Under this lock, so that a later deletion or new setting finds the slot.
         let catalog = directory.catalog()?;
         let (entry, log) = (catalog.find(&entry.name, Some(entry.id))?, peeked?);
@@ -74,7 +75,7 @@ impl Slots {
         (name, id): (LogName, LogId),
         change: SettingsChange,
     ) -> Result<(), LogError> {
-        let _altering = locked(&self.altering);
+        let _altering = self.altering.lock();
         self.directory.commit_blocking(Change::Configure { name: name.clone(), id, change })?;
         let catalog = self.directory.catalog()?;
         let entry = catalog.find(&name, Some(id))?;
@@ -83,9 +84,9 @@ impl Slots {
     }
 
     pub(super) fn delete(&self, (name, id): (LogName, LogId)) -> Result<(), LogError> {
-        let _altering = locked(&self.altering);
+        let _altering = self.altering.lock();
         self.directory.commit_blocking(Change::Delete { name: name.clone(), id })?;
-        let slot = locked(&self.named).as_mut().and_then(|named| named.remove(&id));
+        let slot = self.named.lock().as_mut().and_then(|named| named.remove(&id));
         if let Some(slot) = slot {
             slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
             // Its records no longer matter.
@@ -98,12 +99,12 @@ impl Slots {
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        locked(&self.named).is_none()
+        self.named.lock().is_none()
     }
 
     /// Closes all logs, and returns the first error.
     pub(super) fn close(&self) -> Result<(), LogError> {
-        let named = locked(&self.named).take().unwrap_or_default();
+        let named = self.named.lock().take().unwrap_or_default();
         let close = |slot: &Arc<Slot>| {
             slot.end(LogError::Closed);
             slot.close()

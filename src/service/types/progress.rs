@@ -1,7 +1,8 @@
 //! The progress of a server's start.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
+use crate::locks::RwLock;
 use crate::log::{LogError, RecoveryProgress};
 use crate::service::ServiceError;
 
@@ -19,18 +20,18 @@ struct Progress {
 impl ProgressNote {
     /// Replaces the progress of recovery.
     pub(in crate::service) fn set(&self, progress: RecoveryProgress) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).recovery = progress;
+        self.0.write().recovery = progress;
     }
 
     /// Returns the latest progress of recovery.
     #[must_use]
     pub fn get(&self) -> RecoveryProgress {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).recovery
+        self.0.read().recovery
     }
 
     /// Notes why the node still waits for its cluster, as a clause.
     pub(crate) fn wait(&self, reason: String) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).wait = Some(reason);
+        self.0.write().wait = Some(reason);
     }
 
     /// The error of calls until the log is open.
@@ -44,6 +45,6 @@ impl ProgressNote {
     /// Returns why the node still waits for its cluster, if it does.
     #[must_use]
     pub fn reason_to_wait(&self) -> Option<String> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).wait.clone()
+        self.0.read().wait.clone()
     }
 }

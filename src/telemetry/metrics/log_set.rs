@@ -1,7 +1,7 @@
 //! The series that each log has, and those of cursors. The default log's have no label `log`.
 
 use std::fmt::{self, Debug, Formatter};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
@@ -9,6 +9,7 @@ use prometheus_client::metrics::MetricType;
 
 use super::collectors::{LogFigures, Probe, gauge};
 use super::log::LogMetrics;
+use crate::locks::Mutex;
 
 /// The named logs and the cursors of a server at one moment.
 #[derive(Debug, Default)]
@@ -91,7 +92,7 @@ const CURSORS: [Family<CursorStats>; 2] = [
 
 impl Collector for LogCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let probes = self.probes.lock().unwrap_or_else(PoisonError::into_inner);
+        let probes = self.probes.lock();
         let default = probes.default.as_ref().and_then(|probe| probe());
         let set = probes.set.as_ref().and_then(|probe| probe());
         let named = set.iter().flat_map(|set| &set.logs);

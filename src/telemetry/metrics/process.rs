@@ -1,6 +1,5 @@
 //! The metrics of the process, with the names that all Prometheus clients use. Only Linux has them all.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fmt, fs};
 
@@ -10,6 +9,7 @@ use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 
 use super::collectors::{counter, gauge};
+use crate::locks::Mutex;
 
 /// Reads the metrics of this process.
 #[derive(Debug, Default)]
@@ -77,7 +77,7 @@ impl ProcessCollector {
     fn started(&self, start_uptime: f64) -> Option<f64> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?.as_secs_f64();
         let computed = now - (uptime()?.as_secs_f64() - start_uptime);
-        let mut shown = self.shown_start.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown_start.lock();
         if shown.is_none_or(|shown| (shown - computed).abs() >= MIN_START_CHANGE) {
             *shown = Some(computed);
         }

@@ -1,6 +1,6 @@
 //! All metrics of one server: those that are counted as events happen, and those that are read at each scrape.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use prometheus_client::collector::Collector;
@@ -17,6 +17,7 @@ use super::log_set::{LogCollector, LogProbes, LogSetStats};
 use super::process::ProcessCollector;
 use super::raft::{DivergenceCollector, RaftCollector, RaftFigures};
 use super::requests::RequestMetrics;
+use crate::locks::Mutex;
 
 /// The metrics of one server. Share it in an `Arc`.
 #[derive(Debug)]
@@ -58,7 +59,7 @@ impl Metrics {
     pub fn render(&self, format: ExpositionFormat) -> String {
         let mut rendered = String::new();
         // Only writing can fail, and writing to a string doesn't.
-        let _ = text::encode(&mut rendered, &self.registry());
+        let _ = text::encode(&mut rendered, &self.registry.lock());
         match format {
             ExpositionFormat::OpenMetrics => rendered,
             ExpositionFormat::Classic => to_classic(&rendered),
@@ -68,7 +69,7 @@ impl Metrics {
     /// Exports a log's statistics while there are any. Call each `watch_` method once for a server.
     #[doc(hidden)]
     pub fn watch_log(&self, stats: impl Fn() -> Option<LogFigures> + Send + Sync + 'static) {
-        self.probes.lock().unwrap_or_else(PoisonError::into_inner).default = Some(Box::new(stats));
+        self.probes.lock().default = Some(Box::new(stats));
     }
 
     /// Exports the statistics of named logs and cursors while there are any.
@@ -76,7 +77,7 @@ impl Metrics {
         &self,
         stats: impl Fn() -> Option<LogSetStats> + Send + Sync + 'static,
     ) {
-        self.probes.lock().unwrap_or_else(PoisonError::into_inner).set = Some(Box::new(stats));
+        self.probes.lock().set = Some(Box::new(stats));
     }
 
     /// Exports a file system's statistics while there are any.
@@ -137,11 +138,7 @@ impl Metrics {
     }
 
     fn collect(&self, collector: impl Collector) {
-        self.registry().register_collector(Box::new(collector));
-    }
-
-    fn registry(&self) -> MutexGuard<'_, Registry> {
-        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
+        self.registry.lock().register_collector(Box::new(collector));
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::source::{Bounds, Source};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
+use crate::locks::Mutex;
 use crate::log::{
     CatalogReader, Cursor, Frames, LogEntry, LogError, LogId, LogName, LogReader, Offset,
 };
@@ -45,7 +46,7 @@ impl DirectorySource {
     }
 
     fn reader(&self, log: &LogEntry) -> Result<Arc<LogReader>, Failure> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if let Some((_, reader)) = last.as_ref().filter(|(id, _)| *id == log.id) {
             return Ok(Arc::clone(reader));
         }

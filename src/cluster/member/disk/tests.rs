@@ -64,7 +64,7 @@ async fn a_follower_stores_what_a_leader_with_the_same_disk_would_reject() {
 #[test]
 fn new_logs_need_inodes() {
     let (disk, _) = disk_at(0);
-    locked(&disk.state).level.inodes = Some(Usage { used: 90, available: 10 });
+    disk.state.lock().level.inodes = Some(Usage { used: 90, available: 10 });
     let log = Space { n_bytes: 1, ..Space::LOG };
     let _first = disk.try_reserve(log, Claimant::Leader).expect("3 of 5 spare ones");
     disk.try_reserve(log, Claimant::Leader).expect_err("2 are left");

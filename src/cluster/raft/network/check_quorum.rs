@@ -2,7 +2,7 @@
 //! would otherwise reject every vote request, and no other leader could be elected. A leader steps down in the same way.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
@@ -11,6 +11,7 @@ use openraft::{Instant as _, RaftMetrics};
 use tokio::time::Instant;
 
 use crate::cluster::raft::types::Types;
+use crate::locks::Mutex;
 
 /// Watches whether a quorum responds to this leader. Clones share their state.
 #[derive(Clone, Default)]
@@ -47,14 +48,13 @@ impl CheckQuorum {
     pub(crate) fn step_down(&self) {
         let Some(watched) = self.0.get() else { return };
         let term = watched.metrics.borrow_watched().current_term;
-        *watched.stepped_down.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some((term, Instant::now()));
+        *watched.stepped_down.lock() = Some((term, Instant::now()));
     }
 
     /// Whether this leader has just stepped down, so that it sends nothing.
     pub(crate) fn is_stepping_down(&self) -> bool {
         let Some(watched) = self.0.get() else { return false };
-        let stepped_down = *watched.stepped_down.lock().unwrap_or_else(PoisonError::into_inner);
+        let stepped_down = *watched.stepped_down.lock();
         stepped_down.is_some_and(|(term, at)| {
             at.elapsed() < 2 * watched.timeout
                 && term == watched.metrics.borrow_watched().current_term
@@ -113,7 +113,7 @@ struct Unchanged<T>(Mutex<Option<(T, Instant)>>);
 impl<T: PartialEq> Unchanged<T> {
     /// For how long all calls have passed this value.
     fn elapsed(&self, value: T) -> Duration {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.0.lock();
         seen.take_if(|(last, _)| *last != value);
         seen.get_or_insert_with(|| (value, Instant::now())).1.elapsed()
     }

@@ -1,9 +1,10 @@
 //! The disk-full state, in which writes wait for free space. Peers see a stalled disk, and the node resumes by itself;
 //! after an error, openraft would stop for good.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use crate::locks::{Condvar, Mutex, MutexGuard};
 use crate::log::LogError;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -25,7 +26,7 @@ struct State {
 
 impl DiskFull {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.0.lock()
     }
 
     /// The disk-full error, while the disk is full.
@@ -91,8 +92,6 @@ impl DiskFull {
     /// Waits for the retry interval. Returns whether to retry.
     pub(crate) fn wait(&self) -> bool {
         let keeps_waiting = |state: &mut State| state.may_wait;
-        let waited = self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, keeps_waiting);
-        let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        state.may_wait
+        self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, keeps_waiting).may_wait
     }
 }

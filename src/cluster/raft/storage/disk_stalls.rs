@@ -1,7 +1,9 @@
 //! Detects disk stalls. A stalled disk reports no error, and would block clients indefinitely.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use crate::locks::Mutex;
 
 /// The disk operations in progress.
 #[derive(Clone, Debug, Default)]
@@ -15,10 +17,6 @@ struct Waits {
 }
 
 impl DiskStalls {
-    fn waits(&self) -> MutexGuard<'_, Waits> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Runs a call that may wait for the disk.
     pub(crate) fn during<T>(&self, call: impl FnOnce() -> T) -> T {
         self.during_steps(|_| call())
@@ -27,7 +25,7 @@ impl DiskStalls {
     /// Runs a call of many steps. It calls its argument after each, so that only a single step can be a stall.
     pub(crate) fn during_steps<T>(&self, call: impl FnOnce(&dyn Fn()) -> T) -> T {
         let number = {
-            let mut waits = self.waits();
+            let mut waits = self.0.lock();
             waits.n_begun += 1;
             let number = waits.n_begun;
             waits.calls.push((number, Instant::now()));
@@ -35,7 +33,7 @@ impl DiskStalls {
         };
         let _end = End { waits: self, number };
         call(&|| {
-            if let Some((_, begun)) = self.waits().calls.iter_mut().find(|call| call.0 == number) {
+            if let Some((_, begun)) = self.0.lock().calls.iter_mut().find(|call| call.0 == number) {
                 *begun = Instant::now();
             }
         })
@@ -43,7 +41,7 @@ impl DiskStalls {
 
     /// How long the oldest operation has taken so far.
     pub(crate) fn longest(&self) -> Option<Duration> {
-        self.waits().calls.iter().map(|(_, begun)| begun.elapsed()).max()
+        self.0.lock().calls.iter().map(|(_, begun)| begun.elapsed()).max()
     }
 }
 
@@ -55,7 +53,7 @@ struct End<'a> {
 
 impl Drop for End<'_> {
     fn drop(&mut self) {
-        self.waits.waits().calls.retain(|(number, _)| *number != self.number);
+        self.waits.0.lock().calls.retain(|(number, _)| *number != self.number);
     }
 }
 
@@ -81,7 +79,7 @@ mod tests {
         waits.during_steps(|note_step| {
             let before = Instant::now();
             note_step();
-            assert!(waits.waits().calls[0].1 >= before);
+            assert!(waits.0.lock().calls[0].1 >= before);
         });
     }
 }

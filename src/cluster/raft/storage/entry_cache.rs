@@ -3,12 +3,12 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use openraft::type_config::alias::EntryOf;
 
 use crate::cluster::raft::network::in_flight::n_bytes;
 use crate::cluster::raft::types::Types;
+use crate::locks::Mutex;
 
 /// The cache's capacity, in bytes of records.
 const MAX_BYTES: usize = 16 << 20;
@@ -24,17 +24,13 @@ struct Cached {
 }
 
 impl EntryCache {
-    fn locked(&self) -> MutexGuard<'_, Cached> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn clear(&self) {
-        *self.locked() = Cached::default();
+        *self.0.lock() = Cached::default();
     }
 
     /// Adds entries that were just written to the log.
     pub(crate) fn add(&self, entries: Vec<EntryOf<Types>>) {
-        let mut cache = self.locked();
+        let mut cache = self.0.lock();
         for entry in entries {
             if cache.entries.back().is_some_and(|last| last.log_id.index + 1 != entry.log_id.index)
             {
@@ -52,7 +48,7 @@ impl EntryCache {
 
     /// The prefix of a range that fits into `max_bytes`, and at least its first entry. `None` if that isn't cached.
     pub(crate) fn get(&self, range: &Range<u64>, max_bytes: usize) -> Option<Vec<EntryOf<Types>>> {
-        let cache = self.locked();
+        let cache = self.0.lock();
         let n_older = range.start.checked_sub(cache.entries.front()?.log_id.index)?;
         let first = usize::try_from(n_older).ok().filter(|first| *first < cache.entries.len())?;
         let mut budget = max_bytes;

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -20,6 +20,7 @@ use super::disk_stalls::DiskStalls;
 use super::entry_cache::EntryCache;
 use crate::cluster::raft::types::{Types, entry_id, raft_entry, wal_entry};
 use crate::cluster::runtime::machine::spawn_blocking;
+use crate::locks::Mutex;
 use crate::log::member::{EntryId, MemberLog};
 use crate::log::replica::{Checkpoint, Replica};
 use crate::log::{LogError, LogId, Offset};
@@ -151,12 +152,8 @@ impl SharedLog {
         self.visible.subscribe()
     }
 
-    fn watched(&self) -> MutexGuard<'_, BTreeMap<LogId, watch::Sender<()>>> {
-        self.watched.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn watch(&self, id: LogId) -> watch::Receiver<()> {
-        self.watched().entry(id).or_default().subscribe()
+        self.watched.lock().entry(id).or_default().subscribe()
     }
 
     /// Publishes the applied index, and wakes the readers of the logs that have `changed`, or else of all.
@@ -165,7 +162,7 @@ impl SharedLog {
         let next_offset = self.replica.default_log().extent().next;
         self.visible.send_replace(Visible { next_index, next_offset });
         // Sending fails if nobody waits any more.
-        let mut watched = self.watched();
+        let mut watched = self.watched.lock();
         let Some(changed) = changed else {
             return watched.retain(|_, readers| readers.send(()).is_ok());
         };

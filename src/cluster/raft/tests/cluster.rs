@@ -1,10 +1,11 @@
 //! Three members in one process, on real directories, each with a device of its own.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use crate::cluster::Peer;
+use crate::locks::Mutex;
 use crate::log::member::{Boundary, MemberLog};
 use crate::log::replica::{EntryKind, Replica, ReplicaConfig};
 use crate::log::{LogConfig, Offset};
@@ -127,8 +128,8 @@ impl Cluster {
         self.logs()[&member].upgrade().expect("a member that runs")
     }
 
-    fn logs(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, Weak<Replica>>> {
-        self.logs.lock().unwrap_or_else(PoisonError::into_inner)
+    fn logs(&self) -> crate::locks::MutexGuard<'_, BTreeMap<u64, Weak<Replica>>> {
+        self.logs.lock()
     }
 
     pub(super) fn runs(&self, member: u64) -> bool {

@@ -7,9 +7,10 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use super::cluster::TIMEOUT;
+use crate::locks::{Condvar, Mutex, MutexGuard};
 use crate::log::fs::{
     Access, DirEntry, DirLock, FileId, FileSystem, LockKind, Mapping, OsFileSystem, StorageFile,
 };
@@ -67,7 +68,7 @@ struct Change {
 
 impl Device {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.0.lock()
     }
 
     /// The state for a call that changes something, as long as there is power.
@@ -273,8 +274,7 @@ impl DeviceFile {
         state.n_hanging += 1;
         let hangs = |state: &mut State| state.hangs && self.is_store && !state.is_off;
         // A test that has failed lets nobody continue.
-        let waited = self.device.state.1.wait_timeout_while(state, 2 * TIMEOUT, hangs);
-        state = waited.unwrap_or_else(PoisonError::into_inner).0;
+        state = self.device.state.1.wait_timeout_while(state, 2 * TIMEOUT, hangs);
         state.n_hanging -= 1;
         if state.is_off {
             return Err(io::Error::other("the power is off"));

@@ -1,9 +1,10 @@
 //! Links between members in one process. Each direction of a link can be cut.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use crate::cluster::Peer;
+use crate::locks::Mutex;
 use crate::log::replica::Checkpoint;
 use openraft::Raft;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -34,28 +35,28 @@ struct Shared {
 
 impl Network {
     pub(super) fn connect(&self, member: u64, node: Node) {
-        self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner).insert(member, node);
+        self.shared.nodes.lock().insert(member, node);
     }
 
     pub(super) fn disconnect(&self, member: u64) -> Option<Node> {
-        self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner).remove(&member)
+        self.shared.nodes.lock().remove(&member)
     }
 
     pub(super) fn node(&self, member: u64) -> Option<Node> {
-        self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner).get(&member).cloned()
+        self.shared.nodes.lock().get(&member).cloned()
     }
 
     /// Loses what `from` sends to `to`, responses included.
     pub(super) fn cut(&self, from: u64, to: u64) {
-        self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).insert((from, to));
+        self.shared.cut.lock().insert((from, to));
     }
 
     pub(super) fn heal(&self) {
-        self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.shared.cut.lock().clear();
     }
 
     pub(super) fn is_cut(&self, from: u64, to: u64) -> bool {
-        self.shared.cut.lock().unwrap_or_else(PoisonError::into_inner).contains(&(from, to))
+        self.shared.cut.lock().contains(&(from, to))
     }
 
     /// What one member uses to reach the others.

@@ -1,9 +1,10 @@
 //! Tasks that append to a cluster without pause.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use crate::locks::Mutex;
 use crate::log::Offset;
 use tokio::task::JoinSet;
 
@@ -46,7 +47,7 @@ impl Writers {
         self.shared.is_over.store(true, Ordering::Relaxed);
         self.tasks.join_all().await;
         let shared = Arc::into_inner(self.shared).expect("no writer any more");
-        shared.history.into_inner().unwrap_or_else(PoisonError::into_inner)
+        shared.history.into_inner()
     }
 }
 
@@ -73,7 +74,6 @@ async fn write(cluster: Arc<Cluster>, shared: Arc<Shared>, writer: usize) {
             // Who leads may not know it yet.
             _ => tokio::time::sleep(Duration::from_millis(5)).await,
         }
-        let history = shared.history.lock();
-        history.unwrap_or_else(PoisonError::into_inner).note_response(&name, &response);
+        shared.history.lock().note_response(&name, &response);
     }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use super::entry::{ENTRY_BYTES, Entry, EntryBytes, RELATIVE_BYTES};
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::system::mmap::Mapping;
-use crate::log::system::threading::{Mutex, MutexGuard};
+use crate::log::system::threading::Mutex;
 use crate::log::types::{Position, RelativeOffset};
 
 const WORDS_PER_ENTRY: usize = 3;
@@ -113,14 +113,10 @@ impl MappedIndex {
         Ok(target)
     }
 
-    fn held(&self) -> MutexGuard<'_, HeldEntries> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Keeps entries in memory until [`MappedIndex::write_held`]. This process finds their records
     /// already.
     pub(in crate::log) fn hold(&self, first: u64, entries: &[EntryBytes]) {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         if held.entries.is_empty() {
             held.first = first;
         }
@@ -129,14 +125,14 @@ impl MappedIndex {
 
     /// Entry `relative`, if it is held.
     pub(super) fn held_entry(&self, relative: u64) -> Option<Entry> {
-        let held = self.held();
+        let held = self.held.lock();
         let number = relative.checked_sub(held.first)?;
         held.entries.get(usize::try_from(number).ok()?).copied().map(Entry::from_bytes)
     }
 
     /// Writes the held entries below number `end`.
     pub(in crate::log) fn write_held(&self, end: u64) -> io::Result<()> {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         let n_written = end.saturating_sub(held.first).min(held.entries.len() as u64) as usize;
         if n_written == 0 {
             return Ok(());
@@ -152,7 +148,7 @@ impl MappedIndex {
 
     /// Forgets the held entries from number `from` on, whose records were truncated.
     pub(in crate::log) fn forget_held(&self, from: u64) {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         let n_kept = from.saturating_sub(held.first);
         held.entries.truncate(usize::try_from(n_kept).unwrap_or(usize::MAX));
     }

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -17,6 +17,7 @@ use tokio::sync::{Notify, RwLock, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::state::{Group, Reply};
+use crate::locks::{Mutex, MutexGuard};
 use crate::log::{CatalogError, Change, LogError};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
@@ -88,7 +89,7 @@ impl Coordinator {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Loads the groups without a request, so that members which died with the last leader expire.

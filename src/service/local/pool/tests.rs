@@ -23,7 +23,7 @@ fn pool(max_group_bytes: u64) -> Pool<GatedLog> {
     let write = |log: &Arc<GatedLog>, group: Vec<Job>, _: &mut WriteBuffer| {
         let _ =
             log.groups.send(group.iter().map(|job| job.batch.records[0].value.to_vec()).collect());
-        let _ = log.gate.lock().expect("no panic").recv();
+        let _ = log.gate.lock().recv();
     };
     Pool::start(max_group_bytes, Box::new(write)).expect("a thread")
 }
