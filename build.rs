@@ -20,7 +20,8 @@ fn generate() -> Result<(), Box<dyn Error>> {
     let configure = || tonic_prost_build::configure().bytes(".").codec_path(codec);
     let extended_dir = std::path::Path::new(&out).join("extended");
     std::fs::create_dir_all(&extended_dir)?;
-    let (mut public, mut extended) = (descriptors.clone(), descriptors);
+    let mut public = descriptors.clone();
+    let mut extended = descriptors;
     let mut build = configure().out_dir(extended_dir);
     let external = |name: &str| (format!(".log.v1.{name}"), format!("crate::wire::v1::{name}"));
     for file in public.file.iter_mut().filter(|file| file.package() == "log.v1") {

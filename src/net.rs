@@ -77,7 +77,8 @@ pub(crate) async fn connect<T, E, F: Future<Output = Result<T, E>>>(
 pub(crate) async fn first_success<T, E>(
     attempts: Vec<impl Future<Output = Result<T, E>>>,
 ) -> Result<T, Vec<E>> {
-    let (mut waiting, mut running) = (attempts.into_iter().enumerate(), FuturesUnordered::new());
+    let mut waiting = attempts.into_iter().enumerate();
+    let mut running = FuturesUnordered::new();
     let mut errors = Vec::new();
     loop {
         if let Some((index, attempt)) = waiting.next() {
@@ -128,7 +129,8 @@ async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     if let Some(address) = ip_address(host) {
         return Ok(vec![SocketAddr::new(address, port)]);
     }
-    let (host, (sender, found)) = (strip_brackets(host).to_owned(), oneshot::channel());
+    let host = strip_brackets(host).to_owned();
+    let (sender, found) = oneshot::channel();
     // A lookup can't be cancelled. On one of the runtime's threads it would delay the end of the program.
     let look_up = move || drop(sender.send((host, port).to_socket_addrs()));
     thread::Builder::new().name("dns".to_owned()).spawn(look_up)?;

@@ -94,7 +94,8 @@ impl Leader {
             }
             state.leads = true;
             let buffer = std::mem::take(&mut state.buffer);
-            let (up_to, position) = (state.n_queued, state.position);
+            let up_to = state.n_queued;
+            let position = state.position;
             drop(state);
             self.file.write_all_at(&buffer, position).expect("written");
             self.file.sync_data().expect("synced");
@@ -132,7 +133,8 @@ fn read_part(path: &Path, position: u64, n_records: u64) {
     let mut file = File::open(path).expect("a file");
     file.seek(SeekFrom::Start(position)).expect("a position");
     let mut reader = BufReader::with_capacity(BUFFER_BYTES, file);
-    let (mut prefix, mut value) = ([0; 8], Vec::new());
+    let mut prefix = [0; 8];
+    let mut value = Vec::new();
     for _ in 0..n_records {
         reader.read_exact(&mut prefix).expect("a length");
         value.resize(u64::from_be_bytes(prefix) as usize, 0);

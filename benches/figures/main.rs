@@ -28,7 +28,8 @@ fn main() -> ExitCode {
                 continue;
             }
             let mut figure = Figure::new(work.name(), work.record_bytes, work.unit());
-            let (floor, ours) = (|| work.floor(&scratch), || work.ours(&scratch));
+            let floor = || work.floor(&scratch);
+            let ours = || work.ours(&scratch);
             figure.measure(options.runs, floor, ours);
             println!("{}", figure.row());
             figures.push(figure);

@@ -47,7 +47,8 @@ impl Scratch {
     /// Returns the directory of a closed log and the file of a floor, both with the same records. Consecutive work with
     /// the same records shares them.
     fn prepared(&self, value: &[u8], n_records: u64) -> (PathBuf, PathBuf) {
-        let (dir, file) = (self.path("prepared"), self.path("prepared-floor"));
+        let dir = self.path("prepared");
+        let file = self.path("prepared-floor");
         let wanted = Some((value.len(), n_records));
         if *self.prepared.borrow() != wanted {
             let _ = fs::remove_dir_all(&dir);
@@ -188,7 +189,9 @@ impl Work {
 
     pub(crate) fn floor(&self, scratch: &Scratch) -> f64 {
         scratch.clear();
-        let (value, file, n_records) = (self.value(), scratch.path("floor"), self.n_records());
+        let value = self.value();
+        let file = scratch.path("floor");
+        let n_records = self.n_records();
         match self.kind {
             Kind::AppendBatches => floor::append_buffered(&file, &value, n_records),
             Kind::AppendEach => floor::append_each(&file, &value, n_records),
@@ -220,7 +223,8 @@ impl Work {
 
     pub(crate) fn ours(&self, scratch: &Scratch) -> f64 {
         scratch.clear();
-        let (value, n_records) = (self.value(), self.n_records());
+        let value = self.value();
+        let n_records = self.n_records();
         match self.kind {
             Kind::AppendBatches => {
                 let batch = batch_of(&value);

@@ -94,7 +94,8 @@ pub(super) fn directory(input: &[u8]) -> Directory {
         let _ = script.step(command);
     }
     script.start(0);
-    let (mut files, mut vouched) = (script.strays, Offset(0));
+    let mut files = script.strays;
+    let mut vouched = Offset(0);
     // Of two segments with the same base the later one counts.
     let segments = script.done.into_iter().map(|segment| (segment.base, segment));
     for (base, segment) in segments.collect::<BTreeMap<_, _>>() {
@@ -187,7 +188,8 @@ impl<'a> Script<'a> {
                 file.truncate(file.len().saturating_sub(n_bytes));
             }
             b'X' => {
-                let (from_end, mask) = (usize::from(self.number()?), self.number()?);
+                let from_end = usize::from(self.number()?);
+                let mask = self.number()?;
                 let file = self.file();
                 let at = file.len().checked_sub(from_end + 1)?;
                 file[at] ^= mask;
@@ -211,7 +213,8 @@ impl<'a> Script<'a> {
             timestamp_us: Some(self.timestamp_us),
             record_type,
         };
-        let (offset, unsynced) = (Offset(self.next), self.unsynced);
+        let offset = Offset(self.next);
+        let unsynced = self.unsynced;
         let segment = &mut self.segment;
         let store = segment.store.get_or_insert_default();
         let is_next = offset == Offset(segment.base).plus(segment.positions.len() as u64);
@@ -240,7 +243,8 @@ impl<'a> Script<'a> {
         if !(is_nothing && self.done.is_empty()) && self.done.len() < MAX_SEGMENTS {
             self.done.push(segment);
         }
-        (self.next, self.in_index) = (base, false);
+        self.next = base;
+        self.in_index = false;
         self.ours = false;
     }
 }

@@ -85,7 +85,8 @@ fn has_producer(frame: &[u8]) -> bool {
 }
 
 fn encoded(record: &RecordRef<'_>) -> Vec<u8> {
-    let (owned, mut buffer) = (record.to_record(), Vec::new());
+    let owned = record.to_record();
+    let mut buffer = Vec::new();
     let &RecordRef { offset, term, timestamp_us, unsynced, .. } = record;
     let stamp = Stamp {
         offset,
@@ -105,7 +106,8 @@ fn encoded(record: &RecordRef<'_>) -> Vec<u8> {
 }
 
 fn encoded_unchecksummed(record: &RecordRef<'_>) -> Vec<u8> {
-    let (owned, mut buffer) = (record.to_record(), Vec::new());
+    let owned = record.to_record();
+    let mut buffer = Vec::new();
     encode_unchecksummed(&mut buffer, &as_new(&owned), record.offset, record.term);
     buffer
 }
@@ -201,7 +203,9 @@ pub(crate) fn put_frame(
 /// The records with a checksum that follow each other from the start of a store on. The first one
 /// has the offset `base`.
 pub(crate) fn checksummed_beginning(store: &[u8], base: Offset) -> Vec<Record> {
-    let (mut records, mut position, mut expected): (Vec<Record>, usize, _) = (vec![], 0, base);
+    let mut records: Vec<Record> = vec![];
+    let mut position: usize = 0;
+    let mut expected = base;
     while let Some(record) = checksummed_at(&store[position..]) {
         if record.offset != expected {
             break;
@@ -224,7 +228,11 @@ pub(crate) fn vouched_by(bytes: &[u8]) -> Option<Offset> {
 /// next offset or, after damage, one that is possible for the number of bytes in between. None has an earlier time than
 /// the frame before it, and none of the Go original follows one of ours.
 pub(crate) fn is_in_order(store: &[u8], base: Offset) -> bool {
-    let (mut at, mut end, mut next, mut ours, mut newest_us) = (0, 0, base, false, 0);
+    let mut at = 0;
+    let mut end = 0;
+    let mut next = base;
+    let mut ours = false;
+    let mut newest_us = 0;
     while let Some(head) = find_head(&store[at..]) {
         at += head;
         let Some(record) = intact_at(&store[at..]) else {
@@ -241,7 +249,10 @@ pub(crate) fn is_in_order(store: &[u8], base: Offset) -> bool {
             return false;
         }
         at += record.frame_bytes as usize;
-        (end, next, ours, newest_us) = (at, record.offset.next(), is_ours, timestamp_us);
+        end = at;
+        next = record.offset.next();
+        ours = is_ours;
+        newest_us = timestamp_us;
     }
     true
 }

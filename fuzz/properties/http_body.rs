@@ -133,7 +133,9 @@ fn plain_base64(text: &str) -> Option<Vec<u8>> {
     if !text.len().is_multiple_of(4) || digits.len() % 4 == 1 {
         return None;
     }
-    let (mut bytes, mut bits, mut n_bits) = (Vec::new(), 0_u32, 0);
+    let mut bytes = Vec::new();
+    let mut bits = 0_u32;
+    let mut n_bits = 0;
     for digit in digits.bytes() {
         let number = match digit {
             b'A'..=b'Z' => digit - b'A',
@@ -143,7 +145,8 @@ fn plain_base64(text: &str) -> Option<Vec<u8>> {
             b'/' => 63,
             _ => return None,
         };
-        (bits, n_bits) = (bits << 6 | u32::from(number), n_bits + 6);
+        bits = bits << 6 | u32::from(number);
+        n_bits = n_bits + 6;
         if n_bits >= 8 {
             n_bits -= 8;
             bytes.push((bits >> n_bits) as u8);

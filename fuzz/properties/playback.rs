@@ -7,7 +7,8 @@ use std::path::Path;
 /// Runs `target` on each file of `fuzz/{seeds,cases}/NAME`, and names those that fail.
 fn play_back(name: &str, target: impl Fn(&[u8])) {
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
-    let (mut n_played, mut failed) = (0, Vec::new());
+    let mut n_played = 0;
+    let mut failed = Vec::new();
     for kind in ["seeds", "cases"] {
         // Some targets have no cases yet.
         let Ok(entries) = fs::read_dir(fuzz.join(kind).join(name)) else { continue };

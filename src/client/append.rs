@@ -100,7 +100,8 @@ struct BatchSend<'a> {
 
 impl<'a> BatchSend<'a> {
     fn new(client: &'a Client, batch: &Batch) -> BatchSend<'a> {
-        let (records, expected) = (batch.records.clone(), batch.expected_offset);
+        let records = batch.records.clone();
+        let expected = batch.expected_offset;
         let backoff = Backoff::new(&client.shared.config.retry);
         BatchSend {
             client,
@@ -158,7 +159,8 @@ impl<'a> BatchSend<'a> {
         &mut self,
         response: &v1::ProduceBatchResponse,
     ) -> Result<Appended, ClientError> {
-        let (first, last) = (Offset(response.first_offset), Offset(response.last_offset));
+        let first = Offset(response.first_offset);
+        let last = Offset(response.last_offset);
         if last.next().since(first) != self.records.len() as u64 {
             return Err(self.unknown(format!("the server acknowledged offsets {first} to {last}")));
         }

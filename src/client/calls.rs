@@ -181,7 +181,8 @@ impl Client {
         call: impl Fn(Connection) -> F,
         is_done: impl Fn(&Refusal) -> bool,
     ) -> Result<Option<T>, ClientError> {
-        let (mut backoff, mut may_be_done) = (Backoff::new(&self.shared.config.retry), false);
+        let mut backoff = Backoff::new(&self.shared.config.retry);
+        let mut may_be_done = false;
         loop {
             let failed = match self.attempt(&call).await {
                 Ok(response) => return Ok(Some(response)),

@@ -82,8 +82,8 @@ impl Client {
         expected: Option<Offset>,
     ) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
-            let ((log, log_id), expected_offset) =
-                (connection.log_and_id(), expected.map(|offset| offset.0));
+            let (log, log_id) = connection.log_and_id();
+            let expected_offset = expected.map(|offset| offset.0);
             let request =
                 v1::DeleteCursorRequest { log, log_id, cursor: name.to_owned(), expected_offset };
             connection.logs.delete_cursor(request).await.map_err(Connection::explain)

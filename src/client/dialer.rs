@@ -96,7 +96,8 @@ impl Dialer {
         id: u64,
     ) -> Result<Connected, String> {
         let longest = if server.is_listed { Duration::MAX } else { DISCOVERED_TIMEOUT };
-        let (within, start) = (self.0.connect_timeout.min(longest), Instant::now());
+        let within = self.0.connect_timeout.min(longest);
+        let start = Instant::now();
         let channel = net::within(within, self.channel(address, &server.uri)).await?;
         let mut connection = self.connection(channel, server.uri.clone(), id);
         let probe = connection.calls.get_servers(GetServersRequest {});

@@ -164,7 +164,8 @@ mod tests {
     #[test]
     fn a_rejection_keeps_the_servers_code_and_message() {
         let numbers = vec![("next".to_owned(), 7)];
-        let (code, message) = ("offset_mismatch".to_owned(), "expected 5".to_owned());
+        let code = "offset_mismatch".to_owned();
+        let message = "expected 5".to_owned();
         let rejection = Refusal { code, message, numbers, ..Refusal::default() };
         assert_eq!((rejection.number("next"), rejection.number("lowest")), (Some(7), None));
         let error = ClientError::Refused(Box::new(rejection));

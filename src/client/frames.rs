@@ -25,9 +25,9 @@ impl Client {
 
     async fn read_frames(&self, range: Range<Offset>) -> Result<Frames, ClientError> {
         let call = |mut connection: Connection| async move {
-            let ((log, log_id), offset, end_offset) =
-                (connection.log_and_id(), range.start.0, range.end.0);
-            let request = v1::ReadFramesRequest { log, log_id, offset, end_offset };
+            let (log, log_id) = connection.log_and_id();
+            let offset = range.start.0;
+            let request = v1::ReadFramesRequest { log, log_id, offset, end_offset: range.end.0 };
             connection.logs.read_frames(request).await.map_err(Connection::explain)
         };
         let response = self.call_with_retries(call).await?;

@@ -51,12 +51,12 @@ impl Client {
             SettingsChange::NAMES.into_iter().zip(change.0).filter(|(_, new)| *new == Some(None));
         let unset: Vec<String> = unset.map(|(name, _)| name.to_owned()).collect();
         let call = |mut connection: Connection| {
-            let ((log, log_id), unset) = (connection.log_and_id(), unset.clone());
+            let (log, log_id) = connection.log_and_id();
             let request = v1::ConfigureLogRequest {
                 log,
                 log_id,
                 settings: Some(change.settings().into()),
-                unset,
+                unset: unset.clone(),
             };
             async move { connection.logs.configure_log(request).await.map_err(Connection::explain) }
         };
@@ -104,7 +104,9 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `catalog_damaged` or `upgrade_needed`; or no response in time.
     pub async fn list_logs(&self) -> Result<Vec<LogSummary>, ClientError> {
-        let (client, mut logs, mut after) = (self.unbound(), Vec::new(), String::new());
+        let client = self.unbound();
+        let mut logs = Vec::new();
+        let mut after = String::new();
         loop {
             let call = |mut connection: Connection| {
                 let request = v1::ListLogsRequest { after: after.clone(), ..Default::default() };

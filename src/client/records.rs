@@ -62,15 +62,14 @@ impl Client {
 impl Records {
     fn new(client: Client, from: Offset, options: RecordsOptions) -> Records {
         let backoff = Backoff::new(&client.shared.config.retry);
-        let (position, last_record, stream) = (from, None, None);
         Records {
             client,
-            position,
-            last_record,
+            position: from,
+            last_record: None,
             options,
             start_time_us: None,
             filter: None,
-            stream,
+            stream: None,
             backoff,
             is_done: false,
         }
@@ -90,7 +89,8 @@ impl Records {
     /// report progress in [`Chunk::next`].
     #[must_use]
     pub fn matching(mut self, filter: RecordFilter) -> Records {
-        (self.filter, self.stream) = (filter.if_any(), None);
+        self.filter = filter.if_any();
+        self.stream = None;
         self
     }
 

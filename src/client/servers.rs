@@ -104,7 +104,8 @@ impl Servers {
 
     /// Drops the connection if a call failed for a reason that may not apply to another node.
     pub(super) async fn fail_over(&self, connection: &Connection, failed: &AttemptFailure) {
-        let (is_gone, is_rejecting) = (failed.has_lost_connection(), failed.should_fail_over());
+        let is_gone = failed.has_lost_connection();
+        let is_rejecting = failed.should_fail_over();
         if !is_gone && (!is_rejecting || !self.has_alternatives()) {
             return;
         }
@@ -159,13 +160,15 @@ impl Servers {
             return;
         }
         discovered.refreshed = Some((connection.id, Instant::now()));
-        let (servers, connection) = (Arc::clone(self), connection.clone());
+        let servers = Arc::clone(self);
+        let connection = connection.clone();
         tokio::spawn(async move { servers.discover(&connection).await });
     }
 
     /// Refreshes the list of nodes. On failure, the old list stays.
     async fn discover(&self, connection: &Connection) {
-        let (mut calls, within) = (connection.calls.clone(), self.dialer.config().connect_timeout);
+        let mut calls = connection.calls.clone();
+        let within = self.dialer.config().connect_timeout;
         if let Ok(Ok(response)) = timeout(within, calls.get_servers(GetServersRequest {})).await {
             self.record_discovery(connection, response.into_inner());
         }

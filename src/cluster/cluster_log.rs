@@ -77,8 +77,8 @@ impl ClusterLog {
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
         self.frontend.member.check_not_diverged()?;
-        let (replica, log) =
-            (Arc::clone(self.frontend.member.consensus.replica()), Arc::clone(&self.log));
+        let replica = Arc::clone(self.frontend.member.consensus.replica());
+        let log = Arc::clone(&self.log);
         let read = move || replica.with_log(&log, |log| work(&log.committed()));
         Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
     }
@@ -125,9 +125,11 @@ impl ClusterLog {
             None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
             Some(rejection) => return Err(rejection.clone()),
         }
-        let (queue, deadline) = (&self.frontend.queue, Submission::deadline());
+        let queue = &self.frontend.queue;
+        let deadline = Submission::deadline();
         let (mut job, pending) = queue.admit(batch, self.meter.start()).await?;
-        let (log, batch) = ((self.log.name.clone(), self.log.id), std::mem::take(&mut job.batch));
+        let log = (self.log.name.clone(), self.log.id);
+        let batch = std::mem::take(&mut job.batch);
         let request = Arc::new(Request::Append { log, batch, producer });
         queue.send(Submission {
             request,
@@ -217,7 +219,8 @@ impl CommitLog for ClusterLog {
 
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         self.wait_for_read_index().await?;
-        let (Extent { lowest, next, .. }, member) = (self.log.extent(), &self.frontend.member);
+        let Extent { lowest, next, .. } = self.log.extent();
+        let member = &self.frontend.member;
         if offset > next {
             return Err(ServiceError::OutOfRange { offset, lowest, next });
         }
@@ -244,7 +247,8 @@ impl CommitLog for ClusterLog {
     }
 
     fn info(&self) -> LogInfo {
-        let (Extent { lowest, next, .. }, member) = (self.log.extent(), &self.frontend.member);
+        let Extent { lowest, next, .. } = self.log.extent();
+        let member = &self.frontend.member;
         let own_limit = member.consensus.replica().settings(&self.log.name).max_record_bytes;
         let limit = self.frontend.state.config.log.max_record_bytes;
         LogInfo {

@@ -84,7 +84,8 @@ impl ClusterLogSet {
         id: Option<LogId>,
     ) -> Result<LogSummary, ServiceError> {
         self.catch_up().await?;
-        let (replica, name) = (Arc::clone(self.replica()), name.clone());
+        let replica = Arc::clone(self.replica());
+        let name = name.clone();
         Frontend::blocking(move || {
             let found = summary(&replica, replica.catalog().find(&name, id)?);
             Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
@@ -123,7 +124,8 @@ impl ClusterLogSet {
         settings: LogSettings,
     ) -> Result<LogSummary, ServiceError> {
         check_record_limit(&settings, &self.0.state.config.log)?;
-        let (id, max_logs) = (LogId::random(), self.0.state.limits.max_logs);
+        let id = LogId::random();
+        let max_logs = self.0.state.limits.max_logs;
         self.commit(Change::Create { name: name.clone(), id, settings, max_logs }).await?;
         tracing::info!(log = name.as_str(), %id, "a log was created");
         Ok(LogSummary::of_new(name.clone(), id, settings))
@@ -216,9 +218,10 @@ impl ClusterLogSet {
         change.validate().map_err(LogError::from)?;
         let rejection = self.0.health.borrow().rejection.clone();
         rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
-        let ((reply, outcome), request) = (oneshot::channel(), Arc::new(Request::Change(change)));
-        let (deadline, reply) = (Submission::deadline(), Reply::Change(reply));
-        self.0.queue.send(Submission { request, deadline, reply })?;
+        let (reply, outcome) = oneshot::channel();
+        let request = Arc::new(Request::Change(change));
+        let deadline = Submission::deadline();
+        self.0.queue.send(Submission { request, deadline, reply: Reply::Change(reply) })?;
         match outcome.await.unwrap_or(Outcome::Unknown) {
             Outcome::Changed(cursors) => Ok(cursors),
             other => Err(other.into_error()),
@@ -231,6 +234,7 @@ any_log_set!(ClusterLogSet);
 /// `None` if the log has just been deleted.
 fn summary(replica: &Replica, entry: &LogEntry) -> Option<LogSummary> {
     let log = replica.log(entry.id)?;
-    let (summary, extent) = (LogSummary::of(entry, &log.segments(), None), log.extent());
+    let summary = LogSummary::of(entry, &log.segments(), None);
+    let extent = log.extent();
     Some(LogSummary { lowest: extent.lowest, next: extent.next, ..summary })
 }

@@ -57,7 +57,8 @@ impl Frontend {
             metrics::watch_logs(metrics, &member, &meters, &health.subscribe());
             metrics::watch(metrics, &state, health.subscribe());
         }
-        let (read_index, threads) = (ReadIndex::new(member.clone()), Background::default());
+        let read_index = ReadIndex::new(member.clone());
+        let threads = Background::default();
         Frontend { state, member, queue, health, meters, read_index, router, tasks, threads }
     }
 
@@ -136,8 +137,8 @@ impl Frontend {
         let _ = router.await;
         self.tasks.iter().for_each(JoinHandle::abort);
         self.health.send_modify(|health| {
-            (health.rejection, health.unready) =
-                (Some(ServiceError::Closed), Some(ServiceError::Closed));
+            health.rejection = Some(ServiceError::Closed);
+            health.unready = Some(ServiceError::Closed);
         });
         self.member.transfer_leadership().await;
         self.member.consensus.close().await.map_err(ServiceError::from)

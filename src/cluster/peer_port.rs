@@ -45,7 +45,8 @@ pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
     let methods = PeersServer::new(PeersService { state })
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let (mut connections, warnings) = (JoinSet::new(), Arc::new(HandshakeWarnings::default()));
+    let mut connections = JoinSet::new();
+    let warnings = Arc::new(HandshakeWarnings::default());
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept(), if connections.len() < MAX_CONNECTIONS => accepted,
@@ -59,7 +60,9 @@ pub(super) async fn serve(listener: impl Listener, state: Arc<NodeState>) {
                 continue;
             }
         };
-        let (tls, methods, warnings) = (tls.clone(), methods.clone(), Arc::clone(&warnings));
+        let tls = tls.clone();
+        let methods = methods.clone();
+        let warnings = Arc::clone(&warnings);
         let inbound = inbound.clone();
         connections.spawn(async move {
             match tls {

@@ -214,7 +214,8 @@ impl Peers for PeersService {
         request: Request<peers::InstallBoundaryRequest>,
     ) -> Result<Response<peers::RaftVote>, Status> {
         let request = request.into_inner();
-        let (member, checkpoint) = (self.member(request.route)?, boundary_checkpoint(&request));
+        let member = self.member(request.route)?;
+        let checkpoint = boundary_checkpoint(&request);
         member.receive_snapshot(request.vote, checkpoint).await.map(Response::new)
     }
 

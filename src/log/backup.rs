@@ -48,8 +48,8 @@ pub(crate) struct LogCopy {
 
 /// A copy seals its segments where its source does, so its own limit is higher than the usual one.
 fn config(initial_offset: Offset) -> LogConfig {
-    let (segment_bytes, sync) = (2 * DEFAULT_SEGMENT_BYTES, SyncPolicy::Never);
-    LogConfig { segment_bytes, sync, initial_offset, ..LogConfig::default() }
+    let segment_bytes = 2 * DEFAULT_SEGMENT_BYTES;
+    LogConfig { segment_bytes, sync: SyncPolicy::Never, initial_offset, ..LogConfig::default() }
 }
 
 /// Whether a directory is marked as a first copy that hasn't finished. One that can't be listed isn't.
@@ -205,7 +205,8 @@ impl LogCopy {
         let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
         let timestamp_us = Some(self.log.last_timestamp_us().unwrap_or(0));
         while self.log.next_offset() < end {
-            let (first, mut frames) = (self.log.next_offset(), Frames::default());
+            let first = self.log.next_offset();
+            let mut frames = Frames::default();
             for offset in (first.0..end.0).take(TOMBSTONES_PER_WRITE as usize).map(Offset) {
                 let stamp = Stamp { offset, timestamp_us, ..Stamp::default() };
                 frame::encode(&mut frames.bytes, &tombstone, &stamp);

@@ -95,7 +95,8 @@ impl CatalogReader {
     /// # Errors
     /// Those of [`CatalogReader::load`].
     pub fn unlisted(&self) -> Result<Vec<PathBuf>, LogError> {
-        let (found, catalog) = (self.file.folder.list()?, self.load()?);
+        let found = self.file.folder.list()?;
+        let catalog = self.load()?;
         let known: BTreeSet<LogId> =
             catalog.logs().map(|log| log.id).chain(catalog.deleted()).collect();
         Ok(found.into_iter().filter(|(id, _)| !known.contains(id)).map(|(_, path)| path).collect())
@@ -130,8 +131,9 @@ impl CatalogReader {
         expected: Expected,
     ) -> Result<(), LogError> {
         self.check_standalone()?;
-        let (name, id, cursor) = (log.name.clone(), log.id, cursor.to_owned());
-        self.file.change(Change::DeleteCursor { name, id, cursor, expected }).map(drop)
+        let name = log.name.clone();
+        let cursor = cursor.to_owned();
+        self.file.change(Change::DeleteCursor { name, id: log.id, cursor, expected }).map(drop)
     }
 }
 

@@ -322,7 +322,8 @@ impl Log {
         if let Some(rejection) = writer.rejection() {
             return Err(rejection);
         }
-        let (lowest, next) = (self.view.lowest(), self.view.next());
+        let lowest = self.view.lowest();
+        let next = self.view.next();
         if offset < lowest || offset > next {
             return Err(self.view.out_of_range(offset));
         }

@@ -84,8 +84,8 @@ impl LogSet {
             // A killed process may have replaced the catalog without syncing its name.
             folder.dir.sync()?;
         }
-        let (reader, max_logs) = (CatalogReader::of(folder), DEFAULT_MAX_LOGS);
-        let logs = LogSet { reader, config, max_logs, _lock: lock };
+        let reader = CatalogReader::of(folder);
+        let logs = LogSet { reader, config, max_logs: DEFAULT_MAX_LOGS, _lock: lock };
         match logs.remove_deleted() {
             // Each call that needs the catalog reports these.
             Ok(()) | Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => {}
@@ -151,8 +151,8 @@ impl LogSet {
             // With a catalog from the start, a directory without one means damage.
             self.file().change_all(&[])?;
         }
-        let (folder, config) =
-            (&self.file().folder, LogConfig { initial_offset, ..new_log(&self.config) });
+        let folder = &self.file().folder;
+        let config = LogConfig { initial_offset, ..new_log(&self.config) };
         let dir = folder.log_dir(name, id);
         // A backup may have set aside a log with this id.
         let is_new = match dir.fs.is_dir(&dir.path) {
@@ -212,7 +212,8 @@ impl LogSet {
 
     /// Removes the directories of the logs that the catalog marks as deleted, and then the marks.
     pub(crate) fn remove_deleted(&self) -> Result<(), LogError> {
-        let (folder, deleted) = (&self.file().folder, Vec::from_iter(self.list()?.deleted()));
+        let folder = &self.file().folder;
+        let deleted = Vec::from_iter(self.list()?.deleted());
         if deleted.is_empty() {
             return Ok(());
         }

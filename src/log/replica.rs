@@ -208,7 +208,8 @@ impl Replica {
         let checkpointed = self
             .checkpoint()
             .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) });
-        let (_checkpointing, _applier) = (self.checkpointing.lock(), self.applier.lock());
+        let _checkpointing = self.checkpointing.lock();
+        let _applier = self.applier.lock();
         self.fail(LogError::Closed);
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         let closed = logs.iter().map(|log| log.stop()).fold(Ok(()), Result::and);

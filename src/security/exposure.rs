@@ -20,7 +20,8 @@ const READ_BY_GROUP: u32 = 0o040;
 
 /// Returns why the file must not hold a secret; `None` if it may.
 pub(super) fn exposure(path: &Path, access: Access) -> Option<FileError> {
-    let (mode, is_of_root) = (access.mode, access.owner == ROOT);
+    let mode = access.mode;
+    let is_of_root = access.owner == ROOT;
     if !is_exposed(mode, is_of_root || is_credential(path)) {
         return None;
     }
@@ -84,7 +85,8 @@ mod tests {
     #[test]
     fn a_credential_is_in_the_directory_itself() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (inside, outside) = (dir.path().join("credentials"), dir.path().join("key"));
+        let inside = dir.path().join("credentials");
+        let outside = dir.path().join("key");
         fs::create_dir(&inside).expect("made");
         fs::write(inside.join("key"), "").expect("written");
         fs::write(&outside, "").expect("written");

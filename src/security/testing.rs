@@ -89,7 +89,8 @@ pub(super) fn token_of(key_file: &Path, subject: &str) -> String {
 }
 
 pub(super) fn new_token(subject: &str, now_s: u64) -> NewToken {
-    let (issued_at_s, expires_at_s) = (now_s, now_s + 60);
+    let issued_at_s = now_s;
+    let expires_at_s = now_s + 60;
     let subject = subject.to_owned();
     NewToken { subject, issued_at_s, expires_at_s, audience: None, issuer: None }
 }

@@ -94,14 +94,14 @@ impl<L: CommitLog> Server<L> {
     }
 
     pub(crate) fn of_registry(logs: Arc<LogRegistry>, config: ServerConfig) -> Server<L> {
-        let (config, (metrics, advertised, external_grpc)) = (Arc::new(config), Default::default());
+        let config = Arc::new(config);
         Server {
             service: Service {
                 logs,
                 config,
-                metrics,
-                advertised,
-                external_grpc,
+                metrics: Arc::default(),
+                advertised: Addresses::default(),
+                external_grpc: None,
                 kafka: None,
                 has_console: true,
             },
@@ -194,9 +194,11 @@ impl Service {
                 shutdown: shutdown.clone(),
             };
             let router = Arc::new(http::router(parts, addresses.clone(), has_console));
-            let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
+            let config = Arc::clone(&config);
+            let shutdown = shutdown.clone();
             let serve = move |stream, slots| {
-                let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
+                let config = Arc::clone(&config);
+                let shutdown = shutdown.clone();
                 serve_connection::serve_http(stream, Arc::clone(&router), slots, config, shutdown)
             };
             accept_loop(Protocol::Http.as_str())
@@ -207,10 +209,12 @@ impl Service {
             let Some((listener, endpoint)) = endpoint else { return };
             let calls =
                 grpc::calls(Arc::clone(&logs), &config, endpoint, &metrics, shutdown.clone());
-            let (calls, config, shutdown) =
-                (Arc::new(calls), Arc::clone(&config), shutdown.clone());
+            let calls = Arc::new(calls);
+            let config = Arc::clone(&config);
+            let shutdown = shutdown.clone();
             let serve = move |stream, slots| {
-                let (config, shutdown) = (Arc::clone(&config), shutdown.clone());
+                let config = Arc::clone(&config);
+                let shutdown = shutdown.clone();
                 serve_connection::serve_grpc(stream, Arc::clone(&calls), slots, config, shutdown)
             };
             accept_loop(Protocol::Grpc.as_str())
@@ -273,7 +277,8 @@ async fn serve_kafka(
     let config = Arc::clone(&accept_loop.config);
     let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, metrics));
     let accept_loops = listeners.into_iter().map(|(listener, endpoint)| {
-        let (broker, shutdown) = (Arc::clone(&broker), accept_loop.shutdown.clone());
+        let broker = Arc::clone(&broker);
+        let shutdown = accept_loop.shutdown.clone();
         let serve = move |stream, slots| {
             serve_connection::serve_kafka(
                 stream,

@@ -96,7 +96,8 @@ impl RejectionLog {
     /// Warns of a connection that is closed because its client has broken a rule.
     pub(super) fn warn_of_connection(&self, client: SocketAddr, client_id: &str, reason: &str) {
         let Some(n_suppressed) = self.admit("connection") else { return };
-        let (protocol, suppressed) = (self.protocol, (n_suppressed > 0).then_some(n_suppressed));
+        let protocol = self.protocol;
+        let suppressed = (n_suppressed > 0).then_some(n_suppressed);
         let client_id = shortened(client_id);
         tracing::warn!(%protocol, %client, client_id, reason, suppressed, "a connection is closed");
     }
@@ -128,7 +129,8 @@ impl RejectionLog {
         let first = Window { start: now, n_written: 0, n_suppressed: 0 };
         let window = windows.entry(code.to_owned()).or_insert(first);
         if now - window.start >= INTERVAL {
-            (window.start, window.n_written) = (now, 0);
+            window.start = now;
+            window.n_written = 0;
         }
         if window.n_written == MAX_WARNINGS {
             window.n_suppressed += 1;

@@ -86,8 +86,11 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     // A client may half-close after the request (`nc -N`), and still gets its response. Over TLS no client does that,
     // and hyper itself detects a disconnect.
     let half_closes = client.peer.is_some();
-    let (tracker, progress) = (&RequestTracker::default(), &ResponseProgress::default());
-    let (router, client, slots) = (&*router, &client, &*slots);
+    let tracker = &RequestTracker::default();
+    let progress = &ResponseProgress::default();
+    let router = &*router;
+    let client = &client;
+    let slots = &*slots;
     let stream = ResettingStream::new(stream, progress.clone());
     let service = service_fn(move |request: Request<Incoming>| {
         let open = (tracker.begin(!request.is_end_stream()), slots.requests.begin());

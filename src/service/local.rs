@@ -72,7 +72,8 @@ impl LocalLog {
 
     /// Exports the log's offsets and size as metrics, until the log is dropped.
     pub(super) fn export(&self, metrics: &Metrics) {
-        let (slot, disk) = (Arc::downgrade(&self.slot), self.storage.disk.subscribe());
+        let slot = Arc::downgrade(&self.slot);
+        let disk = self.storage.disk.subscribe();
         metrics.watch_log(move || Some(slot.upgrade()?.figures(disk.borrow().rejection.is_none())));
     }
 
@@ -82,7 +83,8 @@ impl LocalLog {
     /// # Errors
     /// A thread can't be spawned.
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
-        let (pause, slot) = (watch.pause, Arc::clone(&self.slot));
+        let pause = watch.pause;
+        let slot = Arc::clone(&self.slot);
         let mut monitor = DiskMonitor::new(watch, self.storage.disk.clone());
         // The first check is made here, so that it comes before the first request.
         monitor.check(&slot);
@@ -94,7 +96,8 @@ impl LocalLog {
     /// # Errors
     /// A thread can't be spawned.
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
-        let (mut enforcer, slot) = (RetentionEnforcer::default(), Arc::clone(&self.slot));
+        let mut enforcer = RetentionEnforcer::default();
+        let slot = Arc::clone(&self.slot);
         self.storage
             .background
             .start("proglog-retain", TICK, move || enforcer.tick(&slot, retention))
@@ -134,7 +137,8 @@ impl LocalLog {
 
     /// Waits until `check` finds something in why appends are rejected, or aren't.
     async fn watch_refusal<T>(&self, check: impl Fn(Option<ServiceError>) -> Option<T>) -> T {
-        let (mut state, mut disk) = (self.slot.subscribe(), self.storage.disk.subscribe());
+        let mut state = self.slot.subscribe();
+        let mut disk = self.storage.disk.subscribe();
         loop {
             if let Some(found) = check(self.info().refusal) {
                 return found;
@@ -206,7 +210,8 @@ impl CommitLog for LocalLog {
     }
 
     fn info(&self) -> LogInfo {
-        let (info, disk) = (self.slot.info(), self.storage.disk.borrow());
+        let info = self.slot.info();
+        let disk = self.storage.disk.borrow();
         // A reason that needs an operator goes first.
         LogInfo {
             refusal: info.refusal.or_else(|| disk.rejection.clone()),

@@ -55,7 +55,8 @@ impl LocalLogSet {
         config: LocalLogSetConfig,
         metrics: Option<&Arc<Metrics>>,
     ) -> io::Result<LocalLogSet> {
-        let (log_config, log) = (log.config().clone(), Arc::new(log));
+        let log_config = log.config().clone();
+        let log = Arc::new(log);
         let logs = LogSet::beside(&log).map_err(io::Error::other)?.with_max_logs(config.max_logs);
         let storage = Arc::new(Storage::start(&config.queue, config.dedup_bytes)?);
         let directory = Arc::new(Directory::new(logs, log_config, config));
@@ -66,7 +67,8 @@ impl LocalLogSet {
         set.start_upkeep()?;
         if let Some(metrics) = metrics {
             set.default_log().export(metrics);
-            let (slots, disk) = (Arc::downgrade(&set.slots), set.storage.disk.subscribe());
+            let slots = Arc::downgrade(&set.slots);
+            let disk = set.storage.disk.subscribe();
             metrics.watch_log_set(move || {
                 let has_disk_space = disk.borrow().rejection.is_none();
                 Some(upkeep::stats(&*slots.upgrade()?, has_disk_space))
@@ -76,7 +78,8 @@ impl LocalLogSet {
     }
 
     fn start_upkeep(&self) -> io::Result<()> {
-        let (slots, mut retention) = (Arc::clone(&self.slots), SetRetention::default());
+        let slots = Arc::clone(&self.slots);
+        let mut retention = SetRetention::default();
         self.storage.background.start("proglog-retain", TICK, move || retention.tick(&slots))?;
         let SyncPolicy::Interval(pause) = self.slots.directory.log_config.sync else {
             return Ok(());
@@ -135,7 +138,8 @@ impl LocalLogSet {
         work: impl FnOnce(&Slots) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
-        let (permit, slots) = (permit.map_err(|_| ServiceError::Closed)?, Arc::clone(&self.slots));
+        let permit = permit.map_err(|_| ServiceError::Closed)?;
+        let slots = Arc::clone(&self.slots);
         blocking(move || (work(&slots), permit).0).await
     }
 
@@ -260,9 +264,11 @@ impl LocalLogSet {
         &self,
         updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
     ) -> Result<Vec<CursorStatus>, ServiceError> {
-        let (mut bound, mut ends) = (Vec::new(), Vec::new());
+        let mut bound = Vec::new();
+        let mut ends = Vec::new();
         for (name, id, update) in updates {
-            let (slot, offset) = (self.slot(&name, id).await?, update.offset);
+            let slot = self.slot(&name, id).await?;
+            let offset = update.offset;
             let info = slot.info();
             if offset > info.next {
                 return Err(ServiceError::OutOfRange {

@@ -175,7 +175,8 @@ mod tests {
 
     #[test]
     fn ranges_of_times_are_split_at_the_right_colon() {
-        let (first, second) = ("2026-11-24T01:42:59Z", "2026-11-24T02:00:00+01:00");
+        let first = "2026-11-24T01:42:59Z";
+        let second = "2026-11-24T02:00:00+01:00";
         let at = |text| TimePoint::parse(text, utc).ok();
         let times = |from, to| Ok(OffsetSpec::Times { from, to });
         for text in [format!("@{second}:{first}"), format!("@{second}:@{first}")] {

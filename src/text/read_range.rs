@@ -41,7 +41,8 @@ pub(crate) fn resolve(
     follow: bool,
     now_us: u64,
 ) -> Result<ReadRange, LogError> {
-    let (lowest, next) = (log.lowest(), log.next());
+    let lowest = log.lowest();
+    let next = log.next();
     let within = |offset: u64| {
         let offset = Offset(offset);
         let may_start = offset < next || (follow && offset == next);

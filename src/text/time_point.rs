@@ -140,7 +140,9 @@ mod tests {
     #[test]
     fn days_have_names() {
         let micros = |text| parse(text).map(|time| time.to_micros(0)).expect(text);
-        let (yesterday, today, now) = (micros("yesterday"), micros("today"), now_us());
+        let yesterday = micros("yesterday");
+        let today = micros("today");
+        let now = now_us();
         assert_eq!(
             (today + 2 * HOUR_US) % (24 * HOUR_US),
             0,

@@ -65,7 +65,8 @@ pub(crate) fn fraction_to_micros(number: f64) -> Option<u64> {
     if !(0.0..1e19).contains(&number) {
         return None;
     }
-    let (whole, unit) = (number.trunc() as u64, Unit::of(number as u64)?);
+    let whole = number.trunc() as u64;
+    let unit = Unit::of(number as u64)?;
     let micros_of_one = unit.to_micros(1) as f64;
     Some(unit.to_micros(whole) + (number.fract() * micros_of_one).round() as u64)
 }

@@ -41,7 +41,8 @@ impl Service<Request<Body>> for Channel {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let (response, coalescer) = (self.calls.call(request), self.coalescer.clone());
+        let response = self.calls.call(request);
+        let coalescer = self.coalescer.clone();
         Box::pin(async move {
             let (mut head, body) = response.await?.into_parts();
             let body = coalescer.body(&mut head.headers, body);

@@ -113,7 +113,8 @@ impl MessageLimits for v1::ConfigureLogRequest {
     /// Its list of names would take a dozen times the memory of a long message.
     fn check(message: &[u8]) -> Result<(), Status> {
         if message.len() > 4096 {
-            let (text, hint) = ("the request is longer than 4096 bytes", "name each setting once");
+            let text = "the request is longer than 4096 bytes";
+            let hint = "name each setting once";
             return Err(with_code(Code::InvalidArgument, "bad_log_settings", text, hint));
         }
         Ok(())

@@ -25,7 +25,8 @@ fn over_http(mut stream: TcpStream) -> usize {
     let request = b"POST /v1/records HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\nhi";
     per_request(|| {
         stream.write_all(request).expect("sent");
-        let (mut response, mut n_bytes) = ([0; 512], 0);
+        let mut response = [0; 512];
+        let mut n_bytes = 0;
         while !response[..n_bytes].ends_with(b"}\n") {
             n_bytes +=
                 stream.read(&mut response[n_bytes..]).ok().filter(|n| *n > 0).expect("a response");
@@ -50,7 +51,9 @@ fn over_grpc(mut stream: TcpStream) -> usize {
         let id = ids.next().expect("an id").to_be_bytes();
         [0, head.len()].into_iter().for_each(|at| call[at + 5..at + 9].copy_from_slice(&id));
         stream.write_all(&call).expect("sent");
-        let (mut header, mut payload, mut has_message) = ([0; 9], [0; 256], false);
+        let mut header = [0; 9];
+        let mut payload = [0; 256];
+        let mut has_message = false;
         while header[3..5] != [1, 5] {
             stream.read_exact(&mut header).expect("a frame");
             stream.read_exact(&mut payload[..header[2].into()]).expect("its payload");
@@ -62,8 +65,8 @@ fn over_grpc(mut stream: TcpStream) -> usize {
 
 /// Over HTTP, and over gRPC.
 pub(crate) fn n_allocations_per_append() -> [usize; 2] {
-    let (dir, runtime) =
-        (tempfile::tempdir().expect("a directory"), Runtime::new().expect("a runtime"));
+    let dir = tempfile::tempdir().expect("a directory");
+    let runtime = Runtime::new().expect("a runtime");
     let _within = runtime.enter();
     let log = LocalLog::start(open(&dir, SyncPolicy::Never), &LocalLogConfig::default());
     let [http, grpc] =
@@ -72,7 +75,8 @@ pub(crate) fn n_allocations_per_append() -> [usize; 2] {
         TcpStream::connect(listener.local_addr().expect("an address")).expect("connected")
     };
     let clients = (connect(&http), connect(&grpc));
-    let ((_trigger, shutdown), config) = (server::shutdown(), ServerConfig::for_records_of(1000));
+    let (_trigger, shutdown) = server::shutdown();
+    let config = ServerConfig::for_records_of(1000);
     let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
     runtime.spawn(server::run(
         listeners,

@@ -185,7 +185,8 @@ impl Server {
         kept: Box<dyn Any + Send + Sync>,
     ) -> Server {
         let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let (http, grpc) = (bind().await, bind().await);
+        let http = bind().await;
+        let grpc = bind().await;
         let addresses = [&http, &grpc].map(|listener| listener.local_addr().expect("an address"));
         let (trigger, shutdown) = server::shutdown();
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
@@ -315,7 +316,8 @@ impl Grpc {
         from: u64,
         options: RecordsOptions,
     ) -> Result<Vec<(u64, Vec<u8>)>, ClientError> {
-        let (mut chunks, mut records) = (self.client.records(Offset(from), options), Vec::new());
+        let mut chunks = self.client.records(Offset(from), options);
+        let mut records = Vec::new();
         while let Some(chunk) = chunks.next_chunk().await? {
             records.extend(chunk.records.into_iter().map(|r| (r.offset.0, r.value.to_vec())));
         }
@@ -330,8 +332,8 @@ fn code(error: ClientError) -> String {
 impl Interface for Grpc {
     async fn append(&self, values: &[&[u8]], expected: Option<u64>) -> Coded<(u64, u64)> {
         let record = |value: &&[u8]| service::NewRecord::new(value.to_vec());
-        let (records, expected_offset) =
-            (values.iter().map(record).collect(), expected.map(Offset));
+        let records = values.iter().map(record).collect();
+        let expected_offset = expected.map(Offset);
         let appended =
             self.client.append(Batch { records, expected_offset }).await.map_err(code)?;
         Ok((appended.first_offset.0, appended.last_offset.0))

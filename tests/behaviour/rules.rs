@@ -48,7 +48,8 @@ pub(crate) async fn a_batch_of_nothing_is_rejected(log: &impl Interface) {
 }
 
 pub(crate) async fn a_record_over_the_limit_is_rejected_with_its_batch(log: &impl Interface) {
-    let (fits, too_large) = (vec![7; MAX_RECORD_BYTES], vec![7; MAX_RECORD_BYTES + 1]);
+    let fits = vec![7; MAX_RECORD_BYTES];
+    let too_large = vec![7; MAX_RECORD_BYTES + 1];
     let rejected = log.append(&[b"a", &too_large], None).await;
     assert_eq!(rejected, Err("record_too_large".to_owned()));
     assert_eq!(log.append(&[b"a", &fits], None).await, Ok((0, 1)));

@@ -133,7 +133,8 @@ fn following_ends_when_the_directory_is_removed() {
 
 #[test]
 fn following_a_server_ends_when_it_comes_back_with_another_log() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     append_to(&served, "log", "1\n2\n3\n");
     append_to(&served, "other", "101\n102\n103\n104\n105\n");
     let serving = served.serve();

@@ -108,7 +108,8 @@ fn check_http(
     (from, to, limit): (usize, usize, usize),
     expected: &[usize],
 ) {
-    let (mut paged, mut next) = (Vec::new(), from as u64);
+    let mut paged = Vec::new();
+    let mut next = from as u64;
     loop {
         let request = format!("GET /v1/records?offset={next}:{to}&limit={limit}{filter}");
         let page = call(serving.http, &request, &[], "", 200);
@@ -137,15 +138,18 @@ fn check_http(
 #[test]
 fn filters_equal_a_model_through_every_interface() {
     let seed = std::env::var("PROGLOG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
-    let (place, random) = (Place::new(), &mut Rng::with_seed(seed));
+    let place = Place::new();
+    let random = &mut Rng::with_seed(seed);
     let records = fill(&place, random);
-    let (serving, mut n_matches) = (place.serve(), 0);
+    let serving = place.serve();
+    let mut n_matches = 0;
     for round in 0..24 {
         let pattern = PATTERNS.get(round % 6).copied();
         let mut filter = labelled(random, pattern);
         filter.key = filter.key.or(pattern.is_none().then_some("a"));
-        let (from, to, limit) =
-            (random.usize(..100), random.usize(200..=N_RECORDS), random.usize(1..30));
+        let from = random.usize(..100);
+        let to = random.usize(200..=N_RECORDS);
+        let limit = random.usize(1..30);
         let expected =
             Vec::from_iter((from..to).filter(|offset| filter.matches(&records[*offset])));
         println!("seed {seed}: {from}:{to}, {limit} at a time, {:?}", filter.parameters());
@@ -185,7 +189,8 @@ fn filters_equal_a_model_through_every_interface() {
 
 #[test]
 fn a_request_scans_a_bounded_amount_and_says_how_far() {
-    let (place, line) = (Place::new(), ".".repeat(1 << 20) + "\n");
+    let place = Place::new();
+    let line = ".".repeat(1 << 20) + "\n";
     place.run_with("append --fsync never", (line.repeat(260) + "needle\n").as_bytes()).success();
     let serving = place.serve();
     let page = call(serving.http, "GET /v1/records?grep=needle", &[], "", 200);

@@ -19,7 +19,8 @@ pub(crate) fn try_call(
     let mut headers = headers.to_vec();
     headers.extend(["Host: localhost", "Accept: application/json"]);
     headers.extend(body.starts_with('{').then_some("Content-Type: application/json"));
-    let (headers, n_bytes) = (headers.join("\r\n"), body.len());
+    let headers = headers.join("\r\n");
+    let n_bytes = body.len();
     let text =
         format!("{request} HTTP/1.0\r\n{headers}\r\nContent-Length: {n_bytes}\r\n\r\n{body}");
     stream.write_all(text.as_bytes()).ok()?;

@@ -125,7 +125,8 @@ fn a_batch_does_not_overtake_a_failed_one_of_a_forgotten_producer() {
     place.run("--log t truncate --before 1").success();
     let serving = serve(&place);
     // In one request, both are certainly in flight together.
-    let (failing, next) = (batch(0, Some(5), b""), batch(0, Some(6), &record(b'b')));
+    let failing = batch(0, Some(5), b"");
+    let next = batch(0, Some(6), &record(b'b'));
     let mut body = b"\xFF\xFF\xFF\xFF\0\0\0\0\0\0\0\x01\0\x01t\0\0\0\x02".to_vec();
     for batch in [&failing, &next] {
         body.put_i32(0);
@@ -143,7 +144,8 @@ fn a_batch_does_not_overtake_a_failed_one_of_a_forgotten_producer() {
 fn a_malformed_request_closes_only_its_connection() {
     let place = place_with_topic();
     let serving = serve(&place);
-    let (mut other, good) = (Client::of(&serving), produce(1, &batch(0, None, &record(b'a'))));
+    let mut other = Client::of(&serving);
+    let good = produce(1, &batch(0, None, &record(b'a')));
     for (number, bad) in (0..).zip([
         request(METADATA, 1, b"\x7F\xFF\xFF\xFF"),
         request(METADATA, 1, b"\0\0\0\x01\0\x01\xFF"),
@@ -183,8 +185,10 @@ fn a_bad_batch_is_rejected_in_bounded_memory() {
     let serving = serve(&place);
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
     gzip.write_all(&[0; 1 << 20]).expect("compressed");
-    let (mut damaged, mut old) = (batch(0, None, &record(b'a')), batch(0, None, &record(b'a')));
-    (damaged[67], old[16]) = (b'b', 1);
+    let mut damaged = batch(0, None, &record(b'a'));
+    let mut old = batch(0, None, &record(b'a'));
+    damaged[67] = b'b';
+    old[16] = 1;
     let mut client = Client::of(&serving);
     for (bad, code) in [
         (damaged, 2),
@@ -205,7 +209,8 @@ fn a_bad_batch_is_rejected_in_bounded_memory() {
 fn without_acks_there_is_no_response_and_an_error_closes_the_connection() {
     let place = place_with_topic();
     let serving = serve(&place);
-    let (mut client, good) = (Client::of(&serving), batch(0, None, &record(b'a')));
+    let mut client = Client::of(&serving);
+    let good = batch(0, None, &record(b'a'));
     assert_eq!(client.send(&produce(0, &good)).send(&produce(1, &good)).acknowledgement(), (0, 1));
     assert!(client.send(&produce(0, b"")).is_closed());
 }

@@ -13,7 +13,8 @@ use crate::support::{PATIENCE, Place, RunOutput};
 /// Runs `test` in a directory, and on a server. It gets the flags that select either.
 pub(crate) fn in_both_modes(test: impl Fn(&Place, &str)) {
     test(&Place::new(), "");
-    let (place, client) = (Place::new(), Place::new());
+    let place = Place::new();
+    let client = Place::new();
     let server = place.serve();
     test(&client, &format!(" --server {}", server.grpc));
     assert!(!client.log().exists());
@@ -106,7 +107,8 @@ fn a_damaged_catalog_stops_named_logs_and_its_hint_brings_them_back() {
     let place = Place::new();
     place.run("logs create a").success();
     place.run_with("--log a append", b"kept").success();
-    let (logs, aside) = (place.log().join("logs"), place.log().with_file_name("aside"));
+    let logs = place.log().join("logs");
+    let aside = place.log().with_file_name("aside");
     fs::write(logs.join("catalog"), "damaged").expect("written");
     assert_fails(place.run("--log a read"), 3, "move its folder `logs` aside");
     let server = place.serve();

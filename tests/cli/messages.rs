@@ -104,7 +104,8 @@ fn offsets_and_counts_can_be_pasted() {
 
 #[test]
 fn the_hint_for_a_second_copy_leads_to_no_duplicates() {
-    let (source, copy) = (Place::new(), Place::new());
+    let source = Place::new();
+    let copy = Place::new();
     let append = |first: &str, records: &str| {
         copy.run_with(&format!("append --format json --first-offset {first}"), records.as_bytes())
     };

@@ -44,9 +44,11 @@ fn a_file_of_the_log_is_no_input() {
 
 #[test]
 fn a_store_is_no_input_or_output_of_its_server() {
-    let (place, elsewhere) = (log_of_one_record(), Place::new());
+    let place = log_of_one_record();
+    let elsewhere = Place::new();
     let serving = place.serve();
-    let (address, store) = (serving.grpc.to_string(), place.log().join("0.store"));
+    let address = serving.grpc.to_string();
+    let store = place.log().join("0.store");
     assert_rejected(
         elsewhere.bare_command(["append", "--server", &address]).arg(&store),
         "the log's own file",

@@ -69,7 +69,8 @@ struct Writer {
 impl Writer {
     /// Runs until the server is gone. It begins by sending again what was acknowledged last.
     fn run(&mut self, server: SocketAddr, progress: &AtomicU64) -> Option<()> {
-        let (log, cursor) = (self.log, format!("/v1/logs/{}/cursors/c", self.log));
+        let log = self.log;
+        let cursor = format!("/v1/logs/{}/cursors/c", self.log);
         let (_, stored) = try_call(server, &format!("GET {cursor}"), &[], "")?;
         assert!(stored["offset"].as_u64().unwrap_or(0) >= self.cursor, "LOST cursor: {stored}");
         for batch in self.n_acknowledged.saturating_sub(1).. {
@@ -114,7 +115,8 @@ fn create_and_delete(
 #[test]
 fn kills_among_blind_retries_deletes_and_cursors_leave_each_batch_once() {
     let n_kills = std::env::var("PROGLOG_KILLS").map_or(12, |text| text.parse().expect("a number"));
-    let (place, mut random) = (Place::new(), fastrand::Rng::with_seed(1));
+    let place = Place::new();
+    let mut random = fastrand::Rng::with_seed(1);
     place.run("logs create keys --segment-bytes 1KiB").success();
     place.run("logs create sequences --segment-bytes 1KiB").success();
     let mut writers = [("@default", true), ("keys", true), ("sequences", false)]
@@ -122,8 +124,10 @@ fn kills_among_blind_retries_deletes_and_cursors_leave_each_batch_once() {
     let mut exists = BTreeMap::new();
     for round in 0..n_kills {
         // An address of its own, so that no late request reaches the server of another test.
-        let (server, progress) = (place.serve_with("--http-addr 127.0.44.2:0"), &AtomicU64::new(0));
-        let (http, goal) = (server.http, random.u64(1..40));
+        let server = place.serve_with("--http-addr 127.0.44.2:0");
+        let progress = &AtomicU64::new(0);
+        let http = server.http;
+        let goal = random.u64(1..40);
         thread::scope(|scope| {
             let threads =
                 writers.each_mut().map(|writer| scope.spawn(move || writer.run(http, progress)));
@@ -168,7 +172,8 @@ fn a_pipe_stores_each_line_once_through_kills_of_the_server() {
     let mut server = place.serve_with("--grpc-addr 127.0.44.1:0");
     let grpc = server.grpc;
     let mut append = place.start(&format!("--log a append --server {grpc}"));
-    let (mut stdin, mut expected) = (append.stdin.take().expect("a pipe"), String::new());
+    let mut stdin = append.stdin.take().expect("a pipe");
+    let mut expected = String::new();
     for round in 0..4 {
         let lines = String::from_iter((0..2000).map(|line| format!("{round} {line}\n")));
         stdin.write_all(lines.as_bytes()).expect("written");

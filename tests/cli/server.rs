@@ -39,7 +39,8 @@ fn run(serving: &Serving, words: &str) -> RunOutput {
 
 #[test]
 fn a_directory_and_a_server_give_the_same_output() {
-    let (directory, served) = (Place::new(), Place::new());
+    let directory = Place::new();
+    let served = Place::new();
     let serving = served.serve();
     let same = |words: &str, input: &[u8]| {
         let on_directory = directory.run_with(&words.replacen(" -- ", " ", 1), input);
@@ -154,7 +155,8 @@ fn who_does_not_speak_grpc_is_told_at_once() {
 
 #[test]
 fn a_server_that_is_yet_to_come_is_waited_for_if_asked() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let address = serving.grpc.to_string();
     assert_eq!(run_with(&serving, "append", b"one\n").exit, Some(0));
@@ -168,7 +170,8 @@ fn a_server_that_is_yet_to_come_is_waited_for_if_asked() {
 
 #[test]
 fn following_continues_when_the_server_is_back_and_ends_with_a_signal() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let address = serving.grpc.to_string();
     assert_eq!(run_with(&serving, "append", b"one\n").exit, Some(0));
@@ -192,10 +195,12 @@ fn following_continues_when_the_server_is_back_and_ends_with_a_signal() {
 
 #[test]
 fn following_from_a_time_in_the_future_prints_nothing_older() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let start = jiff::Timestamp::now() + jiff::SignedDuration::from_mins(30);
-    let (offset, address) = (format!("@{start}"), serving.grpc.to_string());
+    let offset = format!("@{start}");
+    let address = serving.grpc.to_string();
     let words = ["read", "--follow", "--count", "1", "--offset", &offset];
     let tailers = [
         served.command(words),
@@ -230,7 +235,8 @@ fn wait_until_following(tailer: &std::process::Child) {
 
 #[test]
 fn a_server_that_goes_away_is_told_with_what_was_acknowledged() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let words = "append --print-offsets --retry-for 100ms --server";
     let address = serving.grpc.to_string();
@@ -253,7 +259,8 @@ fn a_server_that_goes_away_is_told_with_what_was_acknowledged() {
 
 #[test]
 fn an_append_with_an_expected_offset_outlives_a_restart() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let address = serving.grpc.to_string();
     let words = "append --print-offsets --expect-offset 0 --server";
@@ -288,9 +295,11 @@ fn a_benchmark_of_a_server_prints_both_rates() {
 
 #[test]
 fn of_several_servers_one_that_can_be_reached_is_enough() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
-    let (grpc, http) = (serving.grpc.to_string(), serving.http.to_string());
+    let grpc = serving.grpc.to_string();
+    let http = serving.http.to_string();
     let shown = |address: &str| format!("\"server\":\"{address}\"");
     for (words, address, said) in [
         ("bench append --records 10 --clients 4 --server", &grpc, "4 clients".to_owned()),
@@ -314,7 +323,8 @@ fn checking_the_configuration_touches_neither_log_nor_ports() {
     assert!(!place.log().exists(), "{}", said.stdout);
     // The directory and the ports may be in use.
     let serving = place.serve();
-    let (http, grpc) = (serving.http, serving.grpc);
+    let http = serving.http;
+    let grpc = serving.grpc;
     let words = format!("serve --check-config --http-addr {http} --grpc-addr {grpc}");
     let said = place.run(&words);
     assert_eq!((said.exit, &*said.stderr), (Some(0), ""));

@@ -62,7 +62,8 @@ fn a_line_that_waits_for_its_batch_outlives_signals_and_the_terminal() {
 
 #[test]
 fn a_line_on_its_way_to_a_server_does_too() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let address = serving.grpc.to_string();
     let words = ["append", "--linger", "1h", "--server", &address];

@@ -71,7 +71,8 @@ fn append(place: &Place, server: Option<&Serving>, input: &[u8]) {
 
 #[test]
 fn over_http_a_server_shows_rates_latencies_and_offsets() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let mut top = top(&elsewhere, &format!("--http {}", serving.http));
     let first = top.next();
@@ -99,7 +100,8 @@ fn over_http_a_server_shows_rates_latencies_and_offsets() {
 
 #[test]
 fn over_grpc_a_server_shows_what_is_appended() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let mut top = top(&elsewhere, &format!("--server {}", serving.grpc));
     assert_eq!(top.next()["committed_offset"], 0);
@@ -126,7 +128,8 @@ fn a_directory_shows_what_is_appended_and_is_not_locked() {
 
 #[test]
 fn a_server_that_goes_is_asked_until_it_is_back() {
-    let (served, elsewhere) = (Place::new(), Place::new());
+    let served = Place::new();
+    let elsewhere = Place::new();
     let serving = served.serve();
     let address = serving.http.to_string();
     let mut top = top(&elsewhere, &format!("--http {address}"));

@@ -73,7 +73,8 @@ async fn bench_and_top_pass_over_a_server_that_hangs() {
 
 #[tokio::test]
 async fn an_error_names_each_server_and_its_resolved_address() {
-    let ((_hung, hung), mut gone) = (hung(), Server::start().await);
+    let (_hung, hung) = hung();
+    let mut gone = Server::start().await;
     gone.stop().await;
     let port = gone.address.port();
     let config = ClientConfig { connect_timeout: Duration::from_secs(1), ..patient() };

@@ -71,8 +71,8 @@ async fn a_batch_whose_response_is_lost_is_stored_once_by_a_server_with_producer
         // Responses pass until the batch is in the log, so its acknowledgement never does.
         let (mut client, _) = listener.accept().await.expect("a client");
         let mut server = TcpStream::connect(target).await.expect("a server");
-        let ((mut requests, mut to_client), (mut responses, mut to_server)) =
-            (client.split(), server.split());
+        let (mut requests, mut to_client) = client.split();
+        let (mut responses, mut to_server) = server.split();
         let respond = async {
             let mut bytes = [0; 4096];
             while let Ok(n_bytes @ 1..) = responses.read(&mut bytes).await

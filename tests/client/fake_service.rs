@@ -167,7 +167,8 @@ impl Log for Fake {
             return Ok(Response::new(Box::pin(messages)));
         }
         self.followed.notify_one();
-        let (cut, has_failed) = (Arc::clone(&self.cut), Arc::clone(&self.has_failed));
+        let cut = Arc::clone(&self.cut);
+        let has_failed = Arc::clone(&self.has_failed);
         let broken = stream::once(async move {
             cut.notified().await;
             match has_failed.load(Ordering::Relaxed) {

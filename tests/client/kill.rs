@@ -74,7 +74,8 @@ async fn write(
 /// Reads until the value `last` arrives, and returns all records.
 async fn follow(client: Client, last: &str) -> BTreeMap<Offset, String> {
     let options = RecordsOptions { follow: true, ..RecordsOptions::default() };
-    let (mut records, mut seen) = (client.records(Offset(0), options), BTreeMap::new());
+    let mut records = client.records(Offset(0), options);
+    let mut seen = BTreeMap::new();
     loop {
         let chunk =
             records.next_chunk().await.expect("it comes back").expect("the stream continues");
@@ -108,7 +109,8 @@ async fn clients_come_back_and_what_was_acknowledged_is_there_once() {
     let mut serving = serve(dir.path(), "127.0.0.1:0");
     let address = serving.grpc.to_string();
     let client = Client::connect(&address, patient()).await.expect("connected");
-    let (n_acknowledged, stop) = (Arc::default(), Arc::new(AtomicBool::new(false)));
+    let n_acknowledged = Arc::default();
+    let stop = Arc::new(AtomicBool::new(false));
     let mut writers = JoinSet::new();
     for name in 0..N_WRITERS {
         let client = Client::connect(&address, patient()).await.expect("connected");

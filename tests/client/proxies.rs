@@ -43,7 +43,8 @@ struct Proxy {
 impl Proxy {
     async fn client(&self) -> Client {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let (address, proxy) = (listener.local_addr().expect("an address"), self.clone());
+        let address = listener.local_addr().expect("an address");
+        let proxy = self.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let proxy = proxy.clone();

@@ -134,7 +134,8 @@ async fn a_machine_that_is_switched_off_holds_nobody_up() {
 async fn a_server_that_rejects_is_left_without_aborting_its_calls() {
     for reason in ["CLOSED", "NO_LEADER", "TAKES_NO_PART"] {
         let rejected = Fate::Rejected(Box::new(rejection(Code::Unavailable, reason, &[])));
-        let (rejecting, other) = (Fake::with([Fate::DoneLate, rejected]), Fake::default());
+        let rejecting = Fake::with([Fate::DoneLate, rejected]);
+        let other = Fake::default();
         let addresses = format!("{},{}", rejecting.serve().await, other.serve().await);
         let client = Client::connect(&addresses, patient()).await.expect("a server");
         let first = tokio::spawn({
@@ -154,7 +155,8 @@ async fn a_server_that_rejects_is_left_without_aborting_its_calls() {
 
 #[tokio::test]
 async fn a_stream_fails_over_when_its_server_has_failed() {
-    let (failing, other) = (Fake::default(), Fake::default());
+    let failing = Fake::default();
+    let other = Fake::default();
     let record = |(value, offset): (&str, u64)| v1::Record {
         offset,
         value: value.to_owned().into(),

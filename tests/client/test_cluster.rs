@@ -27,9 +27,11 @@ pub(crate) async fn bootstrap<const N: usize>(
     advertised: impl Fn(SocketAddr) -> String,
 ) -> (TempDir, [TestNode; N]) {
     let dir = tempfile::tempdir().expect("a directory");
-    let (mut ports, mut peers) = (Vec::new(), Vec::new());
+    let mut ports = Vec::new();
+    let mut peers = Vec::new();
     for number in 0..N {
-        let ((for_peers, address), (for_clients, _)) = (listen().await, listen().await);
+        let (for_peers, address) = listen().await;
+        let (for_clients, _) = listen().await;
         peers.push(Peer { name: format!("server-{number}"), address });
         ports.push((for_peers, for_clients));
     }

@@ -16,7 +16,8 @@ async fn three_nodes_with_one_list_hold_one_log() {
     let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let mut expected = Vec::new();
     for number in 0..9 {
-        let (first, second) = (format!("{number} first"), format!("{number} second"));
+        let first = format!("{number} first");
+        let second = format!("{number} second");
         let offset = nodes.append(number % 3, &[&first, &second]).await;
         assert_eq!(offset.0, 2 * number as u64, "appended once");
         expected.extend([first, second]);
@@ -50,7 +51,8 @@ async fn a_node_alone_is_a_cluster_too() {
 async fn a_new_node_gets_the_log_from_the_others() {
     let nodes = Nodes::bootstrap(&["a", "b"]).await;
     nodes.append(0, &["before"]).await;
-    let (dir, (listener, address)) = (tempfile::tempdir().expect("a directory"), listen().await);
+    let dir = tempfile::tempdir().expect("a directory");
+    let (listener, address) = listen().await;
     let seeds = Seeds::Join(nodes.peers.iter().map(|peer| peer.address.clone()).collect());
     let config = config("d", dir.path().join("d"), &address, seeds);
     let joined = Node::start(listener, config, None).await.expect("a node that joins");
@@ -86,7 +88,8 @@ async fn an_expected_offset_holds_on_every_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_is_reached_by_two_names_does_not_count_twice() {
     let dir = tempfile::tempdir().expect("a directory");
-    let ((a, a_address), (b, b_address)) = (listen().await, listen().await);
+    let (a, a_address) = listen().await;
+    let (b, b_address) = listen().await;
     // What is to be c leads to b, as an address of a load balancer may.
     let (c, c_address) = listen().await;
     let target = b_address.clone();
@@ -150,7 +153,8 @@ async fn an_initial_voter_without_its_disk_waits_until_the_others_have_opened_th
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn initial_voters_without_their_disks_bootstrap_nothing_beside_a_node_that_joined_later() {
     let mut nodes = Nodes::bootstrap(&["a", "b"]).await;
-    let (dir, (listener, address)) = (tempfile::tempdir().expect("a directory"), listen().await);
+    let dir = tempfile::tempdir().expect("a directory");
+    let (listener, address) = listen().await;
     let seeds = Seeds::Join(nodes.peers.iter().map(|peer| peer.address.clone()).collect());
     let config = config("d", dir.path().join("d"), &address, seeds);
     let _later = Node::start(listener, config, None).await.expect("a node that joins");
@@ -166,7 +170,8 @@ async fn a_second_node_with_a_name_does_not_push_out_the_first_one() {
     let nodes = Nodes::bootstrap(&["a", "b"]).await;
     let seeds = Seeds::Join(nodes.peers.iter().map(|peer| peer.address.clone()).collect());
     let dir = tempfile::tempdir().expect("a directory");
-    let ((listener, address), (other_listener, other_address)) = (listen().await, listen().await);
+    let (listener, address) = listen().await;
+    let (other_listener, other_address) = listen().await;
     let first = config("d", dir.path().join("first"), &address, seeds.clone());
     let first = Node::start(listener, first, None).await.expect("a node that joins");
     tokio::time::sleep(Duration::from_secs(2)).await;

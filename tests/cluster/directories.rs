@@ -31,7 +31,8 @@ fn stores(dir: &Path) -> Vec<PathBuf> {
 async fn a_node_that_has_lost_a_segment_does_not_start_and_is_replaced() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
-    let (hurt, lagging) = ((leader + 1) % 3, (leader + 2) % 3);
+    let hurt = (leader + 1) % 3;
+    let lagging = (leader + 2) % 3;
     // Each fills a segment.
     let [old, newer, newest] = ["1", "2", "3"].map(|digit| digit.repeat(40 << 10));
     nodes.append(leader, &[&old]).await;
@@ -47,7 +48,8 @@ async fn a_node_that_has_lost_a_segment_does_not_start_and_is_replaced() {
     nodes.wait_for_ends(0..3).await;
 
     let dir = nodes.dir(hurt);
-    let (all, wal) = (stores(&dir), stores(&dir.join("wal")));
+    let all = stores(&dir);
+    let wal = stores(&dir.join("wal"));
     for store in [&all[0], &all[1], &wal[0], &dir.join("raft/checkpoint")] {
         let lost = [store.clone(), store.with_extension("index")].into_iter();
         let lost = Vec::from_iter(lost.filter_map(|path| Some((fs::read(&path).ok()?, path))));

@@ -27,7 +27,8 @@ async fn what_was_acknowledged_survives_the_leader() {
         let other = (leader + 1) % 3;
         let stop = Arc::new(AtomicBool::new(false));
         let writer = tokio::spawn({
-            let (log, stop) = (nodes.log(other), Arc::clone(&stop));
+            let log = nodes.log(other);
+            let stop = Arc::clone(&stop);
             async move {
                 let mut acknowledged = BTreeMap::new();
                 for number in 0.. {
@@ -110,7 +111,8 @@ async fn only_a_node_that_responds_is_asked_to_lead() {
         _ => (2, 1 - leader),
     };
     nodes.kill(dead);
-    let (log, name) = (nodes.log(leader), nodes.peers[dead].name.clone());
+    let log = nodes.log(leader);
+    let name = nodes.peers[dead].name.clone();
     until("the leader notices that it is gone", async || {
         let rejected = log.change_cluster(ClusterChange::Lead(Some(name.clone()))).await;
         let reason = rejected.expect_err("it can't lead");
@@ -277,7 +279,8 @@ async fn a_node_with_an_old_copy_of_its_disk_is_fenced() {
     let restored = (leader + 1) % 3;
     nodes.append(leader, &["x"]).await;
     nodes.stop(restored).await;
-    let (dir, backup) = (nodes.dir(restored), nodes.dir(restored).with_extension("backup"));
+    let dir = nodes.dir(restored);
+    let backup = nodes.dir(restored).with_extension("backup");
     let copy = |from: &Path, to: &Path| {
         let copied = Command::new("cp").arg("-r").args([from, to]).status().expect("cp");
         assert!(copied.success());

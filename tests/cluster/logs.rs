@@ -145,7 +145,8 @@ async fn a_log_is_deleted_on_a_nearly_full_disk() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_standalone_directory_becomes_a_cluster_and_survives_its_recovery() {
     let mut servers = Servers::stopped(&["--vote"]);
-    let (dir, input) = (servers.log_dir(0), servers.log_dir(0).with_extension("txt"));
+    let dir = servers.log_dir(0);
+    let input = servers.log_dir(0).with_extension("txt");
     fs::write(&input, "1\n2\n3\n").expect("a file");
     let offline = async |dir: &Path, command: &str| {
         let dir = ["-d", dir.to_str().expect("text")].into_iter();

@@ -23,7 +23,8 @@ async fn rejected(nodes: &Nodes, leader: usize, change: ClusterChange) -> String
 async fn no_node_is_removed_if_the_others_are_no_quorum() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
-    let (dead, living) = ((leader + 1) % 3, (leader + 2) % 3);
+    let dead = (leader + 1) % 3;
+    let living = (leader + 2) % 3;
     nodes.append(leader, &["before"]).await;
     nodes.kill(dead);
     let [dead, living] = [dead, living].map(|number| nodes.peers[number].name.clone());
@@ -170,7 +171,8 @@ async fn nodes_find_each_other_by_join_after_all_have_moved() {
     let dir = tempfile::tempdir().expect("a directory");
     StoppedServer::create(&dir.path().join("a"), "a", Offset(0)).expect("a cluster of one");
     for _ in 0..2 {
-        let (mut running, mut first) = (Vec::new(), Vec::new());
+        let mut running = Vec::new();
+        let mut first = Vec::new();
         for name in ["a", "b", "c"] {
             let (listener, address) = listen().await;
             let config = config(name, dir.path().join(name), &address, Seeds::Join(first.clone()));

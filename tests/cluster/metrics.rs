@@ -54,7 +54,8 @@ async fn a_leader_shows_what_a_dead_node_lacks() {
     let slow = |config| NodeConfig { timing, ..config };
     let mut nodes = Nodes::bootstrap_with(&["a", "b", "c"], slow).await;
     let leader = nodes.leader().await;
-    let (dead, living) = ((leader + 1) % 3, (leader + 2) % 3);
+    let dead = (leader + 1) % 3;
+    let living = (leader + 2) % 3;
     let [dead_name, living_name] = [dead, living].map(|number| nodes.peers[number].name.clone());
     let lag = |nodes: &Nodes, peer: &str| nodes.metric(leader, &of_peer("peer_lag_records", peer));
     // Nothing is appended before the kill: a lag of 0 may be a second old, so it can't show that a record has arrived.

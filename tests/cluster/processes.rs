@@ -122,7 +122,8 @@ async fn check(servers: &Servers, responses: &Responses, what: &str) {
 async fn what_was_acknowledged_is_there_after_each_leader_was_killed() {
     const INTERVAL: Duration = Duration::from_secs(10);
     let mut servers = Servers::start().await;
-    let (responses, mut writers) = (Arc::<Responses>::default(), JoinSet::new());
+    let responses = Arc::<Responses>::default();
+    let mut writers = JoinSet::new();
     for writer in 0..64 {
         let client = servers.client(Duration::from_secs(60));
         writers.spawn(append(client, writer, Arc::clone(&responses)));
@@ -165,10 +166,12 @@ async fn restart_each(servers: &mut Servers, n_acknowledged: impl Fn() -> u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_fails_no_append_that_names_its_offset() {
     let mut servers = Servers::start().await;
-    let (next, is_over) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
+    let next = Arc::new(AtomicU64::new(0));
+    let is_over = Arc::new(AtomicBool::new(false));
     let writer = tokio::spawn({
         let client = servers.client(Duration::from_secs(60));
-        let (next, is_over) = (Arc::clone(&next), Arc::clone(&is_over));
+        let next = Arc::clone(&next);
+        let is_over = Arc::clone(&is_over);
         async move {
             while !is_over.load(Ordering::Relaxed) {
                 let offset = Offset(next.load(Ordering::Relaxed));
@@ -197,7 +200,8 @@ async fn a_rolling_restart_fails_no_append_that_names_its_offset() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_loses_and_repeats_nothing_of_many_writers() {
     let mut servers = Servers::start().await;
-    let (responses, mut writers) = (Arc::<Responses>::default(), JoinSet::new());
+    let responses = Arc::<Responses>::default();
+    let mut writers = JoinSet::new();
     for writer in 0..16 {
         let client = servers.client(Duration::from_secs(60));
         writers.spawn(append(client, writer, Arc::clone(&responses)));
@@ -256,7 +260,8 @@ async fn clients_outside_are_told_where_they_reach_the_nodes() {
     };
     let outside = NAMES.map(|name| format!("{name}.example.com:8400"));
     for number in 0..NAMES.len() {
-        let (internal, external) = (&servers.grpc[number], &servers.external_grpc[number]);
+        let internal = &servers.grpc[number];
+        let external = &servers.external_grpc[number];
         let inside = until("it knows all", async || names_seen_at(internal).await).await;
         assert_eq!(inside, servers.grpc);
         assert_eq!(names_seen_at(external).await.expect("a response"), outside);

@@ -11,7 +11,8 @@ async fn a_follower_that_is_left_alone_is_not_ready_but_reads() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;
     let leader = nodes.leader().await;
-    let (other, left) = ((leader + 1) % 3, (leader + 2) % 3);
+    let other = (leader + 1) % 3;
+    let left = (leader + 2) % 3;
     let log = nodes.log(left);
     timeout(PATIENCE, log.ready()).await.expect("it is ready");
     log.read(Offset(0)).await.expect("a record");

@@ -40,7 +40,8 @@ fn assert_holds(dir: &Path, offsets: Range<u64>) {
     let log = LogReader::open(dir).expect("a reader");
     assert_eq!(log.lowest_offset(), Offset(offsets.start), "{}", dir.display());
     for offset in offsets {
-        let (record, batch) = (log.read(Offset(offset)).expect("a record"), offset / 5);
+        let record = log.read(Offset(offset)).expect("a record");
+        let batch = offset / 5;
         assert_eq!(record.value, format!("record {offset:060}").as_bytes());
         assert!(record.timestamp_us.is_some());
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("text");
@@ -72,7 +73,8 @@ fn a_standalone_log_opens_whole_and_continues() {
 #[test]
 fn each_node_opens_whole() {
     let (_temporary, cluster) = copy_of("cluster");
-    let (stopped, killed) = ((25..60, Verdict::Sound), (20..55, Verdict::NeedsRecovery));
+    let stopped = (25..60, Verdict::Sound);
+    let killed = (20..55, Verdict::NeedsRecovery);
     for (name, (offsets, expected)) in NAMES.into_iter().zip([stopped.clone(), stopped, killed]) {
         let dir = cluster.join(name);
         assert_eq!(verdict(&dir), expected, "{name}");

@@ -34,7 +34,8 @@ async fn a_pipe_stores_each_line_once_through_killed_leaders() {
     let mut command = Command::new(program());
     command.args(["append", "--server", &servers.grpc.join(",")]).kill_on_drop(true);
     let mut pipe = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("a process");
-    let (mut input, mut lines) = (pipe.stdin.take().expect("its input"), 0..);
+    let mut input = pipe.stdin.take().expect("its input");
+    let mut lines = 0..;
     let (stop, mut stopped) = tokio::sync::oneshot::channel::<()>();
     let feeding = tokio::spawn(async move {
         while stopped.try_recv().is_err() {

@@ -163,7 +163,8 @@ impl Servers {
         headers: &str,
         body: &str,
     ) -> Option<(u16, String)> {
-        let (address, length) = (&self.http[number], body.len());
+        let address = &self.http[number];
+        let length = body.len();
         let mut connection = TcpStream::connect(address).await.ok()?;
         let request = format!(
             "{line} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n{headers}\
@@ -197,8 +198,8 @@ impl Servers {
     /// The values of all records, as one node returns them.
     pub(crate) async fn values(&self, number: usize) -> Vec<Vec<u8>> {
         let client = Client::lazy(&self.grpc[number], ClientConfig::default()).expect("an address");
-        let (mut records, mut values) =
-            (client.records(Offset(0), RecordsOptions::default()), Vec::new());
+        let mut records = client.records(Offset(0), RecordsOptions::default());
+        let mut values = Vec::new();
         while let Some(chunk) = records.next_chunk().await.expect("a chunk") {
             values.extend(chunk.records.into_iter().map(|record| record.value.to_vec()));
         }

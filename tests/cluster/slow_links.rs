@@ -32,7 +32,8 @@ impl Link {
 
     /// Returns an address that leads to `target` over this link.
     async fn to(self: &Arc<Link>, target: String) -> String {
-        let ((listener, address), link) = (listen().await, Arc::clone(self));
+        let (listener, address) = listen().await;
+        let link = Arc::clone(self);
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 let Ok(far) = TcpStream::connect(&target).await else { continue };
@@ -57,7 +58,8 @@ impl Link {
                 }
             }
         });
-        let (mut bytes, mut sent) = (vec![0; 16 << 10], Instant::now());
+        let mut bytes = vec![0; 16 << 10];
+        let mut sent = Instant::now();
         while let Ok(n_bytes @ 1..) = from.read(&mut bytes).await {
             self.n_carried.fetch_add(n_bytes as u64, Ordering::Relaxed);
             sent = sent.max(Instant::now())
@@ -89,7 +91,8 @@ async fn near_and_far<const N: usize>(link: &Arc<Link>, dir: &Path) -> (Nodes, [
 /// The two followers could elect another leader, which would be no faster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_that_outlasts_a_ping_is_not_cancelled() {
-    let (link, dir) = (Link::new(70_000), tempfile::tempdir().expect("a directory"));
+    let link = Link::new(70_000);
+    let dir = tempfile::tempdir().expect("a directory");
     let (nodes, [far, _other]) = near_and_far(&link, dir.path()).await;
     nodes.log(0).append(batch(&[&"x".repeat(1_000_000)])).await.expect("an append of 14 s");
     far.log().read(Offset(0)).await.expect("the record");
@@ -98,7 +101,8 @@ async fn a_transfer_that_outlasts_a_ping_is_not_cancelled() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_round_trip_of_260_ms_works_and_a_longer_one_is_named() {
-    let (link, dir) = (Link::new(u32::MAX), tempfile::tempdir().expect("a directory"));
+    let link = Link::new(u32::MAX);
+    let dir = tempfile::tempdir().expect("a directory");
     let (nodes, [far]) = near_and_far(&link, dir.path()).await;
     let term = nodes.metric(0, "proglog_raft_term");
     link.delay_ms.store(130, Ordering::Relaxed);

@@ -55,7 +55,8 @@ async fn a_restarted_node_without_a_leader_shows_its_offsets_only_as_unconfirmed
     let mut servers = Servers::start().await;
     servers.append(&["old"]).await;
     let leader = servers.leader().await;
-    let (late, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let late = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     servers.wait_for_status(late, "/v1/records/0", 200).await;
     servers.end(late, Signal::TERM);
     servers.append(&["new"]).await;

@@ -59,8 +59,8 @@ async fn a_node_with_an_old_disk_says_itself_that_it_is_fenced() {
     let restored = (leader + 1) % 3;
     servers.wait_for_status(restored, "/readyz", 200).await;
     servers.end(restored, Signal::TERM);
-    let (dir, backup) =
-        (servers.log_dir(restored), servers.log_dir(restored).with_extension("old"));
+    let dir = servers.log_dir(restored);
+    let backup = servers.log_dir(restored).with_extension("old");
     assert!(Command::new("cp").arg("-a").args([&dir, &backup]).status().expect("cp").success());
     servers.start_one(restored);
     servers.wait_for_status(restored, "/readyz", 200).await;

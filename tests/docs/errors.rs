@@ -31,7 +31,8 @@ impl Server {
         let http = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let grpc = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = |listener: &TcpListener| listener.local_addr().expect("an address");
-        let (http_address, grpc_address) = (address(&http), address(&grpc));
+        let http_address = address(&http);
+        let grpc_address = address(&grpc);
         let (trigger, shutdown) = server::shutdown();
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
         let config = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
@@ -106,7 +107,8 @@ fn grpc_rows() -> BTreeMap<String, GrpcRow> {
 
 #[tokio::test]
 async fn each_failure_of_a_log_is_reported_as_documented() {
-    let (http, grpc) = (http_rows(), grpc_rows());
+    let http = http_rows();
+    let grpc = grpc_rows();
     for failure in failures::all() {
         let server = Server::rejecting_with(failure).await;
         let response = server.http_error().await;

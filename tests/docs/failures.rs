@@ -10,14 +10,16 @@ use proglog::service::{Offset, RecoveryProgress, ServiceError};
 /// Returns each kind of error once, except for `OutOfRange`: an offset below the log and one past its end have
 /// different statuses.
 pub(crate) fn all() -> impl Iterator<Item = ServiceError> {
-    let (lowest, next) = (Offset(2), Offset(5));
+    let lowest = Offset(2);
+    let next = Offset(5);
     let below = ServiceError::OutOfRange { offset: Offset(1), lowest, next };
     let past = ServiceError::OutOfRange { offset: Offset(9), lowest, next };
     [below].into_iter().chain(successors(Some(past), following)).chain(of_logs_and_producers())
 }
 
 fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
-    let (name, offset) = (String::new, Offset(2));
+    let name = String::new;
+    let offset = Offset(2);
     let invalid = LogConfig { segment_bytes: 0, ..LogConfig::default() }.validate();
     let of_logs = [
         CatalogError::BadLogName { name: name(), reason: "" },

@@ -152,8 +152,8 @@ async fn of_the_records_of_a_request() {
     for (more, status, code) in AT_AND_OVER {
         let n_records = limit_of("records of one request") + more;
         let objects = vec![r#"{"text":""}"#; n_records];
-        let (lines, document) =
-            (objects.join("\n"), format!(r#"{{"records":[{}]}}"#, objects.join(",")));
+        let lines = objects.join("\n");
+        let document = format!(r#"{{"records":[{}]}}"#, objects.join(","));
         for (query, field, body) in [
             ("", LINES, &lines),
             ("", DOCUMENT, &document),
@@ -216,7 +216,8 @@ async fn check_health(server: &Server, header_bytes: usize, message: &[u8]) -> h
     let (mut requests, connection) = connection.await.expect("a connection");
     tokio::spawn(connection);
     let body = [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat();
-    let (path, length) = ("/grpc.health.v1.Health/Check", body.len().to_string());
+    let path = "/grpc.health.v1.Health/Check";
+    let length = body.len().to_string();
     let fields = [
         (":method", "POST"),
         (":scheme", "http"),

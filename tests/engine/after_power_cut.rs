@@ -36,7 +36,8 @@ impl DiskContent {
         names.sort();
         names.dedup();
         for name in names {
-            let (now, durable) = (self.names.get(name), self.durable_names.get(name));
+            let now = self.names.get(name);
+            let durable = self.durable_names.get(name);
             let kept = if survivors.draw() { now } else { durable };
             let in_lost_dir = lost_dirs.iter().any(|dir| name.starts_with(dir));
             let target = to.join(name.strip_prefix(from).expect("a name below"));

@@ -49,7 +49,8 @@ fn a_batch_that_a_crash_has_cut_short_is_dropped() {
         let dir = killed(sync);
         let store = fs::read(dir.file("0.store")).expect("a store");
         let frames = walk(&store);
-        let (start, end) = (frames[3].position, frames[6].end());
+        let start = frames[3].position;
+        let end = frames[6].end();
         for cut in start..end {
             let dir = LogDir::copy_of(&dir.path());
             fs::write(dir.file("0.store"), &store[..cut]).expect("a store");
@@ -142,7 +143,8 @@ fn assert_keeps(killed: &LogDir, n_kept: u64, has_ended: bool, config: &LogConfi
         Log::open(&dir.path(), LogConfig { commit: CommitPolicy::OnAppend, ..config.clone() });
     append(&log.expect("a log"), &VALUES).expect("an append");
     let base = *bases(&dir.path()).last().expect("a segment");
-    let (store, index) = (dir.file(&format!("{base}.store")), dir.file(&format!("{base}.index")));
+    let store = dir.file(&format!("{base}.store"));
+    let index = dir.file(&format!("{base}.index"));
     let frames = walk(&fs::read(&store).expect("a store"));
     let cut = |path, len| fs::File::options().write(true).open(path).and_then(|f| f.set_len(len));
     cut(store, frames[frames.len() - 1].position as u64).expect("a shorter store");

@@ -47,7 +47,8 @@ fn users_see_committed_records_only() {
 /// A commit wakes who waits, also while a sync of the store doesn't return.
 #[test]
 fn a_commit_waits_for_no_sync() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let config = explicit(SyncPolicy::Never);
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config).expect("a new log");
     append(&log, &[b"a record"]).expect("an append");
@@ -70,7 +71,8 @@ fn a_commit_waits_for_no_sync() {
 #[test]
 fn callers_that_wait_share_a_sync() {
     const N_THREADS: usize = 16;
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config).expect("a new log");
     append(&log, &[b"first"]).expect("an append");

@@ -145,7 +145,8 @@ fn follow_reader(dir: &LogDir) {
     while !follower.is_done() {
         let there = reader.wait_for(Offset(follower.next), PATIENCE).expect("a look");
         assert!(there, "no record {}", follower.next);
-        let (next, base) = (reader.next_offset().0, newest_base(&reader));
+        let next = reader.next_offset().0;
+        let base = newest_base(&reader);
         let mut scan = reader.scan(Offset(follower.next)).expect("a scan");
         while follower.next < next {
             follower.take(&scan.next_record().expect("no hole").expect("an intact record"));
@@ -214,7 +215,8 @@ fn a_reader_outside_sees_large_batches_whole() {
             }
         });
         let reader = LogReader::open(&dir.path()).expect("a reader");
-        let (mut next, mut n_new_ends) = (0, 0);
+        let mut next = 0;
+        let mut n_new_ends = 0;
         while n_new_ends < N_NEW_ENDS {
             reader.refresh().expect("a look");
             let is_new = reader.next_offset().0 > next;

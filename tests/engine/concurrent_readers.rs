@@ -24,7 +24,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 fn readers_go_on_while_old_segments_are_removed() {
     let dir = LogDir::new();
     let log = Log::open(&dir.path(), small_segments()).expect("a new log");
-    let (done, n_ready) = (AtomicBool::new(false), AtomicUsize::new(0));
+    let done = AtomicBool::new(false);
+    let n_ready = AtomicUsize::new(0);
     thread::scope(|scope| {
         scope.spawn(|| {
             while n_ready.load(Ordering::SeqCst) < 2 {
@@ -105,7 +106,8 @@ fn a_second_writer_is_rejected_at_once() {
 #[test]
 fn a_reader_whose_look_fails_still_notices_that_the_writer_has_gone() {
     let config = LogConfig { segment_bytes: 1 << 20, ..small_segments() };
-    let (dir, disk) = (build_and_kill(&config, 10), Disk::default());
+    let dir = build_and_kill(&config, 10);
+    let disk = Disk::default();
     let index = fs::OpenOptions::new().write(true).open(dir.file("0.index")).expect("an index");
     index.write_all_at(&[0; 12], 9 * 12).expect("an entry less");
     let writer = OsFileSystem.lock_dir(&dir.path(), LockKind::Exclusive).expect("a lock");

@@ -60,7 +60,8 @@ fn send_lines(mut stdin: ChildStdin, run: u64) {
 /// offset, and drops it if there is none.
 fn printed_offsets(stdout: ChildStdout, has_begun: Sender<()>) -> Vec<u64> {
     let mut lines = BufReader::new(stdout);
-    let (mut offsets, mut text) = (Vec::new(), String::new());
+    let mut offsets = Vec::new();
+    let mut text = String::new();
     let mut has_begun = Some(has_begun);
     while lines.read_line(&mut text).is_ok_and(|n_bytes| n_bytes > 0) && text.ends_with('\n') {
         offsets.push(text.trim().parse().expect("an offset"));
@@ -137,7 +138,8 @@ fn what_was_printed_before_a_kill_is_there() {
 
 /// Kills one run after another in the same directory. Returns how many offsets were printed.
 fn kill_over_and_over(runs: &[u64], moments: &mut Rng) -> usize {
-    let (dir, mut printed) = (LogDir::new(), BTreeMap::new());
+    let dir = LogDir::new();
+    let mut printed = BTreeMap::new();
     for &run in runs {
         let moment = Duration::from_micros(moments.u64(..60_000));
         let offsets = run_until_killed(&dir.path(), run, moment);

@@ -16,7 +16,8 @@ const N_THREADS: u64 = 2;
 const N_BATCHES: u64 = 2;
 
 fn open(memory: &Memory) -> Log {
-    let (sync, commit) = (SyncPolicy::Always, CommitPolicy::Explicit);
+    let sync = SyncPolicy::Always;
+    let commit = CommitPolicy::Explicit;
     let config = LogConfig { segment_bytes: 4096, sync, commit, ..LogConfig::default() };
     Log::open_on(Arc::new(memory.clone()), Path::new(DIR), config).expect("a log")
 }

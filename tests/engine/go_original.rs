@@ -59,7 +59,8 @@ fn go_settings() -> LogConfig {
 fn every_record_of_every_fixture_is_read() {
     for (name, folder, key) in CLEAN {
         let dir = LogDir::copy_of(&fixture(name).join(folder));
-        let (before, wanted) = (snapshot(&dir.path()), manifest_records(name, key));
+        let before = snapshot(&dir.path());
+        let wanted = manifest_records(name, key);
         let reader = LogReader::open(&dir.path()).expect(name);
         let all = records(reader.scan(reader.lowest_offset()).expect(name)).expect(name);
         assert_eq!(all, wanted, "{name}/{folder} by scan");
@@ -151,7 +152,8 @@ fn a_torn_tail_and_an_empty_leftover_are_removed() {
     assert_eq!(verify(&dir.path()).verdict(), Verdict::NeedsRecovery);
     assert_eq!(read_all(&dir.path()).expect("a reader beside no writer"), wanted);
     let log = Log::open(&dir.path(), go_settings()).expect("an open log");
-    let (segment, position) = (Offset(0), Position(301));
+    let segment = Offset(0);
+    let position = Position(301);
     let torn = TornTail { segment, offset: Offset(3), position, bytes: 4096 };
     assert_eq!(log.recovery().torn_tails, [torn]);
     assert_eq!(log.recovery().removed_segments, [Offset(4)]);

@@ -61,7 +61,8 @@ fn model(n_steps: usize) -> State {
 
 /// The states that a power cut may leave after `n_done` acknowledged steps.
 fn allowed(n_done: usize) -> Vec<State> {
-    let (before, after) = (model(n_done), model(STEPS.len().min(n_done + 1)));
+    let before = model(n_done);
+    let after = model(STEPS.len().min(n_done + 1));
     let mut between = after.clone();
     for (name, (_, cursor)) in &mut between {
         *cursor = before.get(name).and_then(|(_, cursor)| *cursor);
@@ -117,7 +118,8 @@ fn state_of(dir: &Path) -> Result<State, LogError> {
 fn a_power_cut_keeps_what_was_acknowledged_and_nothing_deleted_comes_back() {
     let seed = seed();
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, Fault::PowerCut));
+        let dir = LogDir::quick();
+        let disk = Disk::with_fault(at, Fault::PowerCut);
         let n_done = run(&disk, &dir.path());
         let left = disk.content_at_power_cut().unwrap_or_else(|| disk.content());
         for_each_outcome(&left, &dir, seed.wrapping_add(at), |after, outcome| {
@@ -138,14 +140,16 @@ fn a_power_cut_keeps_what_was_acknowledged_and_nothing_deleted_comes_back() {
 #[test]
 fn of_racing_updates_of_a_cursor_one_wins() {
     const N_RECORDS: u64 = 60;
-    let (dir, name) = (LogDir::quick(), LogName::new("a").expect("a name"));
+    let dir = LogDir::quick();
+    let name = LogName::new("a").expect("a name");
     let logs = LogSet::open(&dir.path(), config()).expect("logs");
     logs.create(&name, LogSettings::default()).expect("created");
     append(&logs.get(&name).expect("a log"), &[b"".as_slice(); N_RECORDS as usize])
         .expect("appended");
     // Each has a reader of its own, as another process would.
     let advance = || {
-        let (reader, mut n_won) = (CatalogReader::open(&dir.path()).expect("a reader"), 0);
+        let reader = CatalogReader::open(&dir.path()).expect("a reader");
+        let mut n_won = 0;
         loop {
             let catalog = reader.load().expect("a catalog");
             let log = catalog.get(&name).expect("a log");
@@ -172,7 +176,8 @@ fn of_racing_updates_of_a_cursor_one_wins() {
 
 #[test]
 fn an_unlisted_directory_is_reported_and_never_removed() {
-    let (dir, name) = (LogDir::quick(), LogName::new("a").expect("a name"));
+    let dir = LogDir::quick();
+    let name = LogName::new("a").expect("a name");
     let logs = LogSet::open(&dir.path(), config()).expect("logs");
     logs.create(&name, LogSettings::default()).expect("created");
     let unlisted = dir.path().join("logs/a@0123456789abcdef");

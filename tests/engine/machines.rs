@@ -64,8 +64,8 @@ impl FileSystem for Machine {
     }
 
     fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn StorageFile>> {
-        let (path, inner) = (path.to_path_buf(), OsFileSystem.open(path, access)?);
-        Ok(Arc::new(ServerFile { path, inner }))
+        let inner = OsFileSystem.open(path, access)?;
+        Ok(Arc::new(ServerFile { path: path.to_path_buf(), inner }))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -158,7 +158,9 @@ fn assert_rejected<T: std::fmt::Debug>(outcome: Result<T, LogError>) {
 
 #[test]
 fn a_writer_on_another_machine_is_rejected_until_the_first_has_closed() {
-    let (dir, one, other) = (LogDir::new(), Machine::new(), Machine::new());
+    let dir = LogDir::new();
+    let one = Machine::new();
+    let other = Machine::new();
     let log = one.open(&dir).expect("a new log");
     assert_rejected(one.open(&dir));
     assert_rejected(other.open(&dir));
@@ -172,7 +174,9 @@ fn a_writer_on_another_machine_is_rejected_until_the_first_has_closed() {
 
 #[test]
 fn the_lock_is_kept_while_segments_come_and_go() {
-    let (dir, one, other) = (LogDir::new(), Machine::new(), Machine::new());
+    let dir = LogDir::new();
+    let one = Machine::new();
+    let other = Machine::new();
     let log = one.open(&dir).expect("a new log");
     for round in 0..4 {
         let before = OsFileSystem.list(&dir.path()).expect("names");
@@ -190,7 +194,9 @@ fn the_lock_is_kept_while_segments_come_and_go() {
 
 #[test]
 fn the_lock_is_kept_when_a_truncation_follows_a_failed_removal() {
-    let (dir, one, other) = (LogDir::new(), Machine::new(), Machine::new());
+    let dir = LogDir::new();
+    let one = Machine::new();
+    let other = Machine::new();
     let config = LogConfig { commit: CommitPolicy::Explicit, ..small_segments() };
     let log = Log::open_on(Arc::new(one.clone()), &dir.path(), config).expect("a new log");
     while log.segments().len() < 4 {
@@ -211,7 +217,8 @@ fn the_lock_is_kept_when_a_truncation_follows_a_failed_removal() {
 /// A link whose target is missing, for example.
 #[test]
 fn a_store_that_is_listed_and_can_not_be_opened_is_an_error() {
-    let (dir, machine) = (LogDir::new(), Machine::new());
+    let dir = LogDir::new();
+    let machine = Machine::new();
     fs::create_dir(dir.path()).expect("a directory");
     symlink("nowhere", dir.file("0.store")).expect("a link");
     let (outcome, answered) = mpsc::channel();
@@ -246,7 +253,9 @@ fn what_another_machine_removes_is_truncated_and_not_a_failed_read() {
 
 #[test]
 fn a_repair_that_writes_the_oldest_store_anew_ends_with_the_log_free() {
-    let (dir, one, other) = (LogDir::new(), Machine::new(), Machine::new());
+    let dir = LogDir::new();
+    let one = Machine::new();
+    let other = Machine::new();
     let log = one.open(&dir).expect("a new log");
     for _ in 0..30 {
         append(&log, &[&[7; 100]]).expect("an append");

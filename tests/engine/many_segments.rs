@@ -23,8 +23,8 @@ fn proglog(dir: &Path, arguments: &[&str]) -> Output {
 }
 
 fn text(output: &Output) -> String {
-    let (out, err) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let out = String::from_utf8_lossy(&output.stdout);
+    let err = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{out}{err}");
     out.into_owned()
 }
@@ -130,7 +130,8 @@ fn a_directory_that_is_away_for_a_moment_is_not_taken_for_a_truncation() {
 
 #[test]
 fn a_reader_looks_at_sealed_segments_once() {
-    let (dir, disk) = (build(&small_segments(), 1000), Disk::default());
+    let dir = build(&small_segments(), 1000);
+    let disk = Disk::default();
     let log = Log::open(&dir.path(), small_segments()).expect("a log");
     let reader = LogReader::open_on(Arc::new(disk.clone()), &dir.path()).expect("a reader");
     let n_segments = reader.segments().len() as u64;
@@ -150,10 +151,9 @@ fn a_reader_looks_at_sealed_segments_once() {
 fn the_ends_of_a_log_are_told_without_reading_a_long_record() {
     let dir = LogDir::quick();
     let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
-    let (long, time) = (vec![7; 1 << 20], |timestamp_us| NewRecord {
-        timestamp_us: Some(timestamp_us),
-        ..NewRecord::default()
-    });
+    let long = vec![7; 1 << 20];
+    let time =
+        |timestamp_us| NewRecord { timestamp_us: Some(timestamp_us), ..NewRecord::default() };
     log.append(&Append::new(&[time(5)])).expect("an append");
     log.append(&Append::new(&[NewRecord { value: &long, ..time(6) }])).expect("an append");
     // The damage is in the value, so only a read of the value finds it.
@@ -167,7 +167,8 @@ fn the_ends_of_a_log_are_told_without_reading_a_long_record() {
 
 #[test]
 fn a_record_is_durable_once_it_is_synced() {
-    let (dir, config) = (LogDir::new(), LogConfig::default());
+    let dir = LogDir::new();
+    let config = LogConfig::default();
     let log = Log::open(&dir.path(), config.clone()).expect("a new log");
     append(&log, &[b"synced"]).expect("an append");
     assert_eq!(log.durable_offset(), Offset(1));

@@ -253,7 +253,8 @@ impl World {
     }
 
     fn check(&self) {
-        let (lowest, next) = (self.model.lowest, self.model.next());
+        let lowest = self.model.lowest;
+        let next = self.model.next();
         assert_eq!((self.log().lowest_offset().0, self.log().next_offset().0), (lowest, next));
         if !self.is_explicit() {
             assert_eq!(self.log().committed_offset().0, next);

@@ -67,7 +67,8 @@ fn a_power_cut_without_syncs_leaves_a_whole_beginning() {
 /// by then, but not the end of the store.
 #[test]
 fn an_index_that_could_not_grow_does_not_say_that_the_segment_was_closed() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let config = config(SyncPolicy::Never);
     let config = LogConfig { segment_bytes: 1 << 20, ..config };
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone()).expect("a log");
@@ -103,7 +104,8 @@ fn a_power_cut_takes_at_most_what_came_since_the_last_sync_in_the_background() {
         observer: Some(ObserverHandle::new(Arc::new(SyncObserver(sender)))),
         ..LogConfig::default()
     };
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let gate = disk.hold_others(Call::Sync);
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone()).expect("a log");
     for number in 0..20_u8 {
@@ -129,7 +131,8 @@ fn a_sync_behind_a_failed_one_is_not_believed() {
     let config =
         LogConfig { sync: SyncPolicy::Interval(Duration::from_millis(1)), ..small_segments() };
     for round in 0..50 {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let gate = disk.hold_others(Call::Sync);
         let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone());
         let log = log.expect("a log");

@@ -31,7 +31,8 @@ fn with_zeros(disk: &Disk, dir: &LogDir) -> Log {
 #[test]
 fn no_append_waits_for_many_zeros() {
     for (n_bytes, most) in [(100, 128 << 10), (8 << 10, 256 << 10), (64 << 10, 0)] {
-        let (dir, value) = (LogDir::quick(), vec![7; n_bytes]);
+        let dir = LogDir::quick();
+        let value = vec![7; n_bytes];
         let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
         let n_zeros_after =
             |_| append(&log, &[&value]).map(|_| n_zeros(&log, &dir)).expect("an append");
@@ -41,7 +42,8 @@ fn no_append_waits_for_many_zeros() {
 
 #[test]
 fn zeros_make_way_for_the_index_on_a_full_disk() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = with_zeros(&disk, &dir);
     disk.fail_next(Call::Reserve, ENOSPC);
     append(&log, MANY).expect("the space of the zeros is enough");
@@ -53,7 +55,8 @@ fn zeros_make_way_for_the_index_on_a_full_disk() {
 
 #[test]
 fn zeros_that_could_not_be_freed_are_freed_the_next_time() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = with_zeros(&disk, &dir);
     disk.fail_next(Call::Reserve, ENOSPC);
     // The failed reservation first restores the index's length. The second cut is that of the store.

@@ -58,9 +58,11 @@ async fn send_all(disk: Option<&Disk>, dir: &Path) -> Vec<Receipt> {
 
 #[test]
 fn blind_retries_after_a_power_cut_leave_each_batch_once() {
-    let (runtime, seed) = (Runtime::new().expect("a runtime"), seed());
+    let runtime = Runtime::new().expect("a runtime");
+    let seed = seed();
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, Fault::PowerCut));
+        let dir = LogDir::quick();
+        let disk = Disk::with_fault(at, Fault::PowerCut);
         let n_acknowledged = runtime.block_on(send_all(Some(&disk), &dir.path())).len();
         let Some(left) = disk.content_at_power_cut() else {
             return assert_eq!(n_acknowledged as u64, 2 * N_BATCHES);
@@ -79,14 +81,16 @@ fn blind_retries_after_a_power_cut_leave_each_batch_once() {
 
 #[tokio::test]
 async fn a_retry_fails_with_the_sync_of_its_first_attempt() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let logs = start(Arc::new(disk.clone()), &dir.path()).expect("logs");
     let submit = async |number| submit(&logs, LOGS[0], number).await.expect("queued");
     let gate = disk.hold_others(Call::Sync);
     let before = submit(0).await;
     assert!(gate.wait_for(1));
     // These share the next group commit.
-    let (first, retry) = (submit(1).await, submit(1).await);
+    let first = submit(1).await;
+    let retry = submit(1).await;
     disk.fail_after(1, Call::Sync, 5);
     gate.open();
     before.receipt().await.expect("synced");

@@ -122,7 +122,8 @@ fn assert_given_up(dir: &LogDir, offset: u64) {
 fn a_segment_without_its_store_is_damage_until_it_is_given_up() {
     let dir = build(&small_segments(), N_RECORDS);
     let bases = bases(&dir.path());
-    let (gone, behind) = (bases[1], bases[2]);
+    let gone = bases[1];
+    let behind = bases[2];
     fs::remove_file(dir.file(&format!("{gone}.store"))).expect("no store");
     let before = snapshot(&dir.path());
     let report = verify(&dir.path());

@@ -45,7 +45,8 @@ fn assert_replaced(said: Option<Result<Vec<u8>, LogError>>, offset: u64) {
 #[test]
 fn a_link_that_leads_to_another_log_is_noticed() {
     for config in [small_segments(), one_segment()] {
-        let (one, other) = (build(&config, 30), build(&config, 50));
+        let one = build(&config, 30);
+        let other = build(&config, 50);
         let link = one.parent().join("current");
         symlink(one.path(), &link).expect("a link");
         let (reader, mut scan) = follow(&link);
@@ -80,7 +81,8 @@ fn a_directory_that_was_made_anew_is_noticed_beside_its_new_writer() {
 
 #[test]
 fn a_log_that_ends_before_what_was_read_is_another_one() {
-    let (dir, shorter) = (build(&small_segments(), 30), build(&small_segments(), 3));
+    let dir = build(&small_segments(), 30);
+    let shorter = build(&small_segments(), 3);
     let (reader, mut scan) = follow(&dir.path());
     fs::remove_dir_all(dir.path()).expect("removed");
     fs::rename(shorter.path(), dir.path()).expect("in its place");
@@ -93,7 +95,8 @@ fn a_log_that_ends_before_what_was_read_is_another_one() {
 
 #[test]
 fn who_waits_at_the_end_without_having_read_notices_it_too() {
-    let (dir, other) = (build(&small_segments(), 30), build(&small_segments(), 40));
+    let dir = build(&small_segments(), 30);
+    let other = build(&small_segments(), 40);
     let reader = LogReader::open(&dir.path()).expect("a reader");
     let mut scan = reader.scan(reader.next_offset()).expect("a scan");
     fs::remove_dir_all(dir.path()).expect("removed");

@@ -57,7 +57,8 @@ fn assert_holds(log: &Log, acknowledged: &[Vec<u8>], what: &str) {
 /// program ended before that call.
 fn fill_up_and_go_on(at: u64, sync: SyncPolicy, copies_on_write: bool) -> bool {
     let what = format!("full at call {at}, {sync:?}, copies on write: {copies_on_write}");
-    let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, Fault::Full));
+    let dir = LogDir::quick();
+    let disk = Disk::with_fault(at, Fault::Full);
     let disk = if copies_on_write { disk.copying_on_write() } else { disk };
     let Ok(log) = open(&disk, &dir, sync) else { return true };
     let mut acknowledged = Vec::new();
@@ -111,7 +112,8 @@ fn a_disk_that_was_full_is_written_on_without_a_new_open() {
 /// processes must not count them once another batch has taken the place of the rejected one.
 #[test]
 fn entries_of_a_rejected_batch_do_not_come_back() {
-    let (dir, disk) = (LogDir::quick(), Disk::default().copying_on_write());
+    let dir = LogDir::quick();
+    let disk = Disk::default().copying_on_write();
     let log = open(&disk, &dir, SyncPolicy::Never).expect("a new log");
     append(&log, &[b"kept", b"kept"]).expect("an append");
     let mut n_rejected = 0;
@@ -148,7 +150,8 @@ fn a_truncation_that_found_a_full_disk_is_finished_by_resuming() {
         for at in 0.. {
             let what =
                 format!("full at call {at}, {n_kept} kept, copies on write: {copies_on_write}");
-            let (dir, disk) = (LogDir::quick(), Disk::default());
+            let dir = LogDir::quick();
+            let disk = Disk::default();
             let disk = if copies_on_write { disk.copying_on_write() } else { disk };
             let mut values = Vec::new();
             // Only records that were committed with their batch say that it continues.
@@ -202,7 +205,8 @@ fn a_truncation_that_found_a_full_disk_is_finished_by_resuming() {
 #[test]
 fn a_truncation_that_could_not_remove_a_segment_is_not_resumed() {
     for call in [Call::Remove, Call::SyncDir] {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = open_explicit(&disk, &dir);
         let mut values = Vec::new();
         fill(&log, &mut values).expect("appends");
@@ -241,7 +245,8 @@ fn a_disk_that_is_still_full_is_said_to_be() {
 /// The log reserves blocks for later appends. If they are too many for the disk, it takes none.
 #[test]
 fn a_log_keeps_no_blocks_that_it_could_not_reserve() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config).expect("a new log");
     append(&log, &[&[7; 2 << 20]]).expect("an append");
@@ -256,7 +261,8 @@ fn a_log_keeps_no_blocks_that_it_could_not_reserve() {
 #[test]
 fn no_other_failure_is_fixed_by_free_space() {
     for (call, error) in [(Call::Write, EIO), (Call::Sync, ENOSPC), (Call::Sync, EIO)] {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = open(&disk, &dir, SyncPolicy::Always).expect("a new log");
         append(&log, &[b"kept"]).expect("an append");
         disk.fail_next(call, error);
@@ -271,7 +277,8 @@ fn no_other_failure_is_fixed_by_free_space() {
 
 #[test]
 fn a_sync_that_fails_while_the_disk_is_full_outweighs_it() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let interval = SyncPolicy::Interval(Duration::from_millis(1));
     let gate = disk.hold_others(Call::Sync);
     let log = open(&disk, &dir, interval).expect("a new log");
@@ -290,7 +297,8 @@ fn a_sync_that_fails_while_the_disk_is_full_outweighs_it() {
 
 #[test]
 fn a_closed_log_does_not_resume() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = open(&disk, &dir, SyncPolicy::Never).expect("a new log");
     disk.fail_next(Call::Write, ENOSPC);
     append(&log, &[b"no room"]).expect_err("a full disk");
@@ -301,7 +309,8 @@ fn a_closed_log_does_not_resume() {
 /// A sync in the background was to cover a batch that was then rejected. Others have its offsets when the sync ends.
 #[test]
 fn a_sync_of_rejected_records_does_not_vouch_for_those_in_their_place() {
-    let (dir, disk) = (LogDir::quick(), Disk::default().copying_on_write());
+    let dir = LogDir::quick();
+    let disk = Disk::default().copying_on_write();
     let log = open(&disk, &dir, SyncPolicy::Interval(Duration::from_millis(1))).expect("a new log");
     let gate = disk.hold_others(Call::Sync);
     append(&log, &[b"kept"]).expect("an append");

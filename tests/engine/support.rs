@@ -168,7 +168,8 @@ pub(crate) fn records(mut scan: Scan) -> Result<Vec<Record>, LogError> {
 
 /// All intact records of a scan, and the offsets that were skipped.
 pub(crate) fn intact_records(mut scan: Scan) -> (Vec<Record>, Vec<u64>) {
-    let (mut intact, mut skipped) = (Vec::new(), Vec::new());
+    let mut intact = Vec::new();
+    let mut skipped = Vec::new();
     loop {
         match scan.next_record().map(|record| record.map(|record| record.to_record())) {
             Some(Ok(record)) => intact.push(record),
@@ -244,7 +245,8 @@ impl Frame {
 
 /// The whole frames of a store, up to a torn tail or to the zeros that were preallocated.
 pub(crate) fn walk(store: &[u8]) -> Vec<Frame> {
-    let (mut frames, mut position): (Vec<Frame>, usize) = (Vec::new(), 0);
+    let mut frames: Vec<Frame> = Vec::new();
+    let mut position: usize = 0;
     while let Some((prefix, rest)) = store[position..].split_first_chunk::<8>() {
         let len = usize::try_from(u64::from_be_bytes(*prefix)).unwrap_or(usize::MAX);
         if len > rest.len() || store[position..].iter().all(|byte| *byte == 0) {

@@ -49,7 +49,8 @@ fn a_scan_over_a_truncation_yields_what_is_in_the_log() {
 #[test]
 fn a_truncated_segment_does_not_come_back_after_a_power_cut() {
     for n_syncs in 0..6 {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let open = || Log::open_on(Arc::new(disk.clone()), &dir.path(), explicit()).expect("a log");
         let log = open();
         for number in 0..12 {
@@ -82,7 +83,8 @@ fn a_truncated_segment_does_not_come_back_after_a_power_cut() {
 #[test]
 fn a_scan_whose_records_are_replaced_while_it_reads_yields_what_is_in_the_log() {
     for n_reads_before in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let config = LogConfig { segment_bytes: 1 << 20, ..explicit() };
         let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config).expect("a new log");
         for number in 0..40 {
@@ -122,7 +124,8 @@ fn a_scan_whose_records_are_replaced_while_it_reads_yields_what_is_in_the_log() 
 
 /// Writes a segment of the Go original with `n_records` empty records, closed cleanly.
 fn write_go_segment(dir: &LogDir, n_records: u32) {
-    let (mut store, mut index) = (Vec::new(), Vec::new());
+    let mut store = Vec::new();
+    let mut index = Vec::new();
     for relative in 0..n_records {
         index.extend(relative.to_be_bytes());
         index.extend((store.len() as u64).to_be_bytes());
@@ -151,7 +154,8 @@ fn a_segment_with_more_records_than_its_size_asks_for_can_be_truncated_and_conti
 /// The sync is of a segment that the truncation removes. A tail truncation within one segment waits for the sync.
 #[test]
 fn a_sync_that_was_in_flight_does_not_vouch_for_what_came_after_a_truncation() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let sync = SyncPolicy::Interval(Duration::from_millis(1));
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), LogConfig { sync, ..explicit() });
     let log = log.expect("a new log");
@@ -177,7 +181,8 @@ fn a_truncation_whose_sync_fails_leaves_a_beginning_of_the_log() {
     let sync = SyncPolicy::Always;
     let config = LogConfig { segment_bytes: 1 << 20, sync, ..explicit() };
     for n_syncs_before in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let open = || Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone());
         let log = open().expect("a new log");
         for number in 0..N_APPENDED {
@@ -265,7 +270,8 @@ fn truncating_the_tail_survives_a_failure_of_each_call() {
     let seed = seed();
     for fault in [Fault::PowerCut, Fault::Once(5), Fault::Full] {
         for at in 0.. {
-            let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, fault));
+            let dir = LogDir::quick();
+            let disk = Disk::with_fault(at, fault);
             let mut reached = TruncationProgress::Appending;
             let result = truncate_and_replace(&disk, &dir.path(), &config, &mut reached);
             let Some(call) = disk.hit() else {

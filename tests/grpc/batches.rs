@@ -154,7 +154,8 @@ async fn readers_of_a_removed_range_learn_the_valid_one() {
 #[tokio::test]
 async fn records_that_were_read_are_accepted_even_if_their_times_look_like_seconds() {
     use proglog::service::{Batch, CommitLog, NewRecord};
-    let (source, target) = (Server::start().await, Server::start().await);
+    let source = Server::start().await;
+    let target = Server::start().await;
     let record = NewRecord { timestamp_us: Some(1_797_674_400), ..NewRecord::new("no clock") };
     let batch = Batch { records: vec![record; 2], expected_offset: None };
     source.log.append(batch).await.expect("appended");

@@ -119,7 +119,8 @@ async fn a_busy_channel_makes_way_for_another_one() {
     let limits = ServerConfig::for_records_of(DEFAULT_MAX_RECORD_BYTES);
     let server =
         Server::with_limits(ServerConfig { max_connections_per_address: 1, ..limits }).await;
-    let (mut busy, channel) = (server.client().await, server.lazy_channel());
+    let mut busy = server.client().await;
+    let channel = server.lazy_channel();
     busy.produce(produce("x")).await.expect("appended");
     let other = async {
         let mut client = LogClient::new(channel);

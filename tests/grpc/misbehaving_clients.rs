@@ -122,7 +122,8 @@ async fn rough_clients_leave_neither_files_nor_memory_behind() {
     };
     // The first round also grows buffers that the server keeps for later use.
     round().await;
-    let (files, memory) = (serving.n_open_files(), serving.resident_bytes());
+    let files = serving.n_open_files();
+    let memory = serving.resident_bytes();
     for _ in 0..5 {
         round().await;
     }

@@ -14,7 +14,8 @@ async fn produced(
     requests: Vec<v1::ProduceRequest>,
 ) -> (Vec<u64>, Option<Status>) {
     let responses = server.client().await.produce_stream(stream::iter(requests)).await;
-    let (mut responses, mut offsets) = (responses.expect("a stream").into_inner(), Vec::new());
+    let mut responses = responses.expect("a stream").into_inner();
+    let mut offsets = Vec::new();
     while let Some(response) = within_patience(responses.next()).await {
         match response {
             Ok(response) => offsets.push(response.offset),
@@ -126,7 +127,8 @@ async fn streams_end_when_the_server_is_asked_to_stop() {
     let reading = client.consume_stream(v1::ConsumeRequest { offset: 0 }).await.expect("a stream");
     let appending = client.produce_stream(stream::pending()).await.expect("a stream");
     server.ask_to_stop();
-    let (mut reading, mut appending) = (reading.into_inner(), appending.into_inner());
+    let mut reading = reading.into_inner();
+    let mut appending = appending.into_inner();
     let read = within_patience(reading.next()).await.expect("a word of why").expect_err("the end");
     rejected(&read, Code::Unavailable, "CLOSED");
     let appended = within_patience(appending.next()).await.expect("a word of why");

@@ -36,7 +36,8 @@ fn json_lines_have_many_names() {
     ] {
         let response = post(&server, content_type, lines);
         let response = response.json();
-        let (first, last) = (response["first_offset"].as_u64(), response["last_offset"].as_u64());
+        let first = response["first_offset"].as_u64();
+        let last = response["last_offset"].as_u64();
         assert_eq!(first.map(|first| first + 1), last, "{content_type}: {response}");
     }
     post(&server, "text/json", lines).problem(400, "malformed_body");

@@ -62,7 +62,8 @@ fn a_long_poll_returns_at_an_append() {
         1,
         "there is a record already"
     );
-    let (mut waiting, mut lines) = (server.connect(), server.connect());
+    let mut waiting = server.connect();
+    let mut lines = server.connect();
     waiting.write(request_with("GET", "/v1/records?offset=1&wait=5m", &[("Accept", JSON)], b""));
     lines.write(request_with("GET", "/v1/records?offset=end&wait=5m", &[], b""));
     assert!(waiting.is_silent());
@@ -305,7 +306,8 @@ fn nothing_comes_before_a_start_that_no_record_has_reached() {
         let query = format!("?offset=@{}", now + SignedDuration::from_mins(start));
         append_at(&server, now, start - 3);
         let mut polls = [JSON, "application/x-ndjson"].map(|accepted| {
-            let (mut client, path) = (server.connect(), format!("/v1/records{query}&wait=5m"));
+            let mut client = server.connect();
+            let path = format!("/v1/records{query}&wait=5m");
             client.write(request_with("GET", &path, &[("Accept", accepted)], b""));
             client
         });

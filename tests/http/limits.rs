@@ -135,7 +135,8 @@ fn a_queued_client_that_disconnects_appends_nothing() {
 #[test]
 fn a_client_that_reads_slowly_keeps_nobody_else_from_making_way() {
     let (_dir, server) = server_with(ServerConfig { max_connections: 2, ..defaults() });
-    let (mut slow, mut idle) = (server.connect(), server.connect());
+    let mut slow = server.connect();
+    let mut idle = server.connect();
     assert_eq!(slow.send("POST", "/v1/records", vec![b'x'; 4_000_000]).status, 201);
     assert_eq!(idle.send("GET", "/livez", "").status, 200);
     let mut waiting = server.connect();
@@ -293,7 +294,8 @@ fn records_of_version_1_share_the_memory_for_bodies() {
     let lines = [("Content-Type", NDJSON)];
     thread::scope(|scope| {
         for _ in 0..2 {
-            let (responded, server) = (responded.clone(), &server);
+            let responded = responded.clone();
+            let server = &server;
             scope.spawn(move || {
                 let body = vec![b'x'; 800];
                 responded.send(server.send("POST", "/v1/records", body)).expect("the test listens");

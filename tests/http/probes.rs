@@ -112,7 +112,8 @@ fn probes_are_served_during_recovery_also_under_load() {
     let runtime = Runtime::new().expect("a runtime");
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
     let port = listener.local_addr().expect("an address");
-    let ((_trigger, shutdown), (end, ended)) = (server::shutdown(), server::shutdown());
+    let (_trigger, shutdown) = server::shutdown();
+    let (end, ended) = server::shutdown();
     let server = Server::new(Arc::new(log), defaults());
     let serving = runtime.spawn(server.run_probes(listener, shutdown, ended));
     let started = Instant::now();

@@ -270,8 +270,10 @@ fn the_only_node_of_a_cluster_resumes_after_a_full_disk() {
 
 #[test]
 fn readers_at_the_end_do_not_wait_for_the_full_disk_of_the_only_voter() {
-    let (dir, dir_without_vote) = (tempfile::tempdir(), tempfile::tempdir());
-    let (dir, dir_without_vote) = (dir.expect("a directory"), dir_without_vote.expect("another"));
+    let dir = tempfile::tempdir();
+    let dir_without_vote = tempfile::tempdir();
+    let dir = dir.expect("a directory");
+    let dir_without_vote = dir_without_vote.expect("another");
     begin_cluster(dir.path());
     let voter = serve_with_short_files(dir.path(), &["--peer-addr", "127.0.0.1:0"]);
     let peers = voter.peers.expect("an address").to_string();

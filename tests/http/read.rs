@@ -131,7 +131,8 @@ fn the_client_chooses_the_form() {
 #[test]
 fn pages_lead_from_one_to_the_next_up_to_an_empty_one() {
     let (_dir, server) = with_ten();
-    let (mut next, mut seen) = (0, Vec::new());
+    let mut next = 0;
+    let mut seen = Vec::new();
     loop {
         let page = get(&server, &format!("?offset={next}&limit=4"), JSON).json();
         let records = page["records"].as_array().expect("a list");
@@ -177,8 +178,10 @@ fn lines_of_all_kinds(n_records: usize) -> String {
 
 #[test]
 fn all_that_one_server_gives_another_one_takes() {
-    let (dir, other_dir) = (tempfile::tempdir(), tempfile::tempdir());
-    let (dir, other_dir) = (dir.expect("a directory"), other_dir.expect("a directory"));
+    let dir = tempfile::tempdir();
+    let other_dir = tempfile::tempdir();
+    let dir = dir.expect("a directory");
+    let other_dir = other_dir.expect("a directory");
     let server = Server::of_dir(dir.path());
     server.append_lines(lines_of_all_kinds(5000));
     let given = get(&server, "", NDJSON);

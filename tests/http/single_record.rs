@@ -43,8 +43,8 @@ fn head_tells_the_same_without_the_body() {
     let (_dir, server) = with_one();
     for accept in [JSON, BYTES] {
         let headers = [("Accept", accept)];
-        let (whole, head) =
-            (get(&server, &headers), server.send_with("HEAD", "/v1/records/0", &headers, ""));
+        let whole = get(&server, &headers);
+        let head = server.send_with("HEAD", "/v1/records/0", &headers, "");
         for name in ["content-type", "content-length", "etag", "cache-control", "accept-ranges"] {
             assert_eq!(head.header(name), whole.header(name), "{name}");
         }

@@ -83,7 +83,8 @@ fn an_event_stream_waits_for_the_log_and_then_continues() {
         assert_eq!(client.try_chunk().expect("a chunk").as_deref(), Some(&b":\n\n"[..]), "{query}");
         client
     };
-    let (mut all, mut beyond) = (follow(""), follow("?offset=7"));
+    let mut all = follow("");
+    let mut beyond = follow("?offset=7");
     let opened = Log::open(dir.path(), config).expect("a log");
     let opened = LocalLog::start(opened, &LocalLogConfig::default()).expect("a storage thread");
     assert!(log.open(opened).is_ok(), "it is the first");

@@ -48,7 +48,8 @@ type Path = Vec<String>;
 pub(crate) fn imports(sources: &[Source]) -> Imports {
     let modules: BTreeSet<String> =
         sources.iter().map(|source| source.module().join("::")).collect();
-    let (mut aliases, mut used) = (BTreeMap::new(), BTreeMap::<String, Vec<Path>>::new());
+    let mut aliases = BTreeMap::new();
+    let mut used = BTreeMap::<String, Vec<Path>>::new();
     for source in sources {
         let own = source.module().join("::");
         let used = used.entry(own.clone()).or_default();
@@ -133,7 +134,8 @@ fn branches(source: &Source, at: usize, path: &[String]) -> Vec<Vec<String>> {
         let goes_on = source.matches(at + 1, &["::"]);
         return if goes_on { branches(source, at + 2, &path) } else { vec![path] };
     }
-    let (mut depth, mut members) = (0, Vec::new());
+    let mut depth = 0;
+    let mut members = Vec::new();
     for (number, text) in source.texts(at).enumerate() {
         match text {
             "{" => depth += 1,

@@ -79,7 +79,9 @@ fn heads(source: &Source, at: usize) -> Vec<&str> {
     if source.tokens.get(at).is_none_or(|token| token.text != "{") {
         return source.texts(at).take(1).collect();
     }
-    let (mut depth, mut previous, mut heads) = (0, "", Vec::new());
+    let mut depth = 0;
+    let mut previous = "";
+    let mut heads = Vec::new();
     for text in source.texts(at) {
         match text {
             "{" => depth += 1,
@@ -99,7 +101,8 @@ pub(crate) fn file_system_calls(source: &Source) -> Vec<String> {
     if exempt || !source.path.starts_with("log/") {
         return Vec::new();
     }
-    let (mut root, mut violations) = ("", Vec::new());
+    let mut root = "";
+    let mut violations = Vec::new();
     for at in 0..source.tokens.len() {
         match source.tokens[at].text.as_str() {
             name @ ("std" | "rustix") if source.matches(at + 1, &["::"]) => root = name,
@@ -162,6 +165,40 @@ pub(crate) fn missing_file_doc(source: &Source) -> Option<String> {
     (!says).then(|| format!("{}: has to begin with a `//!` sentence", source.path))
 }
 
+/// Statements such as `let (a, b) = (x, y);`, `(a, b) = (x, y);` and `let (a, b) = Default::default();`.
+pub(crate) fn tuple_bindings(source: &Source) -> Vec<String> {
+    let places = (1..source.tokens.len()).filter(|at| binds_a_tuple(source, *at) == Some(true));
+    places.map(|at| format!("{}: bind one thing a line", source.place(at))).collect()
+}
+
+fn binds_a_tuple(source: &Source, at: usize) -> Option<bool> {
+    let before = source.tokens[at - 1].text.as_str();
+    let mut end = after_parentheses(source, at)?;
+    if source.matches(end, &[":", "("]) {
+        end = after_parentheses(source, end + 1)?;
+    }
+    let starts = matches!(before, "let" | ";" | "{" | "}" | "|" | ">");
+    if !starts || !source.matches(end, &["="]) {
+        return None;
+    }
+    if source.matches(end + 1, &["Default", "::", "default"]) {
+        return Some(true);
+    }
+    // `if let` and `let ... else` match a pattern, and go on with other tokens.
+    let next = source.texts(after_parentheses(source, end + 1)?).next()?;
+    Some(matches!(next, ";" | "," | ")" | "}"))
+}
+
+/// The token after the parenthesis that closes the one at token `at`.
+fn after_parentheses(source: &Source, at: usize) -> Option<usize> {
+    let mut depth = 0;
+    let len = source.texts(at).position(|text| {
+        depth += i32::from(text == "(") - i32::from(text == ")");
+        depth <= 0
+    })?;
+    (len > 0).then_some(at + len + 1)
+}
+
 /// Functions whose lines from `fn` to the closing brace are more than `limit`.
 pub(crate) fn long_functions(source: &Source, limit: usize) -> Vec<String> {
     let mut violations = Vec::new();
@@ -182,7 +219,8 @@ pub(crate) fn long_functions(source: &Source, limit: usize) -> Vec<String> {
 
 /// The line of the brace that closes the function at token `at`; `None` if it has no body.
 fn body_end(source: &Source, at: usize) -> Option<usize> {
-    let (mut brackets, mut braces) = (0, 0);
+    let mut brackets = 0;
+    let mut braces = 0;
     for token in &source.tokens[at..] {
         match token.text.as_str() {
             "(" | "[" => brackets += 1,
@@ -274,4 +312,14 @@ fn lines_are_counted_from_fn_to_the_closing_brace() {
     let found = long_functions(&Source::new("log/x.rs", text), 2);
     assert_eq!(found, ["log/x.rs:2: b has 3 lines, at most 2"]);
     assert_eq!(long_functions(&Source::new("log/x.rs", text), 3), [""; 0]);
+}
+
+#[test]
+fn tuple_bindings_are_found() {
+    let count = |text| tuple_bindings(&Source::new("log/x.rs", text)).len();
+    assert_eq!(count("{ let (a, mut b) =\n (f(1), 2); (x.a, x.b) = (a, b); }"), 2);
+    assert_eq!(count("let (a, b): (u8, u8) = (1, 2); let (c, d) = Default::default();"), 2);
+    assert_eq!(count("f(|x| (x.a, x.b) = (1, 2)); match x { A => (a, b) = (1, 2), }"), 2);
+    assert_eq!(count("let (a, b) = f(x, y); let (c, d) = (0..2).unzip(); let e = (1, 2);"), 0);
+    assert_eq!(count("let (Some(a), 1) = (x, y) else { return }; if let (1, b) = (x, y) {}"), 0);
 }

@@ -125,8 +125,7 @@ fn tokens(text: &str) -> Vec<Token> {
             let word = rest.bytes().take_while(|byte| is_word(*byte)).count();
             let len = if word > 0 { word } else { 1 + usize::from(rest.starts_with("::")) };
             let (text, behind) = rest.split_at(len);
-            let (text, line) = (text.to_owned(), number + 1);
-            tokens.push(Token { text, line, modules: Vec::new() });
+            tokens.push(Token { text: text.to_owned(), line: number + 1, modules: Vec::new() });
             rest = behind.trim_start();
         }
     }

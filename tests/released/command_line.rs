@@ -22,7 +22,8 @@ fn run(directory: &Path, words: &[&str], input: &str) -> String {
 fn add_help(words: &[&str], offered: &mut BTreeSet<String>) {
     let help = run(Path::new("."), &[words, &["--help"]].concat(), "");
     let name = [&["proglog"][..], words].concat().join(" ");
-    let (mut section, mut flag) = ("", "");
+    let mut section = "";
+    let mut flag = "";
     for line in help.lines() {
         let text = line.trim_start();
         let word = text.split(' ').next().unwrap_or_default();

@@ -51,12 +51,13 @@ fn closed_types(documentation: &Value) -> Vec<String> {
         names.join(", ")
     };
     let line = |item: &Value| {
-        let (variants, plain) =
-            (&item["inner"]["enum"]["variants"], &item["inner"]["struct"]["kind"]["plain"]);
+        let variants = &item["inner"]["enum"]["variants"];
+        let plain = &item["inner"]["struct"]["kind"]["plain"];
         let parts = if plain["has_stripped_fields"] == false { &plain["fields"] } else { variants };
         let is_open = item["attrs"].to_string().contains("non_exhaustive");
         let path = documentation["paths"][item["id"].to_string()]["path"].as_array()?;
-        let (layer, name) = (path.get(1)?.as_str()?, path.last()?.as_str()?);
+        let layer = path.get(1)?.as_str()?;
+        let name = path.last()?.as_str()?;
         // Messages get new fields, as their format allows.
         let is_closed = parts.is_array() && !is_open && layer != "wire";
         is_closed.then(|| format!("{layer}::{name} has exactly: {}", names(parts)))

@@ -17,7 +17,8 @@ async fn nothing_fails_while_files_are_swapped() {
     let callers = Callers::new();
     let mode = Mode { certificates: true, tokens: false };
     let server = Server::start(&callers, mode, POLICY).await;
-    let (done, n_responses) = (Arc::new(AtomicBool::new(false)), AtomicU64::new(0));
+    let done = Arc::new(AtomicBool::new(false));
+    let n_responses = AtomicU64::new(0);
     let root = callers.client("root");
     let call = async {
         let caller = Caller::new(&server, &callers, Some(root.clone()), None);

@@ -81,7 +81,8 @@ impl Server {
         let log = Arc::new(log);
         log.append(Batch::of(NewRecord::new("first"))).await.expect("appended");
         let bind = || TcpListener::bind("127.0.0.1:0");
-        let (http, grpc) = (bind().await.expect("a port"), bind().await.expect("a port"));
+        let http = bind().await.expect("a port");
+        let grpc = bind().await.expect("a port");
         let address = |listener: &TcpListener| listener.local_addr().expect("an address");
         let addresses = (address(&http), address(&grpc));
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };

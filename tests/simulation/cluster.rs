@@ -38,9 +38,11 @@ impl Cluster {
             .max_message_latency(Duration::from_millis(8))
             .tcp_capacity(1 << 16)
             .build();
-        let (world, initial_voters) = (World::new(seed, names), names.to_vec());
+        let world = World::new(seed, names);
+        let initial_voters = names.to_vec();
         for &name in names {
-            let (initial_voters, world) = (initial_voters.clone(), world.clone());
+            let initial_voters = initial_voters.clone();
+            let world = world.clone();
             sim.host(name, move || server::run(name, initial_voters.clone(), world.clone()));
         }
         Cluster { sim, names: names.to_vec(), world, random: Random::new(!seed) }

@@ -146,8 +146,8 @@ async fn exchange(
             let records =
                 (first..first + n_records).map(|at| NewRecord::new(owner.value(at))).collect();
             let producer = Producer::new("", b"p", 0, first).expect("a producer");
-            let (log, batch) =
-                (logs.get(&name, id).await?, Batch { records, expected_offset: None });
+            let log = logs.get(&name, id).await?;
+            let batch = Batch { records, expected_offset: None };
             let pending = log.submit_as(batch, producer.not_before(Some(Offset(first)))).await?;
             Answer::Offset(pending.await?.first_offset.0)
         }

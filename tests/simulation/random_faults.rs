@@ -176,7 +176,9 @@ fn clients_are_told_the_truth_whatever_fails() {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time").as_secs();
     let first = from_environment("PROGLOG_SEED").unwrap_or(now);
     let n_clusters = from_environment("PROGLOG_CLUSTERS").unwrap_or(4);
-    let (mut running, mut total, begun) = (VecDeque::new(), [0; 5], Instant::now());
+    let mut running = VecDeque::new();
+    let mut total = [0; 5];
+    let begun = Instant::now();
     let mut finish = |run: Run| {
         let said = run.finish();
         let last = said.lines().last().unwrap_or_default();

@@ -30,7 +30,8 @@ const ORDER_INTERVAL: Duration = Duration::from_millis(20);
 const SEGMENT_BYTES: u64 = 4096;
 
 fn machine(name: &'static str, world: &World) -> Machine {
-    let (files, world) = (Arc::new(world.state().hosts[name].disk.clone()), world.clone());
+    let files = Arc::new(world.state().hosts[name].disk.clone());
+    let world = world.clone();
     let wait = move || {
         let mut state = world.state();
         let longest = state.hosts[name].disk_wait.as_micros() as u64;
@@ -159,7 +160,8 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
 async fn read_all(name: &str, log: &ClusterLog, world: &World) -> Result<u64, ServiceError> {
     let limits =
         ScanLimits { end: None, max_records: 1000, max_bytes: 1 << 20, skips_corrupt: false };
-    let (mut records, mut next) = (Records::new(), log.info().lowest);
+    let mut records = Records::new();
+    let mut next = log.info().lowest;
     loop {
         let chunk = log.scan(next, limits).await?;
         if chunk.records.is_empty() {

@@ -33,11 +33,13 @@ impl Callers {
         let dir = tempfile::tempdir().expect("a directory");
         let write = |name: &str, text: &str| write(&dir.path().join(name), text);
         let keys = || KeyPair::generate_for(&PKCS_ED25519).expect("a key");
-        let (key, other) = (keys(), keys());
+        let key = keys();
+        let other = keys();
         let token_key = write("token.pub", &key.public_key_pem());
         let token_secret = write("token.key", &key.serialize_pem());
         let other_secret = write("other.key", &other.serialize_pem());
-        let (authority, other_authority) = (authority(), authority_named("other"));
+        let authority = authority();
+        let other_authority = authority_named("other");
         write("ca.pem", &authority.pem());
         Callers { authority, other_authority, token_key, token_secret, other_secret, dir }
     }
@@ -115,7 +117,8 @@ impl Callers {
 
     /// Returns invalid tokens, each with its mistake.
     pub(crate) fn bad_tokens(&self) -> Vec<(&'static str, String)> {
-        let (now, later) = (now_s(), now_s() + 600);
+        let now = now_s();
+        let later = now_s() + 600;
         let good = self.token("root");
         let (message, signature) = good.rsplit_once('.').expect("three parts");
         let none = encoded(r#"{"alg":"none"}"#);

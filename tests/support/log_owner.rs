@@ -102,7 +102,8 @@ impl Owner {
     pub(crate) fn note(&mut self, answer: &Answer, random: u64) -> Result<(), String> {
         if *answer == Answer::Failed {
             self.may_be_created_late |= self.call == Call::Create;
-            (self.is_retry, self.n_retries) = (true, self.n_retries + 1);
+            self.is_retry = true;
+            self.n_retries = self.n_retries + 1;
             return Ok(());
         }
         let is_repeated =
@@ -127,13 +128,17 @@ impl Owner {
             }
             _ => return Err(format!("WRONG: {answer:?} to {self:?}")),
         }
-        (self.call, self.is_retry) = (self.choose(random), false);
+        self.call = self.choose(random);
+        self.is_retry = false;
         Ok(())
     }
 
     fn forget(&mut self) {
         self.deleted_ids.extend(self.id.take());
-        (self.exists, self.lowest, self.next, self.cursor) = (false, (0, 0), 0, None);
+        self.exists = false;
+        self.lowest = (0, 0);
+        self.next = 0;
+        self.cursor = None;
         if std::mem::take(&mut self.may_be_created_late) {
             let stem = self.name.split('-').next().unwrap_or_default();
             self.name = format!("{stem}-{}", self.deleted_ids.len());
@@ -141,7 +146,8 @@ impl Owner {
     }
 
     fn choose(&self, random: u64) -> Call {
-        let (kind, number) = (random % 20, random / 20);
+        let kind = random % 20;
+        let number = random / 20;
         match &self.call {
             Call::Create | Call::Delete => Call::Read,
             _ if !self.exists => Call::Create,

@@ -239,7 +239,8 @@ impl DiskImage {
         let mut paths: Vec<&PathBuf> = now.keys().chain(durable.keys()).collect();
         paths.sort();
         paths.dedup();
-        let (mut names, mut lost_dirs) = (BTreeMap::new(), Vec::new());
+        let mut names = BTreeMap::new();
+        let mut lost_dirs = Vec::new();
         for path in paths {
             let has_survived = now.get(path) == durable.get(path) || random.happens(50);
             match if has_survived { now.get(path) } else { durable.get(path) } {
@@ -338,11 +339,13 @@ impl Content {
     /// Fills `to` from position `at` on, with zeros after the end.
     fn read(&self, to: &mut [u8], at: usize) {
         let Some(words) = &self.words else { return self.now.read(to, at) };
-        let (mut at, mut rest) = (at, to);
+        let mut at = at;
+        let mut rest = to;
         while let Some((first, others)) = rest.split_first_mut() {
             let word = words.get(at / 4).map_or(0, |word| word.load(Ordering::Acquire));
             *first = word.to_ne_bytes()[at % 4];
-            (at, rest) = (at + 1, others);
+            at = at + 1;
+            rest = others;
         }
     }
 
@@ -384,7 +387,8 @@ fn put(words: &[AtomicU32], from: &[u8], at: usize) {
         let (here, later) = rest.split_at(rest.len().min(4 - at % 4));
         bytes[at % 4..][..here.len()].copy_from_slice(here);
         word.store(u32::from_ne_bytes(bytes), Ordering::Release);
-        (at, rest) = (at + here.len(), later);
+        at = at + here.len();
+        rest = later;
     }
 }
 

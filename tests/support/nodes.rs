@@ -88,7 +88,8 @@ impl Nodes {
         change: impl Fn(NodeConfig) -> NodeConfig,
     ) -> Nodes {
         let dir = tempfile::tempdir().expect("a directory");
-        let (mut listeners, mut peers) = (Vec::new(), Vec::new());
+        let mut listeners = Vec::new();
+        let mut peers = Vec::new();
         for name in names {
             let (listener, address) = listen().await;
             listeners.push(listener);
@@ -191,7 +192,8 @@ impl Nodes {
     /// The values of all records, as a node reads them.
     pub(crate) async fn values(&self, number: usize) -> Vec<String> {
         let log = self.log(number);
-        let (mut values, mut from) = (Vec::new(), log.info().lowest);
+        let mut values = Vec::new();
+        let mut from = log.info().lowest;
         loop {
             let chunk = log.scan(from, all_records()).await.expect("a chunk");
             if chunk.records.is_empty() {

@@ -40,6 +40,7 @@ async fn a_call_is_one_line_with_its_offset_and_the_bytes_of_its_response() {
     let line = |method: &str, offset, bytes| {
         (method.to_owned(), Value::from("Ok"), Some(offset), Some(bytes))
     };
-    let (append, read) = ("/log.v1.Logs/ProduceBatch", "/log.v1.Log/Consume");
+    let append = "/log.v1.Logs/ProduceBatch";
+    let read = "/log.v1.Log/Consume";
     assert_eq!(reported, [line(append, 0, 4), line(append, 2, 6), line(read, 1, 20)], "{said}");
 }

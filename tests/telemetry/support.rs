@@ -32,7 +32,8 @@ impl Server {
     pub(crate) async fn start() -> Server {
         let dir = tempfile::tempdir().expect("a directory");
         let metrics = Arc::new(Metrics::new());
-        let (watched, marks) = (dir.path().to_owned(), Watermarks::new(95, 90).ok());
+        let watched = dir.path().to_owned();
+        let marks = Watermarks::new(95, 90).ok();
         metrics.watch_disk(move || Some(DiskUse::measure(&watched).ok()?.figures(marks)));
         metrics.watch_denials(|| 0, || 0);
         let peer = PeerFigures { lag: Some(LagFigures::default()), ..PeerFigures::default() };

@@ -104,7 +104,8 @@ async fn serve_together(dir: &TempDir, collector: SocketAddr) -> [Serving; 2] {
         tokio::task::spawn_blocking(move || Serving::start(&mut command))
     });
     let [a, b] = starting;
-    let (a, b) = (a.await.expect("a runs"), b.await.expect("b runs"));
+    let a = a.await.expect("a runs");
+    let b = b.await.expect("b runs");
     let leads = async |server: &Serving| {
         let about = send_with(server.http, "GET", "/v1/log", "").await.text;
         about.contains("\"role\":\"leader\"")

@@ -23,8 +23,8 @@ impl Ticks {
     pub(crate) fn stolen_since(&self) -> Option<f64> {
         let now = Ticks::now()?;
         // Some kinds are estimates, and may decrease a little.
-        let (all, stolen) =
-            (now.all.saturating_sub(self.all), now.stolen.saturating_sub(self.stolen));
+        let all = now.all.saturating_sub(self.all);
+        let stolen = now.stolen.saturating_sub(self.stolen);
         Some(stolen as f64 / all.max(1) as f64)
     }
 }

@@ -179,7 +179,9 @@ mod tests {
     fn samples_count_for_their_system_call_or_crate() {
         let in_kernel = "\tf1 copy ([kernel.kallsyms])\n\tf2 __x64_sys_read ([kernel.kallsyms])";
         let in_crate = "\ta1 <T as h2::Frame>::len (/bin/server)";
-        let (server, stranger, clients) = (u32::MAX, 0, process::id());
+        let server = u32::MAX;
+        let stranger = 0;
+        let clients = process::id();
         let samples = [
             (server, in_kernel),
             (server, in_crate),

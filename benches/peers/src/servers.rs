@@ -69,10 +69,12 @@ impl Load {
         for number in 0..n_clients {
             clients.push(connect(number).await);
         }
-        let (start, mut running) = (Instant::now(), JoinSet::new());
+        let start = Instant::now();
+        let mut running = JoinSet::new();
         for mut client in clients {
             running.spawn(async move {
-                let (mut latencies, mut before) = (Vec::new(), Instant::now());
+                let mut latencies = Vec::new();
+                let mut before = Instant::now();
                 while before < start + RUN {
                     client.append().await;
                     let now = Instant::now();
@@ -155,7 +157,8 @@ impl Kind {
     }
 
     async fn run(self, servers: &Servers, load: Load) -> Outcome {
-        let (ports, user_time) = (&servers.ports, servers.user_time());
+        let ports = &servers.ports;
+        let user_time = servers.user_time();
         let outcome = match self {
             Kind::Kafka => {
                 load.run(async |_| kafka::Connection::connect(ports[0].peers).await).await
@@ -236,7 +239,8 @@ impl Match {
         let contender = |kind: Kind| Contender::new(kind.name());
         let mut ours = contender(self.ours);
         let mut peers: Vec<Contender> = self.peers.iter().copied().map(contender).collect();
-        let (mut floor, mut file) = (Vec::new(), Vec::new());
+        let mut floor = Vec::new();
+        let mut file = Vec::new();
         let has_echo =
             !matches!(self.ours, Kind::Kafka | Kind::KafkaProducer | Kind::KafkaConsumer);
         for is_profiled in options.rounds() {
@@ -274,7 +278,8 @@ impl Match {
 
 /// The floor for the latency of one client: appends to a plain file, and syncs each record.
 fn sync_file(dir: &Path) -> Outcome {
-    let (mut file, start) = (File::create(dir.join("plain")).expect("a file"), Instant::now());
+    let mut file = File::create(dir.join("plain")).expect("a file");
+    let start = Instant::now();
     let append = || {
         let before = Instant::now();
         file.write_all(&[7; VALUE_BYTES]).and_then(|()| file.sync_data()).expect("synced");

@@ -125,7 +125,8 @@ impl Row {
     fn print_user_time(&self) {
         let micros =
             |outcomes: &[Outcome]| Vec::from_iter(outcomes.iter().map(|run| run.user_time * 1e6));
-        let (echo, ours) = (micros(&self.echo), micros(&self.ours.outcomes));
+        let echo = micros(&self.echo);
+        let ours = micros(&self.ours.outcomes);
         let ratios = Vec::from_iter(ours.iter().zip(&echo).map(|(ours, echo)| ours / echo));
         if !ratios.is_empty() {
             let [echo, ours] = [echo, ours].map(|times| format!("{:.1} µs", median(&times)));
@@ -154,8 +155,8 @@ impl Row {
         // Runs that followed each other met the same machine.
         let ratios: Vec<f64> =
             ours.iter().zip(&theirs).map(|(ours, theirs)| measure.ratio(*ours, *theirs)).collect();
-        let (is_ahead, is_behind) =
-            (ratios.iter().all(|ratio| *ratio > 1.0), ratios.iter().all(|ratio| *ratio < 1.0));
+        let is_ahead = ratios.iter().all(|ratio| *ratio > 1.0);
+        let is_behind = ratios.iter().all(|ratio| *ratio < 1.0);
         let first = if is_ahead {
             "proglog"
         } else if is_behind {
@@ -166,8 +167,8 @@ impl Row {
         tally.n_lines += 1;
         tally.n_first += u32::from(is_ahead);
         tally.n_even += u32::from(!is_ahead && !is_behind);
-        let (peer, ratio) =
-            (format!("{peer} {}", show(&theirs)), format!("{:.2}", median(&ratios)));
+        let peer = format!("{peer} {}", show(&theirs));
+        let ratio = format!("{:.2}", median(&ratios));
         println!("{}", line([name, bytes, floor, &peer, &show(&ours), &ratio, first]));
     }
 }

@@ -104,8 +104,10 @@ impl CheckArgs {
             Some(rule) => format!("{verb} by {rule}"),
             None if decision.allowed => "allowed by the model, without a rule".into(),
             None => {
-                let (policy, subject) = (self.files.acl_policy_file.display(), &self.subject);
-                let (action, object) = (self.action, &self.object);
+                let policy = self.files.acl_policy_file.display();
+                let subject = &self.subject;
+                let action = self.action;
+                let object = &self.object;
                 format!("denied: no rule in {policy} allows {action} on {object} for {subject}")
             }
         }

@@ -62,7 +62,10 @@ impl BenchArgs {
     /// Removes the servers that environment or configuration file name, so that this machine's disk is measured.
     pub(crate) fn forget_server(&mut self) {
         match &mut self.command {
-            BenchCommand::Append(args) => (args.calls.server, args.http.http) = (None, None),
+            BenchCommand::Append(args) => {
+                args.calls.server = None;
+                args.http.http = None;
+            }
             BenchCommand::Read(args) => args.calls.server = None,
         }
     }
@@ -83,7 +86,8 @@ impl BenchArgs {
                 (&args.size, &args.calls, service, read::DEFAULT_RECORDS)
             }
         };
-        let (service, n_clients) = (service?, calls.clients);
+        let service = service?;
+        let n_clients = calls.clients;
         let n_records = size.n_records(default_records).max(n_clients);
         Some(ServerBench { service, n_clients, n_records, record_bytes: size.size })
     }

@@ -144,7 +144,8 @@ impl Outcome {
     }
 
     fn sentence(&self) -> String {
-        let (done, left) = (self.done.len() as u64, self.left.len() as u64);
+        let done = self.done.len() as u64;
+        let left = self.left.len() as u64;
         match (done, left) {
             (0, 0) => "nothing to repair".into(),
             (_, 0) => format!("{} done, nothing is left to repair", counted(done, "step")),
@@ -227,7 +228,9 @@ impl StepDocument {
                 ("accept_incomplete_copy", Offset(0), None, None, None)
             }
         };
-        let (segment, loses_data, message) = (segment.0, step.loses_data(), step.describe());
+        let segment = segment.0;
+        let loses_data = step.loses_data();
+        let message = step.describe();
         StepDocument { step: name, segment, first_offset, last_offset, bytes, loses_data, message }
     }
 }

@@ -144,11 +144,13 @@ pub(crate) fn run(
         (false, true) => Exposure::Insecure,
         (false, false) => Exposure::Private,
     };
-    let (interfaces, kafka) = (args.listen.look_up(exposure)?, args.kafka.look_up(exposure)?);
+    let interfaces = args.listen.look_up(exposure)?;
+    let kafka = args.kafka.look_up(exposure)?;
     let mut config = args
         .limits
         .to_config(args.log.max_record_bytes, interfaces.n_for_clients() + kafka.count())?;
-    (config.grace, config.protection) = (args.grace, args.security.load()?);
+    config.grace = args.grace;
+    config.protection = args.security.load()?;
     config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
     config.http_host = args.listen.http_host();
     keep_out_of_core_dumps(&config.protection);
@@ -212,25 +214,27 @@ async fn serve(
             .with_metrics(Arc::clone(&metrics))
     };
     let addresses = BoundAddresses::of(&ports)?;
-    let (dir, retention) = (context.dir.clone(), args.retention.to_retention());
+    let dir = context.dir.clone();
+    let retention = args.retention.to_retention();
     let limits = args.logs.to_config(retention, file_limit::raise());
     let opener = match node.zip(ports.peers.take()) {
         Some((node, listener)) => {
             let advertised = args.listen.advertised(&ports);
             let config = node.to_config(dir, log_config, &listener, advertised);
-            let (progress, watermarks) = (progress.clone(), disk.watermarks);
-            let config = NodeConfig { progress, watermarks, ..config };
+            let progress = progress.clone();
+            let config = NodeConfig { progress, watermarks: disk.watermarks, ..config };
             if let Some(tls) = &config.tls {
                 metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
             }
-            let (limits, metrics) =
-                (NodeLimits::of(&limits, args.logs.wal_bytes), Arc::clone(&metrics));
+            let limits = NodeLimits::of(&limits, args.logs.wal_bytes);
+            let metrics = Arc::clone(&metrics);
             let kafka = kafka_args::addresses(&ports.kafka);
             let opener = ClusterOpener { listener, config, limits, metrics, retention, kafka };
             LogOpener::Cluster(Box::new(opener))
         }
         None => {
-            let (config, metrics) = (log_config, Arc::clone(&metrics));
+            let config = log_config;
+            let metrics = Arc::clone(&metrics);
             LogOpener::Local(Box::new(LocalOpener { dir, config, metrics, disk, limits }))
         }
     };
@@ -271,7 +275,8 @@ async fn serve(
 
 /// The settings of a log that has none of its own.
 fn default_settings(args: &ServeArgs) -> LogSettings {
-    let (retention, log) = (args.retention.to_retention(), args.log.to_config());
+    let retention = args.retention.to_retention();
+    let log = args.log.to_config();
     LogSettings {
         retain_age: retention.max_age,
         retain_bytes: retention.max_bytes,
@@ -324,7 +329,8 @@ fn keep_out_of_core_dumps(protection: &Protection) {
 /// Registers metrics for denied requests and for the certificate's expiry.
 fn watch(metrics: &Metrics, protection: &Protection) {
     if let Some(guard) = &protection.guard {
-        let (denying, authenticating) = (Arc::clone(guard), Arc::clone(guard));
+        let denying = Arc::clone(guard);
+        let authenticating = Arc::clone(guard);
         metrics
             .watch_denials(move || denying.n_denied(), move || authenticating.n_unauthenticated());
     }

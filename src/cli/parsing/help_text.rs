@@ -75,7 +75,8 @@ pub(crate) fn wrapped(notes: &str, width: usize) -> String {
 /// Converts notes to a part of a manual page.
 pub(crate) fn to_roff(notes: &str) -> Roff {
     let mut roff = Roff::new();
-    let (mut has_commands, mut has_terms) = (false, false);
+    let mut has_commands = false;
+    let mut has_terms = false;
     for part in parts(notes) {
         let is_command = matches!(&part, Part::Row { about, .. } if about.is_empty());
         if is_command && has_terms {

@@ -37,7 +37,8 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
         if is_there { matches.value_source(id) } else { None }
     };
     let is_said = |id: &&str| source(id) == Some(ValueSource::CommandLine);
-    let (has_server, has_http) = (source("server").is_some(), source("http").is_some());
+    let has_server = source("server").is_some();
+    let has_http = source("http").is_some();
     let target = match (is_said(&"server"), is_said(&"http")) {
         (true, true) => {
             return Err(

@@ -83,8 +83,10 @@ pub(crate) struct AuthArgs {
 
 impl AuthArgs {
     fn tls(&self) -> Result<Option<Arc<ClientTls>>, Failure> {
-        let (cert, key) = (self.client_cert.is_some(), self.client_key.is_some());
-        let (ca, name) = (self.tls_ca.is_some(), self.tls_server_name.is_some());
+        let cert = self.client_cert.is_some();
+        let key = self.client_key.is_some();
+        let ca = self.tls_ca.is_some();
+        let name = self.tls_server_name.is_some();
         flag_requirements::check(&[
             ("--client-cert", cert, "--client-key", key),
             ("--client-key", key, "--client-cert", cert),
@@ -114,8 +116,7 @@ impl AuthArgs {
 impl AuthArgs {
     /// The configuration of a client that uses these flags.
     pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
-        let (tls, token) = (self.tls()?, self.token()?);
-        Ok(ClientConfig { tls, token, ..ClientConfig::default() })
+        Ok(ClientConfig { tls: self.tls()?, token: self.token()?, ..ClientConfig::default() })
     }
 }
 

@@ -66,13 +66,16 @@ mod tests {
 
     #[test]
     fn a_server_ends_the_program_as_a_directory_does() {
-        let (offset, lowest, next) = (Offset(9), Offset(2), Offset(5));
+        let offset = Offset(9);
+        let lowest = Offset(2);
+        let next = Offset(5);
         for error in [
             LogError::OutOfRange { offset, lowest, next },
             LogError::OutOfRange { offset, lowest: next, next },
             LogError::OffsetMismatch { expected: offset, next },
         ] {
-            let (remote, local) = (rejected(response(&error)), Failure::from(&error));
+            let remote = rejected(response(&error));
+            let local = Failure::from(&error);
             assert_eq!((remote.exit, remote.code), (local.exit, local.code));
             assert_eq!((remote.message, remote.hint), (local.message, local.hint));
             assert_eq!(remote.fields, local.fields);

@@ -37,8 +37,7 @@ impl Failure {
         code: impl Into<Cow<'static, str>>,
         message: impl Into<String>,
     ) -> Failure {
-        let (code, message, fields) = (code.into(), message.into(), Map::new());
-        Failure { exit, code, message, hint: None, fields }
+        Failure { exit, code: code.into(), message: message.into(), hint: None, fields: Map::new() }
     }
 
     /// A mistake in the command line, the environment or the configuration file.

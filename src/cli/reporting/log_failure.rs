@@ -15,7 +15,8 @@ pub(crate) const RAISE_RECORD_LIMIT: &str = "raise --max-record-bytes if it is m
 
 impl From<&LogError> for Failure {
     fn from(error: &LogError) -> Failure {
-        let (code, fields) = (error.code(), fields(error));
+        let code = error.code();
+        let fields = fields(error);
         let hint = hint(error).or_else(|| hint_by_code(code, &fields));
         Failure {
             // A directory that doesn't exist has the same code as a named log that doesn't.
@@ -75,7 +76,8 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
             Some("another reader has changed it; `proglog cursors list` shows where it is".into())
         }
         "offset_mismatch" => {
-            let (expected, next) = (fields.get("expected")?.as_u64()?, next?.as_u64()?);
+            let expected = fields.get("expected")?.as_u64()?;
+            let next = next?.as_u64()?;
             Some(match expected < next {
                 true => format!(
                     "the records from offset {expected} on may be this input, from an earlier run: look at them with \

@@ -64,8 +64,9 @@ impl AppendTask {
     ) -> AppendTask {
         let expected = config.expected_offset;
         let config = AppenderConfig { linger: config.linger.min(MAX_LINGER), ..config };
-        let (batch, batch_bytes, next, failed) = (Vec::new(), 0, None, None);
-        AppendTask { client, config, commands, batch, batch_bytes, next, expected, failed }
+        let batch = Vec::new();
+        let next = None;
+        AppendTask { client, config, commands, batch, batch_bytes: 0, next, expected, failed: None }
     }
 
     pub(super) async fn run(mut self) {

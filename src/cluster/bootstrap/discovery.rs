@@ -193,8 +193,8 @@ impl NodeState {
 
     /// Durably adopts the ID of a cluster that another node bootstraps.
     pub(crate) async fn promise(&self, request: PromiseRequest) -> Result<NodeInfo, Status> {
-        let (theirs, ours) =
-            (to_peers(&request.initial_voters), self.config.seeds.initial_voters());
+        let theirs = to_peers(&request.initial_voters);
+        let ours = self.config.seeds.initial_voters();
         if theirs != ours {
             return Err(Status::failed_precondition(format!(
                 "{} was started with another list of nodes",

@@ -202,9 +202,11 @@ mod tests {
     fn nobody_bootstraps_or_joins_among_nodes_that_it_does_not_understand() {
         let mut newer = response("b", "ab", 7, "ab");
         if let Ok(info) = &mut newer.info {
-            (info.version, info.lowest_protocol) = ("9.0.0".to_owned(), 1000);
+            info.version = "9.0.0".to_owned();
+            info.lowest_protocol = 1000;
         }
-        let (seeds, caller) = (Seeds::Found(peers("ab")), newer.info.clone().expect("b"));
+        let seeds = Seeds::Found(peers("ab"));
+        let caller = newer.info.clone().expect("b");
         waits_for(&plan("a", &seeds, &[newer], &[]), "b runs proglog 9.0.0");
         waits_for(&plan("a", &seeds, &[silent("b")], &[caller]), "b runs proglog 9.0.0");
     }

@@ -39,7 +39,8 @@ impl Leadership for ClusterLogSet {
     }
 
     fn brokers(&self) -> Option<(u64, Vec<BrokerInfo>)> {
-        let (state, member) = (&self.0.state, &self.0.member);
+        let state = &self.0.state;
+        let member = &self.0.member;
         let status = member.consensus.status();
         let gossiped = |id| {
             let (info, _) = state.peer_table.get(id)?.gossip?;
@@ -48,7 +49,8 @@ impl Leadership for ClusterLogSet {
             Some(KafkaAddresses { internal, external })
         };
         let broker = |peers::Member { id, name, is_voter, .. }| {
-            let (is_own, is_leader) = (id == member.id(), status.leader == Some(id));
+            let is_own = id == member.id();
+            let is_leader = status.leader == Some(id);
             let addresses = if is_own { Some(state.kafka.clone()) } else { gossiped(id) };
             let is_available =
                 is_own || is_leader || state.peer_table.is_available(id, GOSSIP_MAX_AGE);

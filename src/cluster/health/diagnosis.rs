@@ -61,7 +61,8 @@ impl<'a> Diagnosis<'a> {
 
     /// The most important problem of a node. `clock_ms` is how far its clock is ahead.
     pub(crate) fn of_node(&self, node: &peers::Member, clock_ms: Option<i64>) -> Option<String> {
-        let (peer, (info, silence)) = (self.peer(node.id), self.last_report(node.id));
+        let peer = self.peer(node.id);
+        let (info, silence) = self.last_report(node.id);
         let is_back = |other: &peers::Member| other.name == node.name && !other.is_voter;
         if node.is_voter
             && self.status.members.iter().any(is_back)
@@ -264,7 +265,8 @@ enum Leader {
 }
 
 fn availability(voters: Voters, leader: Leader) -> Option<String> {
-    let (Voters { n_all, n_available }, quorum) = (voters, voters.quorum());
+    let Voters { n_all, n_available } = voters;
+    let quorum = voters.quorum();
     let available = format!("{n_available} of {n_all} voters are available");
     Some(match leader {
         _ if n_all == 1 && n_available == 0 => {

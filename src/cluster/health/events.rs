@@ -108,7 +108,8 @@ impl Incidents {
             let incident = self.open.entry(subject).or_insert_with(new);
             if incident.kind != kind {
                 // The subject has had a problem all along, so `since` stays.
-                (incident.kind, incident.is_logged) = (kind, is_logged);
+                incident.kind = kind;
+                incident.is_logged = is_logged;
             }
             if !incident.is_logged && now - incident.since >= MIN_AGE {
                 incident.is_logged = true;

@@ -21,7 +21,8 @@ const PROBE_BYTES: usize = 4000;
 /// Runs forever. A peer that hangs doesn't delay the others.
 pub(crate) async fn run_gossip(state: Arc<NodeState>) {
     let Some(member) = state.member() else { return };
-    let (mut calls_in_flight, mut last) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
+    let mut calls_in_flight = JoinSet::new();
+    let mut last = BTreeMap::<u64, AbortHandle>::new();
     let mut saving = None;
     loop {
         let others = member.consensus.status().members.into_iter();
@@ -40,7 +41,8 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
         disk_monitor::check_quorum_disks(member);
         // A stalled disk must not block gossip.
         if saving.as_ref().is_none_or(JoinHandle::is_finished) {
-            let (peer_table, file) = (Arc::clone(&state.peer_table), state.peer_table_file());
+            let peer_table = Arc::clone(&state.peer_table);
+            let file = state.peer_table_file();
             let member = member.clone();
             saving = Some(spawn_blocking(move || {
                 // By now this node has applied what the peers have gossiped, unless it lags.
@@ -53,7 +55,8 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
 
 /// Gossips with a member at the address that Raft uses, and notes the result. If that fails, looks for it elsewhere.
 async fn gossip_with(state: Arc<NodeState>, member: Member, other: peers::Member) {
-    let (address, begun) = (member.address_of(other.id), Instant::now());
+    let address = member.address_of(other.id);
+    let begun = Instant::now();
     let result = match state.gossip_with(&address).await {
         Ok(info) if info.id == other.id => {
             let round_trip = begun.elapsed();

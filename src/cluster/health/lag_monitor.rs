@@ -41,7 +41,8 @@ type Positions = BTreeMap<u64, Position>;
 pub(crate) async fn watch(member: Member) {
     let mut positions = Positions::new();
     loop {
-        let (measured, before) = (member.clone(), positions.clone());
+        let measured = member.clone();
+        let before = positions.clone();
         // It fails only if it panics. Then the last result stays.
         if let Ok((lags, now)) = spawn_blocking(move || measure(&measured, &before)).await {
             member.lags.set(lags);
@@ -52,7 +53,8 @@ pub(crate) async fn watch(member: Member) {
 }
 
 fn measure(member: &Member, before: &Positions) -> (BTreeMap<u64, Lag>, Positions) {
-    let (matched, replica) = (member.consensus.matched_ends(), member.consensus.replica());
+    let matched = member.consensus.matched_ends();
+    let replica = member.consensus.replica();
     let members = member.consensus.status().members.into_iter();
     let others = members.map(|other| other.id).filter(|id| *id != member.id());
     let lag = |id| {

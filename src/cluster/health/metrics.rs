@@ -62,11 +62,14 @@ pub(crate) fn watch_logs(
 ) {
     let health = health.clone();
     let figures_of = move |log: &AppliedLog| {
-        let (extent, is_writable) = (log.extent(), health.borrow().rejection.is_none());
+        let extent = log.extent();
+        let is_writable = health.borrow().rejection.is_none();
         figures(extent.lowest..extent.next, &log.segments(), is_writable)
     };
-    let (replica, meters) = (Arc::downgrade(member.consensus.replica()), Arc::clone(meters));
-    let (of_default, same_replica) = (figures_of.clone(), replica.clone());
+    let replica = Arc::downgrade(member.consensus.replica());
+    let meters = Arc::clone(meters);
+    let of_default = figures_of.clone();
+    let same_replica = replica.clone();
     metrics.watch_log(move || Some(of_default(same_replica.upgrade()?.default_log())));
     metrics.watch_log_set(move || {
         let replica = replica.upgrade()?;

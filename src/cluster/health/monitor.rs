@@ -51,9 +51,11 @@ pub(crate) async fn monitor(
     published: watch::Sender<Health>,
 ) {
     let consensus = &member.consensus;
-    let (mut changes, mut readiness) = (consensus.changes(), Readiness::new(Instant::now()));
-    let (mut leaders, mut clock, mut incidents) =
-        (LeaderChanges::default(), ClockCheck::default(), Incidents::default());
+    let mut changes = consensus.changes();
+    let mut readiness = Readiness::new(Instant::now());
+    let mut leaders = LeaderChanges::default();
+    let mut clock = ClockCheck::default();
+    let mut incidents = Incidents::default();
     let mut step_down = StepDownCheck::default();
     loop {
         if consensus.leader().is_some() {
@@ -70,7 +72,8 @@ pub(crate) async fn monitor(
         let unready = unready.or_else(|| waits_for_vote(&state, &member));
         let health = Health { rejection, unready, n_leader_changes: leaders.check(consensus) };
         published.send_if_modified(|now| {
-            let ([rejection_before, _], [rejection_now, _]) = (now.kind(), health.kind());
+            let [rejection_before, _] = now.kind();
+            let [rejection_now, _] = health.kind();
             if rejection_before != rejection_now {
                 rejection::report(now.rejection.as_ref(), health.rejection.as_ref());
             }

@@ -47,7 +47,8 @@ impl Readiness {
             None => {
                 if self.led_at.replace(now).is_none() {
                     // The leader is new to this node, which may not know its commit index yet.
-                    (self.is_behind, self.goal) = (true, (0, now));
+                    self.is_behind = true;
+                    self.goal = (0, now);
                     return Some(catching_up());
                 }
             }

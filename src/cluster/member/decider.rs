@@ -48,11 +48,12 @@ impl Decider {
         limits: NodeLimits,
         max_record_bytes: u64,
     ) -> Decider {
-        let (replica, consensus) = (consensus.replica(), consensus.clone());
+        let replica = consensus.replica();
+        let consensus = consensus.clone();
         // This is read first: if it is still the last round later, the catalog hasn't changed.
         let round = Round { id: first_round, after: replica.last_round(), commands: Vec::new() };
-        let (catalog, replica) = (Catalog::clone(&replica.catalog()), Arc::clone(replica));
-        let (tails, appends) = Default::default();
+        let catalog = Catalog::clone(&replica.catalog());
+        let replica = Arc::clone(replica);
         Decider {
             term,
             consensus,
@@ -60,9 +61,9 @@ impl Decider {
             limits,
             max_record_bytes,
             catalog,
-            tails,
+            tails: Default::default(),
             round,
-            appends,
+            appends: Default::default(),
         }
     }
 
@@ -133,8 +134,8 @@ impl Decider {
         if batch.records.len() as u64 > u64::MAX - next.0 {
             return Err(LogError::NoOffsetsLeft { next });
         }
-        let (mut extent, stamp) =
-            (self.tail(*id).extent, producer.map(|(producer, _)| producer.stamp));
+        let mut extent = self.tail(*id).extent;
+        let stamp = producer.map(|(producer, _)| producer.stamp);
         extent.append(
             self.frames(*id),
             batch.records.iter().map(NewRecord::borrowed),
@@ -167,7 +168,8 @@ impl Decider {
         let (Some(log), Some(mut tail)) = (self.replica.log(id), self.tails.remove(&id)) else {
             return Err(LogError::NoLeader);
         };
-        let (consensus, max_bytes) = (self.consensus.clone(), self.limits.dedup_bytes);
+        let consensus = self.consensus.clone();
+        let max_bytes = self.limits.dedup_bytes;
         let read = spawn_blocking(move || {
             let rebuild = |log: &_| rebuild_producers(&mut tail.producers, log, max_bytes);
             let read = consensus.watch_for_stall(|| consensus.replica().with_log(&log, rebuild));

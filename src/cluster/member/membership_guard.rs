@@ -41,7 +41,8 @@ impl Member {
     /// needs this: openraft can't cancel one, and a target that declined would leave the cluster leaderless for
     /// seconds.
     pub(crate) async fn wait_until_caught_up(&self, id: u64, name: &str) -> Changed {
-        let (begun, end) = (Instant::now(), self.consensus.committed_end());
+        let begun = Instant::now();
+        let end = self.consensus.committed_end();
         self.consensus.trigger_heartbeat().await;
         while !self.consensus.ready_members(begun, end).contains(&id) {
             if self.consensus.leader() != Some(self.id()) {
@@ -75,7 +76,8 @@ impl Member {
             added == Some(member.id) || member.is_voter && removed != Some(member.id)
         };
         let voters: Vec<peers::Member> = members.filter(votes).collect();
-        let (begun, end) = (Instant::now(), self.consensus.committed_end());
+        let begun = Instant::now();
+        let end = self.consensus.committed_end();
         self.consensus.trigger_heartbeat().await;
         // Without voters, or on a deposed leader, the error comes from below.
         while !voters.is_empty() && self.consensus.leader() == Some(self.id()) {

@@ -65,9 +65,10 @@ impl NodeState {
     ) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
-        let (member, deciding) = (OnceCell::new(), Mutex::default());
-        let (peer_table, removed) = (Arc::default(), AtomicBool::new(false));
-        let (retention, led_at) = (OnceLock::new(), locks::Mutex::new(Instant::now()));
+        let member = OnceCell::new();
+        let deciding = Mutex::default();
+        let peer_table = Arc::default();
+        let removed = AtomicBool::new(false);
         NodeState {
             config,
             limits,
@@ -77,9 +78,9 @@ impl NodeState {
             member,
             deciding,
             removed,
-            retention,
+            retention: OnceLock::new(),
             kafka,
-            led_at,
+            led_at: locks::Mutex::new(Instant::now()),
             inbound: Inbound::default(),
         }
     }
@@ -110,7 +111,8 @@ impl NodeState {
 
     /// Opens the directory, if it belongs to a cluster.
     pub(crate) async fn open_replica(&self) -> Result<Option<Replica>, LogError> {
-        let (dir, config) = (self.config.dir.clone(), self.replica_config());
+        let dir = self.config.dir.clone();
+        let config = self.replica_config();
         let opened = spawn_blocking(move || Replica::open(files(), &dir, config)).await;
         match opened.map_err(|_| LogError::Panicked)? {
             Err(LogError::NotAMember { .. } | LogError::NoSuchLog { .. }) => Ok(None),
@@ -126,9 +128,11 @@ impl NodeState {
             let is_same = member.links.cluster == cluster;
             return if is_same { Ok(member) } else { Err(LogError::ClusterMember { dir }) };
         }
-        let (dir, config) = (self.config.dir.clone(), self.replica_config());
+        let dir = self.config.dir.clone();
+        let config = self.replica_config();
         let id = random_id(&dir)?;
-        let (files, boundary) = (files(), Boundary::default());
+        let files = files();
+        let boundary = Boundary::default();
         let create = move || Replica::create(files, &dir, config, (id, cluster), boundary);
         self.start_raft(spawn_blocking(create).await.map_err(|_| LogError::Panicked)??).await
     }
@@ -146,7 +150,8 @@ impl NodeState {
             reads: Default::default(),
             quorum: Default::default(),
         };
-        let (replica, thread) = (Arc::new(replica), self.thread.clone());
+        let replica = Arc::new(replica);
+        let thread = self.thread.clone();
         let started = Consensus::start(replica, links.clone(), self.config.timing, thread).await;
         let consensus =
             started.map_err(|error| failed("start Raft in", &self.config.dir, error))?;
@@ -157,7 +162,8 @@ impl NodeState {
         let max_record_bytes = self.config.log.max_record_bytes;
         let sequencer =
             Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk));
-        let (receiving, lags) = Default::default();
+        let receiving = Arc::default();
+        let lags = Arc::default();
         let member = Member { consensus, links, sequencer, receiving, disk, lags };
         Ok(self.member.get_or_init(|| async { member }).await)
     }
@@ -183,7 +189,8 @@ impl NodeState {
 
     /// What this node gossips about itself.
     pub(crate) fn describe(&self) -> NodeInfo {
-        let (config, kafka) = (&self.config, self.kafka.clone());
+        let config = &self.config;
+        let kafka = self.kafka.clone();
         let info = NodeInfo {
             kafka_address: kafka.internal.unwrap_or_default(),
             external_kafka_address: kafka.external.unwrap_or_default(),

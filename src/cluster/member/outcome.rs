@@ -97,8 +97,10 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
     };
     let numbers = rejection.numbers();
     let nth = |number: usize| numbers.get(number).map_or(0, |(_, value)| *value);
-    let (code, message) = (rejection.code().to_owned(), rejection.to_string());
-    let (number, max) = (nth(0), nth(1));
+    let code = rejection.code().to_owned();
+    let message = rejection.to_string();
+    let number = nth(0);
+    let max = nth(1);
     let numbers = numbers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     peers::Rejection { code, message, number, max, numbers, name }
 }
@@ -106,12 +108,13 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
 pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
     let peers::Rejection { code, message, number, max, numbers, name } = rejection;
     let optional = |name| numbers.get(name).copied().map(Offset);
-    let (offset, percent) = (Offset(number), |number| u8::try_from(number).unwrap_or(100));
+    let offset = Offset(number);
+    let percent = |number| u8::try_from(number).unwrap_or(100);
     let small = |number| u32::try_from(number).unwrap_or(u32::MAX);
     ServiceError::from(match &code[..] {
         "disk_nearly_full" => {
-            let (used_percent, low_percent) = (percent(number), percent(max));
-            return ServiceError::DiskNearlyFull { used_percent, low_percent };
+            let used_percent = percent(number);
+            return ServiceError::DiskNearlyFull { used_percent, low_percent: percent(max) };
         }
         "record_too_large" => LogError::RecordTooLarge { bytes: number, max },
         "batch_too_large" => LogError::BatchTooLarge { bytes: number, max },
@@ -129,8 +132,8 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
         "catalog_full" => CatalogError::Full { max: number }.into(),
         "no_such_cursor" => CatalogError::NoSuchCursor { name }.into(),
         "cursor_mismatch" => {
-            let (expected, actual) = (optional("expected"), optional("actual"));
-            CatalogError::CursorMismatch { name, expected, actual }.into()
+            let expected = optional("expected");
+            CatalogError::CursorMismatch { name, expected, actual: optional("actual") }.into()
         }
         "sequence_reused" => ProducerError::SequenceReused { first_offset: offset }.into(),
         "producer_unknown" => ProducerError::Unknown { next: offset }.into(),
@@ -155,7 +158,8 @@ mod tests {
 
     #[test]
     fn every_outcome_comes_through_whole() {
-        let (name, expected) = (|| "a".to_owned(), Offset(3));
+        let name = || "a".to_owned();
+        let expected = Offset(3);
         let errors: [LogError; 17] = [
             LogError::OffsetMismatch { expected, next: Offset(9) },
             LogError::RecordTooLarge { bytes: 7, max: 5 },

@@ -74,8 +74,8 @@ impl Request {
         }
         let producer = match message.producer {
             Some(peers::Producer { id, epoch, sequence, not_before }) => {
-                let (id, epoch) = (id[..].try_into().ok()?, epoch.try_into().ok()?);
-                let stamp = ProducerStamp { id, epoch, sequence };
+                let id = id[..].try_into().ok()?;
+                let stamp = ProducerStamp { id, epoch: epoch.try_into().ok()?, sequence };
                 Some(Producer { stamp, not_before: not_before.map(Offset) })
             }
             None => None,
@@ -131,7 +131,8 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
 }
 
 fn to_change(message: peers::CatalogChange) -> Option<Change> {
-    let (kind, (name, id)) = (message.kind(), to_log(message.log)?);
+    let kind = message.kind();
+    let (name, id) = to_log(message.log)?;
     let setting = |number| {
         let setting: &peers::Setting = message.settings.get(number)?;
         setting.is_changed.then_some(setting.value)
@@ -185,7 +186,8 @@ mod tests {
 
     #[test]
     fn every_request_comes_through_whole() {
-        let (name, id) = (LogName::new("orders").expect("a name"), LogId(7));
+        let name = LogName::new("orders").expect("a name");
+        let id = LogId(7);
         let change = SettingsChange([None, Some(None), Some(Some(4096)), None]);
         let update =
             CursorUpdate { note: Some(String::new()), ..CursorUpdate::new("c", Offset(3)) };

@@ -178,17 +178,15 @@ struct Rounds {
 
 impl Rounds {
     fn new(consensus: Consensus, limits: NodeLimits, max_record_bytes: u64) -> Rounds {
-        let (decider, gathered, gathered_bytes, in_flight) = Default::default();
-        let progress = Instant::now();
         Rounds {
             consensus,
             limits,
             max_record_bytes,
-            decider,
-            gathered,
-            gathered_bytes,
-            progress,
-            in_flight,
+            decider: None,
+            gathered: Vec::new(),
+            gathered_bytes: 0,
+            progress: Instant::now(),
+            in_flight: FuturesUnordered::new(),
         }
     }
 
@@ -268,7 +266,8 @@ impl Rounds {
         for proposal in &proposals {
             outcomes.push(decider.decide(&proposal.request).await);
         }
-        let (round, first_round) = (decider.finish_round(), *first_round);
+        let round = decider.finish_round();
+        let first_round = *first_round;
         let executed = self.consensus.propose(round.into()).await;
         self.progress = Instant::now();
         self.in_flight.push(Box::pin(async move {
@@ -304,7 +303,8 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let (consensus, resume) = stalled(&dir.path().join("log")).await;
         let sequencer = Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
-        let (batch, producer) = (Batch::of(NewRecord::new("paid")), Producer::key("", b"7").ok());
+        let batch = Batch::of(NewRecord::new("paid"));
+        let producer = Producer::key("", b"7").ok();
         let request = Arc::new(Request::Append { log: Default::default(), batch, producer });
         let _first = sequencer.submit(Arc::clone(&request));
         let mut retry = Box::pin(sequencer.submit(request));

@@ -88,7 +88,8 @@ impl Channels {
         let coalescer = Coalescer::default();
         let connections = coalescer.clone();
         let connector = service_fn(move |peer: Uri| {
-            let (opened, coalescer) = (open(peer, tls.clone()), connections.clone());
+            let opened = open(peer, tls.clone());
+            let coalescer = connections.clone();
             async move { Ok(TokioIo::new(coalescer.client(opened.await?))) }
         });
         let _entered = self.runtime.enter();
@@ -98,7 +99,8 @@ impl Channels {
 
 /// Connects to a peer. The error becomes the message of the call's status, and names the resolved addresses.
 async fn open(peer: Uri, tls: Option<TlsConnector>) -> Result<Box<dyn Transport>, String> {
-    let (host, port) = (peer.host().unwrap_or_default(), peer.port_u16().unwrap_or_default());
+    let host = peer.host().unwrap_or_default();
+    let port = peer.port_u16().unwrap_or_default();
     let tls = tls.as_ref();
     let attempt = |address| net::within(CONNECT_TIMEOUT, tls::open(address, host, tls));
     net::connect(host, port, attempt).await.map_err(|failed| failed.describe(host, port))

@@ -153,12 +153,14 @@ pub(crate) fn read(file: &Path) -> BTreeMap<u64, FencingState> {
 /// Replaces the file by a rename. There is no fsync, which would stall appends each second: after a power loss the file
 /// may be stale or empty, and a restored disk may then go unnoticed.
 pub(crate) fn replace(file: &Path, facts: &BTreeMap<u64, FencingState>) -> io::Result<()> {
-    let (files, new) = (files(), file.with_extension("new"));
+    let files = files();
+    let new = file.with_extension("new");
     match files.remove_file(&new) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let (written, facts) = (files.open(&new, Access::CreateNew)?, serde_json::to_vec(facts)?);
+    let written = files.open(&new, Access::CreateNew)?;
+    let facts = serde_json::to_vec(facts)?;
     let mut n_written = 0;
     while n_written < facts.len() {
         n_written += written.write_at(&facts[n_written..], n_written as u64)?;
@@ -168,7 +170,8 @@ pub(crate) fn replace(file: &Path, facts: &BTreeMap<u64, FencingState>) -> io::R
 
 fn read_all(file: &Path) -> io::Result<Vec<u8>> {
     let file = files().open(file, Access::Read)?;
-    let (mut bytes, mut n_read) = (vec![0; file.len()? as usize], 0);
+    let mut bytes = vec![0; file.len()? as usize];
+    let mut n_read = 0;
     while n_read < bytes.len() {
         match file.read_at(&mut bytes[n_read..], n_read as u64)? {
             0 => break,

@@ -176,7 +176,8 @@ impl PeerTable {
     pub(crate) fn report(&self, member: &peers::Member) -> Option<PeerReport> {
         let all = self.all.lock();
         let peer = all.get(&member.id)?;
-        let (fence, outage) = (peer.fencing.fence(), peer.outage());
+        let fence = peer.fencing.fence();
+        let outage = peer.outage();
         (fence != Fence::Unspecified || peer.has_diverged || outage.is_some()).then(|| PeerReport {
             id: member.id,
             name: member.name.clone(),
@@ -195,7 +196,8 @@ impl PeerTable {
     pub(crate) fn follow(&self, id: u64, protocol: u32) {
         let mut all = self.all.lock();
         let peer = all.entry(id).or_default();
-        (peer.last_contact, peer.led) = (Some(Instant::now()), Some(Instant::now()));
+        peer.last_contact = Some(Instant::now());
+        peer.led = Some(Instant::now());
         peer.protocol = protocol;
     }
 

@@ -69,12 +69,14 @@ impl Consensus {
         let log = SharedLog::new(replica);
         let store = LogStore::new(log.clone(), Some(links.clone()))?;
         let machine = StateMachine(log.clone());
-        let (peer_table, reads) = (Arc::clone(&links.peer_table), links.reads.clone());
+        let peer_table = Arc::clone(&links.peer_table);
+        let reads = links.reads.clone();
         let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
         // openraft spawns its tasks on the runtime that creates it.
         let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
-        let (raft, leader_timeout) = (raft.map_err(stopped)?, 2 * timing.election);
+        let raft = raft.map_err(stopped)?;
+        let leader_timeout = 2 * timing.election;
         log.watch_metrics(raft.server_metrics());
         quorum.watch(raft.metrics(), leader_timeout);
         let consensus = Consensus {

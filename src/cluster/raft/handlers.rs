@@ -39,7 +39,8 @@ impl Consensus {
             let request = request.and_then(messages::to_append);
             ready(request.map_err(|status| rejected.set(status)).ok())
         });
-        let ((sender, responses), raft) = (mpsc::channel(MAX_RESPONSES), self.raft.clone());
+        let (sender, responses) = mpsc::channel(MAX_RESPONSES);
+        let raft = self.raft.clone();
         self.spawn(async move {
             let mut appended = pin!(raft.stream_append(requests));
             while let Some(response) = appended.next().await {

@@ -55,7 +55,8 @@ fn decode_next(bytes: &mut &[u8]) -> Option<Decoded> {
     let mut members = BTreeMap::new();
     for _ in 0..take_count(bytes)? {
         let member = u64::from_le_bytes(take(bytes)?);
-        let (name, address) = (take_text(bytes)?, take_text(bytes)?);
+        let name = take_text(bytes)?;
+        let address = take_text(bytes)?;
         members.insert(member, Peer { name, address });
     }
     Some((voters, members))

@@ -56,7 +56,8 @@ mod tests {
             let heartbeat = Duration::from_millis(election / 3);
             let timing = Timing { heartbeat, election: Duration::from_millis(election) };
             let options = options(timing).validate().expect("options that openraft takes");
-            let (shortest, longest) = (options.election_timeout_min, options.election_timeout_max);
+            let shortest = options.election_timeout_min;
+            let longest = options.election_timeout_max;
             // The last heartbeat before a pause may be a whole interval old.
             assert!(longest + shortest > election + options.heartbeat_interval);
             assert!(longest < election);

@@ -48,14 +48,13 @@ impl<T> InFlight<T> {
     }
 
     pub(crate) fn add(&mut self, client: T, leader: u64, result: OutcomeFuture) {
-        let (since, replaced, has_timed_out) = (Instant::now(), None, false);
         self.appends.push_back(SentAppend {
             client,
             result,
             leader,
-            since,
-            replaced,
-            has_timed_out,
+            since: Instant::now(),
+            replaced: None,
+            has_timed_out: false,
         });
     }
 
@@ -79,7 +78,8 @@ impl<T> InFlight<T> {
     /// Times out the results that may never come: openraft holds a proposal for as long as its leader has no quorum,
     /// and a leader with a stalled disk is silent. [`InFlight::next`] then returns them as unknown.
     pub(crate) fn time_out_late(&mut self, consensus: &Consensus) {
-        let (now, stalled) = (consensus.leader(), consensus.disk_stall().is_some());
+        let now = consensus.leader();
+        let stalled = consensus.disk_stall().is_some();
         for append in &mut self.appends {
             let is_replaced = now.is_some_and(|now| now != append.leader);
             append.replaced = is_replaced.then(|| append.replaced.unwrap_or_else(Instant::now));

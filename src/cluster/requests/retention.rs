@@ -51,8 +51,10 @@ impl LeaderRetention {
     }
 
     pub(crate) fn tick(&mut self) {
-        let (member, runtime) = (&self.member, &self.runtime);
-        let (replica, mut enforcers) = (member.consensus.replica(), BTreeMap::new());
+        let member = &self.member;
+        let runtime = &self.runtime;
+        let replica = member.consensus.replica();
+        let mut enforcers = BTreeMap::new();
         for entry in replica.catalog().logs() {
             let retention = self.retention.with(&entry.settings);
             let Some(log) = replica.log(entry.id).filter(|_| !retention.keeps_all()) else {

@@ -71,14 +71,15 @@ pub(crate) struct Router {
 
 impl Router {
     pub(crate) fn new(member: Member) -> Router {
-        let (in_flight, to_retry) = (InFlight::new(), BTreeMap::new());
-        Router { member, n_requests: 0, in_flight, to_retry, forward: None }
+        let in_flight = InFlight::new();
+        Router { member, n_requests: 0, in_flight, to_retry: BTreeMap::new(), forward: None }
     }
 
     /// Runs until the queue is closed and every request has its result.
     pub(crate) async fn run(mut self, mut queue: mpsc::UnboundedReceiver<Submission>) {
         // The deadline of the shutdown, once the queue is closed.
-        let (mut end, mut is_drained) = (None, false);
+        let mut end = None;
+        let mut is_drained = false;
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while !is_drained || !self.in_flight.is_empty() || !self.to_retry.is_empty() {
@@ -235,11 +236,12 @@ impl Submission {
         else {
             return job.answer.give(Err(outcome.into_error()));
         };
-        let (n_records, content_bytes) = (batch.records.len() as u64, job.size.content_bytes);
+        let n_records = batch.records.len() as u64;
+        let content_bytes = job.size.content_bytes;
         let stats = AppendStats { n_records, content_bytes, started: job.started };
         meter.appended((!is_duplicate).then_some(stats).into_iter());
-        let (last_offset, durability) = (first.plus(n_records - 1), Durability::Fsync);
-        let appended = Appended { first_offset: first, last_offset, durability };
+        let last_offset = first.plus(n_records - 1);
+        let appended = Appended { first_offset: first, last_offset, durability: Durability::Fsync };
         job.answer.give_receipt(Ok(Receipt { appended, is_duplicate }));
     }
 }
@@ -259,8 +261,8 @@ mod tests {
     fn queue(
         max_waiting_batches: usize,
     ) -> (Queue<Submission>, mpsc::UnboundedReceiver<Submission>) {
-        let (room_wait, default) = (Duration::ZERO, LocalLogConfig::default());
-        Queue::new(&LocalLogConfig { max_waiting_batches, room_wait, ..default })
+        let default = LocalLogConfig::default();
+        Queue::new(&LocalLogConfig { max_waiting_batches, room_wait: Duration::ZERO, ..default })
     }
 
     /// Appends batches with the numbers from 0 as values.
@@ -271,7 +273,8 @@ mod tests {
             let (job, pending) = queue.admit(batch.clone(), None).await.expect("capacity");
             let request =
                 Arc::new(Request::Append { log: Default::default(), batch, producer: None });
-            let (deadline, reply) = (Submission::deadline(), Reply::Append(job, Meter::default()));
+            let deadline = Submission::deadline();
+            let reply = Reply::Append(job, Meter::default());
             queue.send(Submission { request, deadline, reply }).expect("an open queue");
             responses.push(pending);
         }
@@ -280,7 +283,8 @@ mod tests {
 
     async fn appends<const N: usize>(router: &mut Router) -> ([Routed; N], Vec<PendingAppend>) {
         let (queue, mut jobs) = queue(N);
-        let (responses, mut appends) = (push_all(&queue, N).await, Vec::new());
+        let responses = push_all(&queue, N).await;
+        let mut appends = Vec::new();
         for _ in 0..N {
             appends.push(router.admit(jobs.recv().await.expect("a batch")));
         }

@@ -132,9 +132,11 @@ fn write_log(message: &mut MessageWriter, id: LogId, log: &StoredLog) {
 
 fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, StoredLog), DecodeError> {
     let id = LogId(message.fixed_64(1)?);
-    let (lowest, next) = (Offset(message.number(2)?), Offset(message.number(3)?));
+    let lowest = Offset(message.number(2)?);
+    let next = Offset(message.number(3)?);
     let extent = Extent { lowest, next, last_timestamp_us: message.number(4)? };
-    let (segment, position) = (Offset(message.number(5)?), message.number(6)?);
+    let segment = Offset(message.number(5)?);
+    let position = message.number(6)?;
     let is_valid = lowest <= next && segment <= next && (segment == next) == (position == 0);
     is_valid.then_some((id, StoredLog { extent, segment, position })).ok_or(MALFORMED)
 }

@@ -109,7 +109,8 @@ pub(super) fn catalog_of(logs: Vec<LogEntry>, deleted: Vec<LogId>) -> Result<Cat
 pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>, DecodeError> {
     repeated(message, 3, |message| {
         let id = LogId(message.fixed_64(1)?);
-        let (name, settings) = (read_name(message)?, read_settings(message)?);
+        let name = read_name(message)?;
+        let settings = read_settings(message)?;
         let cursors = repeated(message, 7, read_cursor)?;
         let is_valid = name.is_default() == (id == LogId::default())
             && cursors.is_sorted_by(|one, next| one.name < next.name);

@@ -214,7 +214,8 @@ impl Catalog {
         &mut self,
         updates: &[(LogName, LogId, CursorUpdate)],
     ) -> Result<Vec<Cursor>, CatalogError> {
-        let (mut cursors, mut removed_bytes) = (Vec::new(), 0);
+        let mut cursors = Vec::new();
+        let mut removed_bytes = 0;
         for (name, id, update) in updates {
             let old = self.find(name, Some(*id))?.cursor(&update.name);
             cursors.push(update.apply(old)?);
@@ -318,7 +319,8 @@ mod tests {
     #[test]
     fn cursors_are_set_all_or_none() {
         let mut catalog = Catalog::default();
-        let (a, b) = (CursorUpdate::new("a", Offset(1)), CursorUpdate::new("b", Offset(2)));
+        let a = CursorUpdate::new("a", Offset(1));
+        let b = CursorUpdate::new("b", Offset(2));
         for bad in [b.clone().expecting(Expected::At(Offset(0))), a.clone()] {
             catalog.apply(&set([a.clone(), bad])).expect_err("the second one fails");
             assert_eq!(catalog, Catalog::default());

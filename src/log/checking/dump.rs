@@ -77,7 +77,8 @@ fn dump_segment(
     files: SegmentFiles,
     on_entry: &mut dyn FnMut(DumpedEntry) -> ControlFlow<()>,
 ) -> Result<ControlFlow<()>, LogError> {
-    let (store_path, index_path) = (dir.store_path(files.base), dir.index_path(files.base));
+    let store_path = dir.store_path(files.base);
+    let index_path = dir.index_path(files.base);
     let open = |there: bool, path| there.then(|| dir.open_file(path, Access::Read)).transpose();
     let frames = match open(files.has_store, &store_path)? {
         Some(store) => {
@@ -115,7 +116,8 @@ impl Dump<'_> {
     /// not entries.
     fn entries(&mut self, index: Arc<dyn StorageFile>) -> io::Result<ControlFlow<(), u64>> {
         let mut reader = EntryReader::new(index);
-        let (mut number, mut n_shown) = (0, 0);
+        let mut number = 0;
+        let mut n_shown = 0;
         while let Some(entry) = reader.entry(number)? {
             let is_zeros = entry.relative.0 == 0 && entry.position.0 == 0;
             let is_first = number == 0 && self.follow(0, entry)?.state == EntryState::Ok;
@@ -151,7 +153,8 @@ impl Dump<'_> {
         let Some(frames) = &mut self.frames else { return Ok(dumped) };
         match frames.read(entry.position, offset)? {
             Ok((frame_bytes, checksum)) => {
-                (dumped.frame_bytes, dumped.checksum) = (Some(frame_bytes), checksum);
+                dumped.frame_bytes = Some(frame_bytes);
+                dumped.checksum = checksum;
                 self.end = Position(entry.position.0 + frame_bytes);
                 let is_own = u64::from(entry.relative.0) == number;
                 let reason = CorruptReason::Malformed("the entry says another relative offset");

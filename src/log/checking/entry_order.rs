@@ -39,8 +39,8 @@ impl EntryOrder {
             return;
         }
         let id = EntryId { index: its_batch.raft_index, term: record.term };
-        let (segment, offset, position) = (record.segment, record.offset, record.position);
-        let entry = EntryPosition { id, segment, offset, position };
+        let segment = record.segment;
+        let entry = EntryPosition { id, segment, offset: record.offset, position: record.position };
         if let Some((last, batch)) = self.last {
             let follows = if batch.has_more {
                 last == id

@@ -34,8 +34,10 @@ pub(super) fn find(dir: &LogDir) -> Result<Option<Finding>, LogError> {
         let is_lost = has_used_wal(dir) || ends_with_cluster_record(dir)?;
         return Ok(is_lost.then(|| of_file(message)));
     }
-    let (identity, vote) = (Identity::load(&raft)?, Vote::load(&raft)?);
-    let (controls, watermark) = (ControlLog::load(&raft)?, Watermark::load(&raft, identity)?);
+    let identity = Identity::load(&raft)?;
+    let vote = Vote::load(&raft)?;
+    let controls = ControlLog::load(&raft)?;
+    let watermark = Watermark::load(&raft, identity)?;
     Ok(if identity.n_starts < watermark.n_starts {
         Some(of_file("raft/id is older than the node's last start"))
     } else if vote.map_or(0, |vote| vote.term) < watermark.vote_term {

@@ -123,7 +123,8 @@ fn repair_segments(
     if consent == Consent::Lossless || lossy.is_empty() {
         // Segments with damage stay as they are.
         recover::apply(dir, &mut planned)?;
-        (repaired.done, repaired.left) = (lossless, lossy);
+        repaired.done = lossless;
+        repaired.left = lossy;
         return Ok(repaired);
     }
     let mut quarantine = Quarantine::create(dir, quarantine)?;
@@ -137,7 +138,8 @@ fn repair_segments(
     // Rewritten segments have no index yet, and those that weren't closed still need recovery.
     let mut planned = check(dir)?;
     recover::apply(dir, &mut planned)?;
-    (repaired.done, repaired.left) = (lossless, plan(&planned));
+    repaired.done = lossless;
+    repaired.left = plan(&planned);
     repaired.done.extend(lossy);
     Ok(repaired)
 }

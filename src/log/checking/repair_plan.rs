@@ -155,8 +155,9 @@ fn lossy_steps(planned: &RecoveryPlan, number: usize) -> Vec<RepairStep> {
             bytes: range.n_bytes,
         }));
         let UnlistedDamage { n_ranges, n_records, n_bytes } = damage.unlisted;
-        let (ranges, records, bytes) = (n_ranges, n_records, n_bytes);
-        let more = RepairStep::GiveUpMore { segment: base, ranges, records, bytes };
+        let ranges = n_ranges;
+        let records = n_records;
+        let more = RepairStep::GiveUpMore { segment: base, ranges, records, bytes: n_bytes };
         steps.extend((n_ranges > 0).then_some(more));
     }
     let gap = planned.gap_behind(number);

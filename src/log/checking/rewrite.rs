@@ -71,8 +71,7 @@ fn rewrites(planned: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
         let end = gap.map_or(segment.next(), |gap| gap.end);
         let n_lost = end.since(segment.next());
         if n_lost > MAX_TOMBSTONES {
-            let (segment, next) = (segment.base(), end);
-            return Err(LogError::GapTooWide { segment, next, n_lost });
+            return Err(LogError::GapTooWide { segment: segment.base(), next: end, n_lost });
         }
         rewrites.push(Rewrite { segment, offsets: first_visible..end, previous });
     }
@@ -103,7 +102,8 @@ fn write_store(
     let has_store = segment.files.has_store;
     let files = has_store.then(|| Files::open(dir, segment.files, Access::Read)).transpose()?;
     let written = dir.replace_file(&dir.store_path(offsets.start), |file| {
-        let (file, buffer) = (Arc::clone(file), Vec::new());
+        let file = Arc::clone(file);
+        let buffer = Vec::new();
         let mut output = StoreWriter { file, buffer, position: 0, has_checksum: false, previous };
         copy_records(segment, files.as_ref(), offsets, &mut output)?;
         output.flush()
@@ -198,8 +198,8 @@ impl StoreWriter {
 
     fn stamp(&self, offset: Offset) -> Stamp {
         let PreviousRecord { timestamp_us, term } = self.previous;
-        let (timestamp_us, batch) = (Some(timestamp_us), BatchFields::default());
-        Stamp { offset, term, timestamp_us, unsynced: 0, batch, producer: None }
+        let batch = BatchFields::default();
+        Stamp { offset, term, timestamp_us: Some(timestamp_us), unsynced: 0, batch, producer: None }
     }
 
     fn flush_if_full(&mut self) -> io::Result<()> {

@@ -14,7 +14,7 @@ use crate::log::opening::segment_state::{SegmentReport, State};
 use crate::log::raft::RaftDir;
 use crate::log::segments::frame_cursor::RecordPosition;
 use crate::log::segments::frame_run::FrameRun;
-use crate::log::segments::index::{Entry, EntryReader};
+use crate::log::segments::index::{Entry, EntryReader, SparseIndex};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::Access;
 use crate::log::types::{LogError, Offset, Position};
@@ -257,9 +257,10 @@ fn mark_stale(examined: &mut SegmentReport) {
     match &mut examined.state {
         State::Unclean { stale, .. } => *stale = FrameRun::unknown(start),
         State::Clean => {
-            let (sparse, torn_tail) = Default::default();
-            let (stale, doubtful) = (FrameRun::unknown(start), Position(examined.extent.end));
-            examined.state = State::Unclean { sparse, stale, doubtful, torn_tail };
+            let sparse = SparseIndex::default();
+            let stale = FrameRun::unknown(start);
+            let doubtful = Position(examined.extent.end);
+            examined.state = State::Unclean { sparse, stale, doubtful, torn_tail: None };
         }
         State::Live | State::Damaged { .. } => {}
     }

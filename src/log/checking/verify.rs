@@ -163,10 +163,12 @@ fn compare_with_checkpoint(
     (dir, id): (&LogDir, LogId),
     findings: &mut Vec<Finding>,
 ) -> Result<(), LogError> {
-    let (raft, wal) = (RaftDir::of(root), root.wal());
+    let raft = RaftDir::of(root);
+    let wal = root.wal();
     let mut compare = || {
         raft.has_wal()?;
-        let (checkpoint, runs) = (Checkpoint::load(&raft)?, wal.has_writer().unwrap_or(false));
+        let checkpoint = Checkpoint::load(&raft)?;
+        let runs = wal.has_writer().unwrap_or(false);
         if let Some(log) = checkpoint.logs.get(&id).filter(|_| !runs) {
             let offsets = log.extent.lowest..log.extent.next;
             findings.retain(|found| !found.kind.is_damage() || offsets.contains(&found.offset));

@@ -55,7 +55,8 @@ mod tests {
 
     /// Frames with values of these lengths, and the positions of their boundaries.
     fn frames(value_lens: &[usize]) -> (Vec<u8>, Vec<usize>) {
-        let (mut store, mut bounds) = (Vec::new(), vec![0]);
+        let mut store = Vec::new();
+        let mut bounds = vec![0];
         for (number, value_len) in value_lens.iter().enumerate() {
             let stamp =
                 Stamp { offset: Offset(number as u64), timestamp_us: Some(1), ..Stamp::default() };
@@ -71,7 +72,8 @@ mod tests {
         for start in 0..store.len() {
             for end in start..=store.len() {
                 let whole = |at: &&usize| (start..=end).contains(*at);
-                let (first, last) = (bounds.iter().find(whole), bounds.iter().rfind(whole));
+                let first = bounds.iter().find(whole);
+                let last = bounds.iter().rfind(whole);
                 let expected = match (first, last) {
                     (Some(first), Some(last)) if first < last => first - start..last - start,
                     _ => 0..0,

@@ -118,7 +118,8 @@ impl<'a> HeaderIter<'a> {
     fn next_checked(&mut self) -> Result<(&'a str, &'a [u8]), CorruptReason> {
         let _tag: [u8; 1] = self.fields.fixed()?;
         let mut header = Fields { rest: self.fields.bytes()? };
-        let (mut name, mut value): (&[u8], &[u8]) = (&[], &[]);
+        let mut name: &[u8] = &[];
+        let mut value: &[u8] = &[];
         while let Ok([tag]) = header.fixed() {
             let bytes = header.bytes()?;
             if tag == TAG_NAME { name = bytes } else { value = bytes }

@@ -54,8 +54,8 @@ pub(in crate::log) fn encode(
     write(&mut message);
     let message = message.into_bytes();
     if message.len() > MAX_MESSAGE_BYTES {
-        let (bytes, max) = (message.len() as u64, MAX_MESSAGE_BYTES as u64);
-        return Err(LogError::BatchTooLarge { bytes, max });
+        let bytes = message.len() as u64;
+        return Err(LogError::BatchTooLarge { bytes, max: MAX_MESSAGE_BYTES as u64 });
     }
     let mut item = (message.len() as u32).to_be_bytes().to_vec();
     item.extend_from_slice(&message);

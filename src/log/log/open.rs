@@ -116,7 +116,8 @@ impl Log {
 /// Examines all segments and repairs what costs no records. Changes nothing if there is damage.
 fn recover_all(dir: &LogDir, config: &LogConfig) -> Result<RecoveryPlan, LogError> {
     let segments = dir.list()?.segments;
-    let (n_segments, mut n_listed) = (segments.len() as u64, 0);
+    let n_segments = segments.len() as u64;
+    let mut n_listed = 0;
     let examine = |(n_examined, files): (u64, SegmentFiles)| {
         let mut last_report = None;
         let report = &mut |position, store_bytes| {

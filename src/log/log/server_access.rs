@@ -28,13 +28,15 @@ impl Log {
 
     /// The lowest offset from which the frames up to `end` take at most `n_bytes`.
     pub(crate) fn offset_before(&self, end: Offset, mut n_bytes: u64) -> Result<Offset, LogError> {
-        let (segments, lowest) = (self.view.segments(), self.view.lowest());
+        let segments = self.view.segments();
+        let lowest = self.view.lowest();
         let older = segments.iter().filter(|segment| (lowest..end).contains(&segment.base));
         let mut start = end;
         for segment in Vec::from_iter(older).into_iter().rev() {
             let end_position = segment.position_of(start)?;
             if end_position <= n_bytes {
-                (start, n_bytes) = (segment.base, n_bytes - end_position);
+                start = segment.base;
+                n_bytes = n_bytes - end_position;
                 continue;
             }
             let mut too_far = segment.base;

@@ -65,8 +65,8 @@ impl MemberLog {
     /// Checks that the indexes have no gap, and that terms never fall.
     fn check_order(&self, entries: &[Entry<'_>]) -> Result<(), LogError> {
         let index = self.index();
-        let (mut next_index, mut term) =
-            (index.next_index(), index.last.map_or(0, |last| last.term));
+        let mut next_index = index.next_index();
+        let mut term = index.last.map_or(0, |last| last.term);
         for EntryId { index, term: its_term } in entries.iter().map(|entry| entry.id) {
             if index != next_index || its_term < term {
                 let reason = format!(
@@ -74,7 +74,8 @@ impl MemberLog {
                 );
                 return Err(LogError::EntryRefused { index, reason });
             }
-            (next_index, term) = (index + 1, its_term);
+            next_index = index + 1;
+            term = its_term;
         }
         Ok(())
     }

@@ -17,13 +17,15 @@ const MAX_CHECKED_BYTES: u64 = 64 << 20;
 impl MemberLog {
     /// Checks the whole log, except batches that were durable long before the crash.
     pub(super) fn check_entries(&self, controls: &ControlLog) -> Result<(), LogError> {
-        let (start, end) = (controls.snapshot().next_offset, self.log.next_offset());
+        let start = controls.snapshot().next_offset;
+        let end = self.log.next_offset();
         if self.log.lowest_offset() > start || end < start {
             let index = controls.snapshot().last.map_or(0, |last| last.index + 1);
             return Err(LogError::EntryMissing { index, offset: start });
         }
         for control in controls.entries().values() {
-            let (id, offset) = (control.id, control.next_offset);
+            let id = control.id;
+            let offset = control.next_offset;
             let before = self.adjacent(controls, id.index.checked_sub(1), offset.0.checked_sub(1));
             let after = self.adjacent(controls, id.index.checked_add(1), Some(offset.0));
             // A record with bit rot is not a missing entry: other nodes have copies.

@@ -68,7 +68,8 @@ impl EntryIndex {
             self.recent.pop_front();
         }
         self.recent.push_back(batch);
-        (self.last, self.next_offset) = (Some(batch.id), next_offset);
+        self.last = Some(batch.id);
+        self.next_offset = next_offset;
     }
 
     pub(super) fn control(&self, index: u64) -> Option<&ControlEntry> {
@@ -107,12 +108,14 @@ impl EntryIndex {
         while self.recent.back().is_some_and(|newest| newest.id.index >= index) {
             self.recent.pop_back();
         }
-        (self.last, self.next_offset) = (last, next_offset);
+        self.last = last;
+        self.next_offset = next_offset;
     }
 
     /// Forgets all entries: the log begins again after the snapshot.
     pub(super) fn reset(&mut self) {
         self.recent.clear();
-        (self.last, self.next_offset) = (self.snapshot().last, self.snapshot().next_offset);
+        self.last = self.snapshot().last;
+        self.next_offset = self.snapshot().next_offset;
     }
 }

@@ -79,7 +79,8 @@ impl MemberLog {
 
     /// Appends an entry in a new term, as if `node` had been elected by itself.
     fn append_as_leader(&self, node: u64, control: Control) -> Result<(), LogError> {
-        let (last, vote) = (self.last(), self.vote());
+        let last = self.last();
+        let vote = self.vote();
         let newest = last.map(|last| last.term).max(vote.map(|vote| vote.term));
         let term = newest.map_or(0, |newest| newest + 1);
         self.save_vote(Vote { term, node: Some(node), committed: true })?;

@@ -46,7 +46,8 @@ impl MemberLog {
         start: Offset,
         after: Option<u64>,
     ) -> Result<Offset, LogError> {
-        let (mut from, mut to) = (start, view.next().max(start));
+        let mut from = start;
+        let mut to = view.next().max(start);
         while from < to {
             let middle = Offset(from.0.midpoint(to.0));
             match Some(view.with_record(middle, entry_id)?.index) <= after {

@@ -145,7 +145,8 @@ impl MemberLog {
     /// The first record below `end` that belongs to entry `index` or a later one; `end` if there is none. `Corrupt` if
     /// a damaged record may be the one.
     pub(super) fn first_record_of(&self, index: u64, end: Offset) -> Result<Offset, LogError> {
-        let (mut from, mut to) = (self.boundary().next_offset.max(self.log.view().lowest()), end);
+        let mut from = self.boundary().next_offset.max(self.log.view().lowest());
+        let mut to = end;
         let mut damage = None;
         while from < to {
             let middle = Offset(from.0.midpoint(to.0));
@@ -230,7 +231,9 @@ impl MemberLog {
             });
             (controls.collect(), end)
         };
-        let (mut found, mut n_bytes, mut batches) = (Vec::new(), 0, None);
+        let mut found = Vec::new();
+        let mut n_bytes = 0;
+        let mut batches = None;
         for index in range.start..end {
             let entry = match controls.pop_front_if(|control| control.id.index == index) {
                 Some(control) => Ok(control),
@@ -259,11 +262,13 @@ impl MemberLog {
             Some(scan) => scan,
             None => scan.insert(Scan::with_tombstones(self.log.view(), self.start_of(index)?)?),
         };
-        let (mut frames, mut id) = (Vec::new(), None);
+        let mut frames = Vec::new();
+        let mut id = None;
         loop {
             let offset = scan.position();
             let record = scan.next_record().ok_or(LogError::EntryMissing { index, offset })??;
-            let (its_id, has_more) = (entry_id(&record), record.batch().has_more);
+            let its_id = entry_id(&record);
+            let has_more = record.batch().has_more;
             let n_bytes = record.frame_bytes;
             if its_id.index != index || *id.get_or_insert(its_id) != its_id {
                 return Err(LogError::EntryMissing { index, offset });

@@ -25,7 +25,8 @@ impl MemberLog {
         let durable = self.log.durable_offset();
         watermark.next_offset = watermark.next_offset.max(next_offset.min(durable));
         if let Some(control) = control.filter(|control| watermark.is_reached_by(Some(*control))) {
-            (watermark.control_index, watermark.control_term) = (control.index, control.term);
+            watermark.control_index = control.index;
+            watermark.control_term = control.term;
         }
         file.raise(watermark);
     }

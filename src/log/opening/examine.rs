@@ -95,7 +95,8 @@ enum OpenSegment {
 }
 
 fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogError> {
-    let (store_path, index_path) = (dir.store_path(files.base), dir.index_path(files.base));
+    let store_path = dir.store_path(files.base);
+    let index_path = dir.index_path(files.base);
     let mut report = SegmentReport {
         files,
         store_id: None,
@@ -147,7 +148,8 @@ fn examine_clean(report: &mut SegmentReport, files: &Files) -> std::io::Result<b
 
 /// Counts the records that the index calls committed, while another process writes the segment.
 fn examine_live(report: &mut SegmentReport, files: &Files) -> std::io::Result<bool> {
-    let (index, nothing) = (files.index.as_ref(), SegmentExtent::default());
+    let index = files.index.as_ref();
+    let nothing = SegmentExtent::default();
     let extent = live_extent(&files.store, index, report.base(), nothing)?;
     let Some(extent) = extent else { return Ok(false) };
     report.extent = extent;

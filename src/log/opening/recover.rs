@@ -176,7 +176,8 @@ fn close_cleanly(
     files: Files,
     stale: &FrameRun,
 ) -> Result<(), LogError> {
-    let (store_path, index_path) = (dir.store_path(segment.base()), dir.index_path(segment.base()));
+    let store_path = dir.store_path(segment.base());
+    let index_path = dir.index_path(segment.base());
     let Files { store, index } = files;
     let failed = |error| LogError::io("truncate the torn tail of", &store_path, error);
     // A killed tail truncation may have shortened the store without a sync. A second truncation before the first is
@@ -223,7 +224,8 @@ fn write_entries(
     segment: &SegmentReport,
     stale: &FrameRun,
 ) -> io::Result<()> {
-    let (base, start) = (segment.base(), stale.start());
+    let base = segment.base();
+    let start = stale.start();
     let mut writer = EntryWriter::new(file, start.offset.since(base));
     match stale.entries(base) {
         Some(entries) => {

@@ -191,7 +191,8 @@ impl RecoveryScan {
     fn conclude(mut self, report: &mut SegmentReport) -> io::Result<()> {
         let mut end = self.here();
         if self.damage.is_empty() && self.ends_in_part_of_a_batch() {
-            (end, self.last) = (self.batch.at, self.batch.before);
+            end = self.batch.at;
+            self.last = self.batch.before;
         }
         let RecordPosition { offset, position } = end;
         report.last = self.last;
@@ -228,7 +229,8 @@ impl RecoveryScan {
 }
 
 fn is_zeros(file: &dyn StorageFile, from: u64, to: u64) -> io::Result<bool> {
-    let (mut block, zeros) = (vec![0; 64 << 10], vec![0; 64 << 10]);
+    let mut block = vec![0; 64 << 10];
+    let zeros = vec![0; 64 << 10];
     let mut position = from;
     while position < to {
         let n_wanted = (to - position).min(block.len() as u64) as usize;

@@ -137,7 +137,8 @@ impl DurableFile {
 
     fn write(&mut self, watermark: Watermark) -> Result<(), LogError> {
         let written = fs::write_full(&*self.file, &watermark.encode()?, 0);
-        (self.watermark, self.has_failed) = (watermark, written.is_err());
+        self.watermark = watermark;
+        self.has_failed = written.is_err();
         written.map_err(|error| LogError::io("write", &self.dir.path(KIND), error))
     }
 }

@@ -25,7 +25,8 @@ impl FreshStart {
             return Ok(None);
         }
         let start = dir.load(KIND, |message| {
-            let (node, cluster) = (message.number(3)?, message.number(4)?);
+            let node = message.number(3)?;
+            let cluster = message.number(4)?;
             let members = message.bytes(5)?.ok_or(DecodeError::Damage("it names no members"))?;
             Ok(FreshStart { node, cluster, members: members.to_vec() })
         });

@@ -40,8 +40,8 @@ impl RaftDir {
 
 fn load(dir: &RaftDir) -> Result<(Identity, bool), LogError> {
     dir.load(FileKind::Id, |message| {
-        let (node, cluster, n_starts) =
-            (message.number(3)?, message.number(4)?, message.number(5)?);
-        Ok((Identity { node, cluster, n_starts }, message.flag(6)?))
+        let node = message.number(3)?;
+        let cluster = message.number(4)?;
+        Ok((Identity { node, cluster, n_starts: message.number(5)? }, message.flag(6)?))
     })
 }

@@ -74,7 +74,8 @@ impl Journal {
         }
         // The last sync may have failed. The kernel then treats the pages as clean, and only another write gets the
         // item to disk.
-        let (position, end) = (last_item.start as u64, last_item.end as u64);
+        let position = last_item.start as u64;
+        let end = last_item.end as u64;
         fs::write_full(&*file, &bytes[last_item], position).map_err(failed("rewrite"))?;
         file.sync_all().map_err(failed("sync"))?;
         dir.sync()?;

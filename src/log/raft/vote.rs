@@ -33,7 +33,7 @@ impl Vote {
     }
 
     fn read(message: &mut MessageReader<'_>) -> Result<Vote, DecodeError> {
-        let (term, node) = (message.number(1)?, message.optional_number(2)?);
-        Ok(Vote { term, node, committed: message.flag(3)? })
+        let term = message.number(1)?;
+        Ok(Vote { term, node: message.optional_number(2)?, committed: message.flag(3)? })
     }
 }

@@ -38,7 +38,9 @@ impl LogReader {
         let recovery = self.examine_until_stable(&mut state.has_writer, &mut last.clean)?;
         self.has_writer.store(state.has_writer, Ordering::Release);
         self.settle_end(before.end, state.newest_store == last.state.newest_store);
-        (last.tail, last.recovery, last.state) = (self.tail()?, recovery, state);
+        last.tail = self.tail()?;
+        last.recovery = recovery;
+        last.state = state;
         last.has_failed = false;
         Ok(self.view.offsets() != before)
     }
@@ -192,7 +194,8 @@ impl LogReader {
     ) -> Result<Vec<SegmentReport>, LogError> {
         let segments = self.dir.list_for_reader(has_writer)?.segments;
         let newest = segments.last().map(|files| files.base);
-        let (mut examined, mut n_listed) = (Vec::new(), 0);
+        let mut examined = Vec::new();
+        let mut n_listed = 0;
         for files in segments {
             let is_newest = Some(files.base) == newest;
             if !is_newest && let Some(unchanged) = CleanSegment::find(clean, &self.dir, files) {

@@ -61,7 +61,8 @@ impl Ends {
 
     fn between(view: &Arc<View>, offsets: &Range<Offset>) -> Result<Ends, LogError> {
         let newest = Offset(offsets.end.0.saturating_sub(1)).max(offsets.start);
-        let (first, last) = (end_at(view, offsets.start)?, end_at(view, newest)?);
+        let first = end_at(view, offsets.start)?;
+        let last = end_at(view, newest)?;
         Ok(Ends {
             first_timestamp_us: first.and_then(|end| end.timestamp_us),
             last_timestamp_us: last.and_then(|end| end.timestamp_us),
@@ -84,8 +85,8 @@ fn end_at(view: &Arc<View>, offset: Offset) -> Result<Option<RecordSummary>, Log
     }
     match Scan::new(view, offset)?.next_record() {
         Some(Ok(record)) => {
-            let (timestamp_us, has_checksum) = (record.timestamp_us, record.checksum.is_some());
-            Ok(Some(RecordSummary { timestamp_us, has_checksum }))
+            let timestamp_us = record.timestamp_us;
+            Ok(Some(RecordSummary { timestamp_us, has_checksum: record.checksum.is_some() }))
         }
         None | Some(Err(LogError::Corrupt(_))) => Ok(None),
         Some(Err(error)) => Err(error),

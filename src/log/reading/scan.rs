@@ -50,9 +50,12 @@ impl Scan {
         if from > view.next() || from < view.lowest() {
             return Err(view.out_of_range(from));
         }
-        let (view, n_truncations) = (Arc::clone(view), view.n_truncations());
-        let (current, lost, returns_tombstones, last) = (None, Vec::new(), false, None);
-        Ok(Scan { view, at: from, current, n_truncations, lost, returns_tombstones, last })
+        let n_truncations = view.n_truncations();
+        let view = Arc::clone(view);
+        let current = None;
+        let lost = Vec::new();
+        let returns_tombstones = false;
+        Ok(Scan { view, at: from, current, n_truncations, lost, returns_tombstones, last: None })
     }
 
     /// A scan that returns tombstones like other records, for callers that need every frame.
@@ -192,7 +195,8 @@ impl Scan {
             let extent = current.segment.extent();
             let until = current.segment.base.plus(extent.n_records).min(next);
             if self.at < until && current.cursor.expected() == self.at {
-                (current.until, current.end) = (until, extent.end);
+                current.until = until;
+                current.end = extent.end;
                 return Ok(true);
             }
         }
@@ -235,7 +239,8 @@ impl Scan {
     /// # Errors
     /// A failed read.
     pub fn skip_corrupt(&mut self) -> Result<Range<Offset>, LogError> {
-        let (from, mut unseen) = (self.at, None);
+        let from = self.at;
+        let mut unseen = None;
         if let Some(mut current) = self.current.take() {
             if current.resync()? {
                 self.at = current.cursor.expected();

@@ -54,8 +54,10 @@ impl AppliedLog {
         extent: Extent,
         segments: Vec<SegmentInfo>,
     ) -> Arc<AppliedLog> {
-        let (extent, files) = (Mutex::new(extent), RwLock::new(Files::Closed(segments)));
-        let (last_use, is_deleted) = Default::default();
+        let extent = Mutex::new(extent);
+        let files = RwLock::new(Files::Closed(segments));
+        let last_use = AtomicU64::new(0);
+        let is_deleted = AtomicBool::new(false);
         Arc::new(AppliedLog { id, name, dir, extent, files, last_use, is_deleted })
     }
 
@@ -105,7 +107,8 @@ impl AppliedLog {
 
     /// The segments that have records which aren't trimmed, and the active one.
     pub(crate) fn segments(&self) -> Vec<SegmentInfo> {
-        let (mut segments, lowest) = (self.files().segments(), self.extent().lowest);
+        let mut segments = self.files().segments();
+        let lowest = self.extent().lowest;
         let sealed = &segments[..segments.len().saturating_sub(1)];
         segments.drain(..sealed.partition_point(|segment| segment.next_offset <= lowest));
         segments

@@ -48,7 +48,8 @@ impl Replica {
         }
         applier.n_executed = 0;
         let mut state = self.state();
-        (state.applied, state.last_round) = (Some(id), round.map_or(last_round, |round| round.id));
+        state.applied = Some(id);
+        state.last_round = round.map_or(last_round, |round| round.id);
         state.note_fingerprint();
         Ok(!is_skipped)
     }
@@ -138,7 +139,8 @@ impl Replica {
                 Some(_) => self.fail(error),
                 None => error,
             })?;
-            let (before, next) = (log.extent(), open.next_offset());
+            let before = log.extent();
+            let next = open.next_offset();
             let last_timestamp_us = open.last_timestamp_us().unwrap_or(0);
             open.commit(next);
             log.set_extent(Extent { next, last_timestamp_us, ..before });
@@ -155,7 +157,8 @@ impl Replica {
     ) -> Result<(), LogError> {
         let dir = self.create_dir(&name, id)?;
         open_unsynced(&dir, self.config_of(&name, Offset(0)))?.close()?;
-        let (base_offset, next_offset) = Default::default();
+        let base_offset = Offset(0);
+        let next_offset = Offset(0);
         let first = SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 };
         let log = AppliedLog::new((name.clone(), id), dir, Extent::default(), vec![first]);
         let mut state = self.state();

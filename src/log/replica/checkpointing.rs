@@ -99,8 +99,10 @@ impl Replica {
         }
         let Boundary { last, membership, .. } = self.applied_boundary()?;
         let state = self.state();
-        let (last_round, n_appended) = (state.last_round, state.n_appended);
-        let (catalog, deleted) = (Arc::clone(&state.catalog), state.deleted.clone());
+        let last_round = state.last_round;
+        let n_appended = state.n_appended;
+        let catalog = Arc::clone(&state.catalog);
+        let deleted = state.deleted.clone();
         let logs = Vec::from_iter(state.logs.values().cloned());
         drop(state);
         let logs = Vec::from_iter(logs.iter().map(|log| (Arc::clone(log), log.stored())));
@@ -143,7 +145,8 @@ impl Replica {
 
     /// The last entry that may be purged: whole segments before the checkpoint, beyond the WAL's size or age.
     pub(crate) fn purge_limit(&self, now_us: u64) -> Result<Option<u64>, LogError> {
-        let (wal, durable) = (self.wal.records(), self.durable());
+        let wal = self.wal.records();
+        let durable = self.durable();
         let has_age =
             |offset, age| Ok::<_, LogError>(is_older(self.wal.time_of(offset)?, age, now_us));
         if let Some(active) = wal.segments().last()
@@ -151,8 +154,10 @@ impl Replica {
         {
             self.wal.seal()?;
         }
-        let (segments, end) = (wal.segments(), self.wal.start_of(durable.next_index())?);
-        let (mut n_bytes, mut last) = (wal.size_bytes(), None);
+        let segments = wal.segments();
+        let end = self.wal.start_of(durable.next_index())?;
+        let mut n_bytes = wal.size_bytes();
+        let mut last = None;
         for segment in &segments[..segments.len().saturating_sub(1)] {
             let newest = Offset(segment.next_offset.0.saturating_sub(1));
             if segment.next_offset > end

@@ -63,8 +63,8 @@ impl Replica {
         (node, cluster): (u64, u64),
         boundary: Boundary,
     ) -> Result<Replica, LogError> {
-        let (folder, initial_offset) = (LogsFolder::of(root), boundary.next_offset);
-        let log_config = LogConfig { initial_offset, ..LogConfig::default() };
+        let folder = LogsFolder::of(root);
+        let log_config = LogConfig { initial_offset: boundary.next_offset, ..LogConfig::default() };
         let default = Log::recover(root.clone(), lock, log_config, Role::Standalone)?;
         let catalog = CatalogFile::new(folder.clone()).load()?;
         let mut logs = BTreeMap::from([(LogId::default(), close_intact(&default)?)]);
@@ -120,7 +120,8 @@ fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
 
 /// Where the records before `next` end.
 pub(super) fn stored_end(log: &Log, lowest: Offset, next: Offset) -> Result<StoredLog, LogError> {
-    let (view, segments) = (log.view(), log.view().segments());
+    let view = log.view();
+    let segments = log.view().segments();
     let last = segments.iter().take_while(|segment| segment.base <= next).last();
     let last = last.ok_or_else(|| view.out_of_range(next))?;
     let last_timestamp_us = match next.0.checked_sub(1).map(Offset) {
@@ -141,13 +142,14 @@ pub(super) fn create_wal(
     identity: Identity,
     checkpoint: &Checkpoint,
 ) -> Result<MemberLog, LogError> {
-    let (dir, folder) = (root.wal(), LogsFolder::of(root));
+    let dir = root.wal();
+    let folder = LogsFolder::of(root);
     folder.remove_tree(&dir.path)?;
     // The old files must not come back in the new folder of the same name.
     root.sync()?;
     folder.create(&dir)?;
-    let (last, membership) = (checkpoint.last, checkpoint.membership.clone());
-    let boundary = Boundary { last, membership, ..Boundary::default() };
+    let membership = checkpoint.membership.clone();
+    let boundary = Boundary { last: checkpoint.last, membership, ..Boundary::default() };
     // A node that was started before always has a segment.
     start_segment(&dir, &config.of_wal(), Offset(0))?;
     let lock = WriterLock::take(&dir)?;

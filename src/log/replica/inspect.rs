@@ -116,7 +116,8 @@ fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     if !RaftDir::of(dir).has_wal()? {
         return MemberLog::summary_of(dir);
     }
-    let (checkpoint, wal) = (check(dir)?.0, MemberLog::summary_of(&dir.wal())?);
+    let checkpoint = check(dir)?.0;
+    let wal = MemberLog::summary_of(&dir.wal())?;
     let extent = checkpoint.logs[&LogId::default()].extent;
     let summary = Summary { lowest_offset: extent.lowest, next_offset: extent.next, ..wal.clone() };
     if wal.last.is_none_or(|last| last.index < checkpoint.next_index()) {
@@ -135,7 +136,8 @@ fn after_replay(
     let view = Arc::new(losses::view(&dir.wal())?);
     let after = checkpoint.last.map(|last| last.index);
     let start = MemberLog::end_of(&view, view.lowest(), after)?;
-    let (mut scan, mut last_round) = (Scan::new(&view, start)?, checkpoint.last_round);
+    let mut scan = Scan::new(&view, start)?;
+    let mut last_round = checkpoint.last_round;
     while scan.position() < wal.next_offset
         && let Some(record) = scan.next_record()
     {

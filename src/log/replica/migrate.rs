@@ -19,7 +19,8 @@ pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog
     old.sync()?;
     // A saved commit index that is too low only leaves more entries to copy.
     let boundary = old.committed().map_or(Ok(old.boundary()), |last| old.boundary_after(last))?;
-    let (next, identity) = (boundary.next_offset, old.identity());
+    let next = boundary.next_offset;
+    let identity = old.identity();
     let lowest = boundary.floor.max(old.boundary().next_offset).min(next);
     let stored = stored_end(old.log(), lowest, next)?;
     let mut checkpoint = Checkpoint::of_boundary(boundary);

@@ -39,7 +39,8 @@ pub(super) fn lock_wal(root: &LogDir) -> Result<WriterLock, LogError> {
 pub(super) fn check(
     root: &LogDir,
 ) -> Result<(Checkpoint, BTreeMap<LogId, Vec<SegmentInfo>>), LogError> {
-    let (checkpoint, folder) = (Checkpoint::load(&RaftDir::of(root))?, LogsFolder::of(root));
+    let checkpoint = Checkpoint::load(&RaftDir::of(root))?;
+    let folder = LogsFolder::of(root);
     checks::check_wal(root, &checkpoint)?;
     let segments = checkpoint.catalog.logs().map(|log| {
         let dir = folder.log_dir(&log.name, log.id);
@@ -109,26 +110,26 @@ impl Replica {
     ) -> Result<Replica, LogError> {
         let folder = LogsFolder::of(root);
         let logs = BTreeMap::from_iter(checkpoint.catalog.logs().map(|log| {
-            let (dir, extent) =
-                (folder.log_dir(&log.name, log.id), checkpoint.logs[&log.id].extent);
+            let dir = folder.log_dir(&log.name, log.id);
+            let extent = checkpoint.logs[&log.id].extent;
             let segments = segments.remove(&log.id).unwrap_or_default();
             (log.id, AppliedLog::new((log.name.clone(), log.id), dir, extent, segments))
         }));
         let default = Arc::clone(&logs[&LogId::default()]);
-        let (wal, state) = (Arc::new(wal), Mutex::new(State::at(Arc::new(checkpoint), logs)));
-        let (checkpointing, applier, open, n_uses, failure) = Default::default();
+        let wal = Arc::new(wal);
+        let state = Mutex::new(State::at(Arc::new(checkpoint), logs));
         let replica = Replica {
             wal,
             folder,
             config,
             default,
             ballast: Ballast::of(root),
-            checkpointing,
-            applier,
+            checkpointing: Default::default(),
+            applier: Default::default(),
             state,
-            open,
-            n_uses,
-            failure,
+            open: Default::default(),
+            n_uses: Default::default(),
+            failure: Default::default(),
         };
         replica.join_wal()?;
         replica.for_each_entry(u64::MAX, |_, _| Ok(()))?;
@@ -148,19 +149,18 @@ impl Replica {
         if !checkpoint.is_installed {
             return Err(self.damaged(format!("its WAL lacks entry {last} of raft/checkpoint")));
         }
-        let (membership, next_offset) =
-            (checkpoint.membership.clone(), self.wal.start_of(u64::MAX)?);
         self.wal.install(&Boundary {
             last: Some(last),
-            next_offset,
-            membership,
+            next_offset: self.wal.start_of(u64::MAX)?,
+            membership: checkpoint.membership.clone(),
             ..Boundary::default()
         })
     }
 
     /// Removes all that the checkpoint doesn't list.
     fn roll_back(&self) -> Result<(), LogError> {
-        let (checkpoint, raft) = (self.durable(), RaftDir::of(&self.folder.root));
+        let checkpoint = self.durable();
+        let raft = RaftDir::of(&self.folder.root);
         for log in checkpoint.catalog.logs() {
             roll_back(&self.folder.log_dir(&log.name, log.id), &checkpoint.logs[&log.id])?;
         }

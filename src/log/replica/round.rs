@@ -52,7 +52,8 @@ impl<'a> Round<'a> {
 
     pub(in crate::log) fn decode(bytes: &'a [u8]) -> Result<Round<'a>, DecodeError> {
         MessageReader::new(bytes).read_all(|message| {
-            let (id, after) = (message.fixed_64(1)?, message.fixed_64(2)?);
+            let id = message.fixed_64(1)?;
+            let after = message.fixed_64(2)?;
             let commands = repeated(message, 3, |message| {
                 Ok((LogId(message.fixed_64(1)?), Command::read(message)?))
             })?;

@@ -131,7 +131,8 @@ impl Replica {
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records were copied. Any failure is final.
     pub(crate) fn install(&self, snapshot: &Checkpoint) -> Result<(), LogError> {
-        let (_checkpointing, _applier) = (self.checkpointing.lock(), self.applier.lock());
+        let _checkpointing = self.checkpointing.lock();
+        let _applier = self.applier.lock();
         self.check_working()?;
         self.replace_state(snapshot).map_err(|failure| self.fail(failure))
     }
@@ -149,10 +150,11 @@ impl Replica {
         }
         self.save(checkpoint)?;
         self.join_wal()?;
-        let (checkpoint, mut logs) = (self.durable(), BTreeMap::new());
+        let checkpoint = self.durable();
+        let mut logs = BTreeMap::new();
         for entry in checkpoint.catalog.logs() {
-            let (dir, stored) =
-                (self.folder.log_dir(&entry.name, entry.id), checkpoint.logs[&entry.id]);
+            let dir = self.folder.log_dir(&entry.name, entry.id);
+            let stored = checkpoint.logs[&entry.id];
             roll_back(&dir, &stored)?;
             let segments = check_log(&self.folder.root, &dir, &stored)?;
             let log = match old.get(&entry.id).zip(paused.get_mut(&entry.id)) {
@@ -211,7 +213,8 @@ impl Replica {
 }
 
 fn append_rest(copy: &LogCopy, dir: &LogDir, config: LogConfig) -> Result<(), LogError> {
-    let (log, mut buffer) = (open_unsynced(dir, config)?, WriteBuffer::default());
+    let log = open_unsynced(dir, config)?;
+    let mut buffer = WriteBuffer::default();
     while log.next_offset() < copy.end {
         let frames = copy.log.read_frames(log.next_offset()..copy.end)?;
         log.append_frames(&frames.bytes, None, &mut buffer)?;

@@ -167,7 +167,8 @@ impl FrameCursor {
             }
         };
         if let Some(next) = next {
-            (self.expected, self.position) = (next.offset, next.position.0);
+            self.expected = next.offset;
+            self.position = next.position.0;
         }
         Ok(next.is_some())
     }
@@ -260,7 +261,8 @@ impl FrameCursor {
                     let is_newer = record.timestamp_us.is_none_or(|time| time >= self.timestamp_us);
                     if continues && is_newer && reachable.contains(&record.offset) {
                         if accept(&record) {
-                            let (offset, position) = (record.offset, Position(candidate));
+                            let offset = record.offset;
+                            let position = Position(candidate);
                             return Ok(SearchOutcome::Frame(RecordPosition { offset, position }));
                         }
                         position = candidate + record.frame_bytes;

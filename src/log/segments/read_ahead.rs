@@ -96,7 +96,8 @@ impl ReadAhead {
             let _slot = slot;
             its_queue.read_all(&filled, &to_use);
         });
-        let (own, spare) = (None, Vec::new());
+        let own = None;
+        let spare = Vec::new();
         started.ok().map(|_| ReadAhead { queue, position, blocks, used, own, spare })
     }
 
@@ -206,7 +207,8 @@ mod tests {
 
     /// Twenty blocks of frames of about 1 KiB.
     fn store() -> Vec<u8> {
-        let (mut store, value) = (Vec::new(), [7; 1000]);
+        let mut store = Vec::new();
+        let value = [7; 1000];
         while store.len() < 20 * BLOCK_BYTES {
             let stamp = Stamp { offset: Offset(1), timestamp_us: Some(1), ..Stamp::default() };
             frame::encode(&mut store, &NewRecord::new(&value), &stamp);

@@ -118,7 +118,8 @@ impl Window {
         }
         if self.held.len() < n_bytes {
             // The file ends before `end`, so somebody has truncated it.
-            let (needed, available) = (n_bytes as u64, self.held.len() as u64);
+            let needed = n_bytes as u64;
+            let available = self.held.len() as u64;
             return Err(CorruptReason::Truncated { needed, available }.into());
         }
         Ok(())

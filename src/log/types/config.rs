@@ -120,12 +120,12 @@ impl LogConfig {
     /// The first value that is out of range.
     pub fn validate(&self) -> Result<(), ConfigError> {
         if self.segment_bytes < Self::MIN_SEGMENT_BYTES {
-            let (bytes, min) = (self.segment_bytes, Self::MIN_SEGMENT_BYTES);
-            return Err(ConfigError::SegmentTooSmall { bytes, min });
+            let bytes = self.segment_bytes;
+            return Err(ConfigError::SegmentTooSmall { bytes, min: Self::MIN_SEGMENT_BYTES });
         }
         if self.max_record_bytes == 0 || self.max_record_bytes > MAX_RECORD_BYTES_LIMIT {
-            let (bytes, max) = (self.max_record_bytes, MAX_RECORD_BYTES_LIMIT);
-            return Err(ConfigError::RecordLimit { bytes, max });
+            let bytes = self.max_record_bytes;
+            return Err(ConfigError::RecordLimit { bytes, max: MAX_RECORD_BYTES_LIMIT });
         }
         if self.sync == SyncPolicy::Interval(Duration::ZERO) {
             return Err(ConfigError::ZeroInterval);

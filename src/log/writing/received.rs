@@ -58,8 +58,10 @@ impl<'a> ReceivedBatch<'a> {
         let index = entry.map_or(0, |entry| entry.index);
         let rejected = |reason: String| LogError::EntryRefused { index, reason };
         let mut size = BatchSize { n_records: 0, content_bytes: 0, max_content_bytes: 0 };
-        let (mut first, mut last): (Option<RecordRef<'a>>, Option<RecordRef<'a>>) = (None, None);
-        let (mut first_timestamp_us, mut last_timestamp_us) = (None, 0);
+        let mut first: Option<RecordRef<'a>> = None;
+        let mut last: Option<RecordRef<'a>> = None;
+        let mut first_timestamp_us = None;
+        let mut last_timestamp_us = 0;
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
             rest = after;
@@ -102,14 +104,13 @@ impl<'a> ReceivedBatch<'a> {
         if is_cut_short || !rest.is_empty() {
             return Err(rejected("its batch has no end".to_owned()));
         }
-        let (first_offset, is_standalone) = (first.offset, false);
         Ok(ReceivedBatch {
             frames,
             entry,
             is_one_batch,
-            is_standalone,
+            is_standalone: false,
             size,
-            first_offset,
+            first_offset: first.offset,
             first_timestamp_us,
         })
     }

@@ -209,14 +209,15 @@ impl Writer {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
-        let (first_offset, keeps_batches_whole) =
-            (self.next, self.role.keeps_batches_whole(&self.config));
+        let first_offset = self.next;
+        let keeps_batches_whole = self.role.keeps_batches_whole(&self.config);
         let now = unix_micros();
         let unsynced = u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX);
         let mut timestamp_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
         let mut n_more = size.n_records;
         let batch = BatchFields { has_more: false, raft_index: entry.index };
-        let (offset, term) = (self.next, entry.term);
+        let offset = self.next;
+        let term = entry.term;
         let mut stamp = Stamp { offset, term, timestamp_us: None, unsynced, batch, producer };
         for record in records {
             let record = record.borrow();
@@ -228,11 +229,13 @@ impl Writer {
             self.buffer.add(self.active.base, self.position, stamp.offset, |out| {
                 frame::encode_into(out, &record.stored_at(timestamp_us), &stamp)
             });
-            (stamp.offset, stamp.producer) = (stamp.offset.next(), None);
+            stamp.offset = stamp.offset.next();
+            stamp.producer = None;
             stamp.unsynced = stamp.unsynced.saturating_add(1);
         }
         self.buffer.end_batch();
-        (self.next, self.last_timestamp_us) = (stamp.offset, timestamp_us);
+        self.next = stamp.offset;
+        self.last_timestamp_us = timestamp_us;
         let last_offset = Offset(self.next.0 - 1);
         Ok(Appended { first_offset, last_offset, durability: self.config.sync.durability() })
     }

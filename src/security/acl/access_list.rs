@@ -107,8 +107,8 @@ mod tests {
 
     fn open(policy: &str, model: Option<&str>) -> (TempDir, Result<AccessList, AccessListError>) {
         let dir = tempfile::tempdir().expect("a directory");
-        let (policy_file, model_file) =
-            (dir.path().join("policy.csv"), dir.path().join("model.conf"));
+        let policy_file = dir.path().join("policy.csv");
+        let model_file = dir.path().join("model.conf");
         fs::write(&policy_file, policy).expect("written");
         let model_file = model.map(|model| {
             fs::write(&model_file, model).expect("written");

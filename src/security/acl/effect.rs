@@ -73,7 +73,8 @@ impl EffectorStream for Stream {
                 effect != Effect::DenyOverride
             }
             (_, EffectKind::Deny) => {
-                (self.allowed, self.decided_by) = (false, Some(rule));
+                self.allowed = false;
+                self.decided_by = Some(rule);
                 true
             }
         }

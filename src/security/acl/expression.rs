@@ -75,7 +75,10 @@ fn second_arguments<'a>(matcher: &'a str, name: &str) -> Vec<&'a str> {
 
 /// Splits a list of arguments at its commas, up to the closing parenthesis.
 fn arguments_of(text: &str) -> Vec<&str> {
-    let (mut depth, mut is_quoted, mut start, mut arguments) = (0_usize, false, 0, Vec::new());
+    let mut depth = 0_usize;
+    let mut is_quoted = false;
+    let mut start = 0;
+    let mut arguments = Vec::new();
     for (at, character) in text.char_indices() {
         match character {
             '"' => is_quoted = !is_quoted,

@@ -81,7 +81,8 @@ fn check(fields: &[String], model: &Model) -> Result<(), String> {
         });
     };
     if fields.len() != names.len() {
-        let (names, n_fields) = (names.join(", "), fields.len());
+        let names = names.join(", ");
+        let n_fields = fields.len();
         return Err(format!(
             "a rule is `{rule_type}, {names}`; this one has {n_fields} fields after the `{rule_type}`"
         ));

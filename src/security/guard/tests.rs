@@ -162,7 +162,8 @@ fn only_the_bearer_scheme_carries_a_token() {
 #[test]
 fn files_of_both_kinds_are_reloaded() {
     let dir = TestDir::new();
-    let (old, new) = (dir.ed25519("ed"), dir.ed25519("new"));
+    let old = dir.ed25519("ed");
+    let new = dir.ed25519("new");
     let guard = guard_with_all(&dir, &old);
     let token = token_of(&new.private, "root");
     let known = |guard: &Guard| guard.authenticate(&credentials(None, Some(&token))).is_ok();

@@ -38,7 +38,8 @@ impl Validity {
     }
 
     fn warning(self, now: i64) -> Option<String> {
-        let (not_before, not_after) = (Time(self.not_before), Time(self.not_after));
+        let not_before = Time(self.not_before);
+        let not_after = Time(self.not_after);
         if now > self.not_after {
             Some(format!("expired at {not_after}: peers will reject it; replace it"))
         } else if now < self.not_before {

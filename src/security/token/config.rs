@@ -27,7 +27,6 @@ pub struct TokenConfig {
 
 impl Default for TokenConfig {
     fn default() -> TokenConfig {
-        let (key_files, audience, issuer) = (Vec::new(), None, None);
-        TokenConfig { key_files, audience, issuer, leeway: DEFAULT_LEEWAY }
+        TokenConfig { key_files: Vec::new(), audience: None, issuer: None, leeway: DEFAULT_LEEWAY }
     }
 }

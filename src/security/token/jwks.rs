@@ -40,7 +40,8 @@ impl Jwks {
         let text = decode(bytes).map_err(|error| error.to_string())?;
         // The parser's own message isn't used, since it may quote the file.
         let mut file = read_object(text.as_bytes()).map_err(|error| {
-            let (line, column) = (error.line(), error.column());
+            let line = error.line();
+            let column = error.column();
             format!("isn't valid JSON, or has a name twice: see line {line} column {column}")
         })?;
         match file.remove("keys") {
@@ -59,7 +60,8 @@ impl Jwks {
     }
 
     pub(super) fn usable(&self) -> Result<UsableKeys, String> {
-        let (mut keys, mut skipped) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut skipped = Vec::new();
         for (index, value) in self.0.iter().enumerate() {
             let key = value.as_object().ok_or("it is not an object".to_owned());
             match key.and_then(|members| Jwk(members).key()) {
@@ -97,7 +99,8 @@ impl Jwk<'_> {
         let key = match algorithm {
             Algorithm::EdDsa => VerificationKey::ed25519(&self.bytes("x")?),
             Algorithm::Es256 => {
-                let (x, y) = (self.bytes("x")?, self.bytes("y")?);
+                let x = self.bytes("x")?;
+                let y = self.bytes("y")?;
                 if x.len() != 32 || y.len() != 32 {
                     return Err("its `x` and `y` have to have 32 bytes".into());
                 }

@@ -28,7 +28,8 @@ pub(super) struct Header {
 impl Header {
     fn read(json: &[u8]) -> Result<Header, TokenError> {
         let mut header = read_object(json).map_err(|_| TokenError::Malformed)?;
-        let (alg, kid) = (header.remove("alg"), header.remove("kid"));
+        let alg = header.remove("alg");
+        let kid = header.remove("kid");
         match (alg, kid) {
             (Some(Value::String(_)), _) if header.contains_key("crit") => Err(TokenError::Critical),
             (Some(Value::String(alg)), None | Some(Value::Null)) => Ok(Header { alg, kid: None }),

@@ -54,11 +54,13 @@ impl VerificationKey {
     }
 
     pub(super) fn rsa(modulus: &[u8], exponent: &[u8]) -> KeyResult {
-        let (modulus, exponent) = (without_zeros(modulus), without_zeros(exponent));
+        let modulus = without_zeros(modulus);
+        let exponent = without_zeros(exponent);
         let bits =
             modulus.first().map_or(0, |first| 8 * modulus.len() - first.leading_zeros() as usize);
         if !RSA_BITS.contains(&bits) {
-            let (min, max) = (RSA_BITS.start(), RSA_BITS.end());
+            let min = RSA_BITS.start();
+            let max = RSA_BITS.end();
             return Err(format!("an RSA key has to have {min} to {max} bits, this one has {bits}"));
         }
         if exponent.last().is_none_or(|last| last % 2 == 0) || exponent == [1] {

@@ -151,7 +151,8 @@ fn a_token_says_what_it_was_issued_with() {
     let key = SigningKey::read(&ed.private, Some("k1".into())).expect("a key");
     let now_s = now_s();
     let mut new = new_token("root", now_s);
-    (new.audience, new.issuer) = (Some("log".into()), Some("me".into()));
+    new.audience = Some("log".into());
+    new.issuer = Some("me".into());
     let token = issue(&key, &new).expect("a token");
     let read = Unverified::read(&token).expect("a token");
     assert_eq!(serde_json::Value::from(read.header)["kid"], "k1");

@@ -75,7 +75,8 @@ impl AcceptLoop {
             if matches!(claim, SlotClaim::Rejected) {
                 continue;
             }
-            let (accept_loop, serve) = (self.clone(), serve.clone());
+            let accept_loop = self.clone();
+            let serve = serve.clone();
             connections.spawn(async move {
                 let open = accept_loop.metrics.connected();
                 if let Some(address_slot) = accept_loop.slot_of_address(claim, &stream).await {

@@ -230,7 +230,9 @@ mod tests {
     fn who_has_left_the_queue_gets_no_slot() {
         let slots = ConnectionSlots::new(1, 3);
         let first = slot(&slots);
-        let (gone, late, next) = (ticket(&slots), ticket(&slots), ticket(&slots));
+        let gone = ticket(&slots);
+        let late = ticket(&slots);
+        let next = ticket(&slots);
         drop(gone);
         drop(first);
         // It was sent a slot, but leaves without it.
@@ -248,7 +250,8 @@ mod tests {
         };
         assert_eq!(n_ending(&mut in_use), 0);
         assert!(slots.demand().now_or_never().is_none(), "nobody waits");
-        let (first, second) = (ticket(&slots), ticket(&slots));
+        let first = ticket(&slots);
+        let second = ticket(&slots);
         slots.demand().now_or_never().expect("two wait");
         assert_eq!(n_ending(&mut in_use), 2);
         assert!(slots.demand().now_or_never().is_none(), "two end");
@@ -262,7 +265,8 @@ mod tests {
     #[test]
     fn another_connection_has_to_end_for_one_that_stays_open() {
         let slots = ConnectionSlots::new(2, 1);
-        let (mut first, mut second) = (slot(&slots), slot(&slots));
+        let mut first = slot(&slots);
+        let mut second = slot(&slots);
         let _waiting = ticket(&slots);
         assert!(first.must_end());
         assert!(!second.must_end(), "one is ending already");

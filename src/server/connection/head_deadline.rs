@@ -87,7 +87,9 @@ impl DeadlineRule for HeadDeadline {
         let n_requests = self.tracker.0.n_requests.load(Ordering::Acquire);
         if n_requests != self.n_requests {
             // The header that the deadline was for is complete.
-            (self.n_requests, self.has_received, self.deadline) = (n_requests, false, None);
+            self.n_requests = n_requests;
+            self.has_received = false;
+            self.deadline = None;
         }
         self.note(received);
         if self.tracker.0.is_responding.load(Ordering::Acquire) {
@@ -167,7 +169,8 @@ mod tests {
         let (mut client, server) = duplex(100);
         let tracker = RequestTracker::default();
         let mut server = bounded(server, &tracker);
-        let (mut header, mut byte) = ([0; 18], [0; 1]);
+        let mut header = [0; 18];
+        let mut byte = [0; 1];
         for _ in 0..2 {
             client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.expect("sent");
             server.read_exact(&mut header).await.expect("a header");

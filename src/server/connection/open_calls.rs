@@ -27,7 +27,8 @@ pub(crate) struct OpenCall(OpenCalls);
 
 impl OpenCalls {
     pub(crate) fn new() -> OpenCalls {
-        let (n_open, ended_us) = (AtomicUsize::new(0), AtomicU64::new(0));
+        let n_open = AtomicUsize::new(0);
+        let ended_us = AtomicU64::new(0);
         let none_open = Notify::new();
         OpenCalls(Arc::new(State { began: Instant::now(), n_open, ended_us, none_open }))
     }
@@ -96,11 +97,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_the_time_without_a_call_counts() {
-        let (calls, began) = (OpenCalls::new(), Instant::now());
+        let calls = OpenCalls::new();
+        let began = Instant::now();
         let calling = async {
             for pause in [LIMIT / 2, LIMIT - Duration::from_secs(1)] {
                 sleep(pause).await;
-                let (first, second) = (calls.begin(), calls.begin());
+                let first = calls.begin();
+                let second = calls.begin();
                 sleep(3 * LIMIT).await;
                 drop(first);
                 sleep(3 * LIMIT).await;
@@ -116,7 +119,8 @@ mod tests {
     async fn the_end_of_the_last_call_is_notified() {
         let calls = OpenCalls::new();
         calls.none_open().await;
-        let (first, second) = (calls.begin(), calls.begin());
+        let first = calls.begin();
+        let second = calls.begin();
         let mut waiting = std::pin::pin!(calls.none_open());
         drop(first);
         assert!(waiting.as_mut().now_or_never().is_none(), "one is still open");
@@ -126,7 +130,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_connection_that_never_has_a_call_is_idle_from_the_start() {
-        let (calls, began) = (OpenCalls::new(), Instant::now());
+        let calls = OpenCalls::new();
+        let began = Instant::now();
         calls.idle_for(LIMIT).await;
         assert_eq!(began.elapsed(), LIMIT);
     }

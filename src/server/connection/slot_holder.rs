@@ -146,7 +146,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_connection_that_was_idle_for_long_does_not_end_just_when_others_come() {
-        let (address_slots, all_slots) = (ConnectionSlots::new(1, 1), ConnectionSlots::new(2, 1));
+        let address_slots = ConnectionSlots::new(1, 1);
+        let all_slots = ConnectionSlots::new(2, 1);
         let holder = SlotHolder::new(slot(&address_slots), slot(&all_slots));
         tokio::time::advance(10 * MIN_HTTP_IDLE).await;
         let _waiting = address_slots.claim();
@@ -157,7 +158,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_connection_that_is_used_again_and_again_does_not_end_in_a_pause() {
-        let (address_slots, all_slots) = (ConnectionSlots::new(1, 1), ConnectionSlots::new(2, 1));
+        let address_slots = ConnectionSlots::new(1, 1);
+        let all_slots = ConnectionSlots::new(2, 1);
         let holder = SlotHolder::new(slot(&address_slots), slot(&all_slots));
         let _waiting = address_slots.claim();
         let requests = async {
@@ -173,7 +175,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn idle_connections_end_at_once_if_all_slots_are_in_use() {
-        let (address_slots, all_slots) = (ConnectionSlots::new(2, 1), ConnectionSlots::new(1, 1));
+        let address_slots = ConnectionSlots::new(2, 1);
+        let all_slots = ConnectionSlots::new(1, 1);
         let holder = SlotHolder::new(slot(&address_slots), slot(&all_slots));
         tokio::time::advance(MIN_HTTP_IDLE).await;
         let _waiting = all_slots.claim();

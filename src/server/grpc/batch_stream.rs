@@ -79,7 +79,8 @@ impl BatchStream {
             return NextBatch::End(self.end.clone().flatten());
         }
         let batch = mem::take(&mut self.batch);
-        (self.batch_bytes, self.reservation) = (0, Reservation::default());
+        self.batch_bytes = 0;
+        self.reservation = Reservation::default();
         if let Some(request) = self.held_back.take() {
             self.add(request);
         }
@@ -135,7 +136,8 @@ impl BatchStream {
     ) -> Result<StreamRecord, Option<Status>> {
         let request = request.map_err(|status| Some(correct_size_code(status)))?.ok_or(None)?;
         let record = new_record(request.record).map_err(Some)?;
-        let (bytes, max) = (record.content_bytes(), self.max_record_bytes);
+        let bytes = record.content_bytes();
+        let max = self.max_record_bytes;
         if bytes > max {
             return Err(Some(status(&ServiceError::RecordTooLarge { bytes, max })));
         }

@@ -96,7 +96,8 @@ impl Calls {
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
     {
-        let (call, address) = (self.metrics.begin(&request), client.address);
+        let call = self.metrics.begin(&request);
+        let address = client.address;
         let append = AppendCall::of(request.uri().path())
             .map(|append| (append, Arc::clone(&self.rejections)));
         let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
@@ -178,7 +179,8 @@ impl Calls {
         request: &Request<B>,
         client: &Client,
     ) -> Result<(Deadline, Access, Caller), Box<Response<tonic::body::Body>>> {
-        let (headers, reject) = (request.headers(), |status: Status| Box::new(status.into_http()));
+        let headers = request.headers();
+        let reject = |status: Status| Box::new(status.into_http());
         let deadline = Deadline::of(headers).map_err(reject)?;
         if !is_grpc(headers) {
             let mut response = Box::<Response<_>>::default();
@@ -193,7 +195,8 @@ impl Calls {
             headers.get(const { HeaderName::from_static(LOG_NAME) }).filter(|_| is_for_records);
         let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));
         // Only callers with valid credentials learn which methods don't exist.
-        let (needed, certificate) = (access.unwrap_or(Access::Known), client.certificate.as_ref());
+        let needed = access.unwrap_or(Access::Known);
+        let certificate = client.certificate.as_ref();
         let caller = self.admission.admit(needed, name.as_deref(), certificate, headers);
         let caller = caller.map_err(|denial| match denial {
             Denial::Refused(refusal) => reject(access::status(&refusal)),

@@ -103,10 +103,10 @@ pub(super) async fn in_batches(
     let or_default = |requested: u32, default: u32, max: u32| {
         (if requested == 0 { default } else { requested.min(max) }) as usize
     };
-    let (info, at) = (source.log.latest_info().await?, Offset(request.offset));
+    let info = source.log.latest_info().await?;
+    let at = Offset(request.offset);
     if at < info.lowest || at > info.next {
-        let (lowest, next) = (info.lowest, info.next);
-        return Err(ServiceError::OutOfRange { offset: at, lowest, next });
+        return Err(ServiceError::OutOfRange { offset: at, lowest: info.lowest, next: info.next });
     }
     let end_now = (!request.follow).then_some(info.next);
     let limits = ScanLimits {
@@ -115,13 +115,13 @@ pub(super) async fn in_batches(
         max_bytes: or_default(request.max_bytes, DEFAULT_BATCH_BYTES, MAX_BATCH_BYTES),
         skips_corrupt: request.skip_corrupt,
     };
-    let (is_search, filter) = (request.filter.is_some(), filter.map(Arc::new));
+    let is_search = request.filter.is_some();
     let reader = ChunkReader {
         source,
         next: at,
         limits,
         follows: request.follow,
-        filter,
+        filter: filter.map(Arc::new),
         _filter_memory: filter_memory,
         buffer_memory: Reservation::default(),
         has_sent: false,

@@ -106,7 +106,8 @@ impl HttpBody for DeadlineBody {
             return Pin::new(&mut self.body).poll_frame(context);
         }
         // Drops the source of the response and its memory now, not when the client has read the end.
-        (self.is_over, self.body) = (true, Body::empty());
+        self.is_over = true;
+        self.body = Body::empty();
         let mut trailers = HeaderMap::new();
         // Without trailers, the client still sees that the call was aborted.
         let _ = exceeded().add_header(&mut trailers);

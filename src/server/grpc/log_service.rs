@@ -87,8 +87,8 @@ impl v1::log_server::Log for LogService {
         &self,
         request: Request<v1::ProduceRequest>,
     ) -> Result<Response<v1::ProduceResponse>, Status> {
-        let (log, producer) =
-            (target::log(&self.logs, &request).await?, target::producer(&request, None)?);
+        let log = target::log(&self.logs, &request).await?;
+        let producer = target::producer(&request, None)?;
         let receipt = self.append(&log, batch::of_one(request.into_inner())?, producer).await?;
         let offset = receipt.appended.first_offset;
         Ok(with_summary(Some(offset), v1::ProduceResponse { offset: offset.0 }))
@@ -243,7 +243,8 @@ pub(super) struct ResponseSummary {
 fn with_summary<T: Message>(offset: Option<Offset>, message: T) -> Response<T> {
     let mut response = Response::new(message);
     if tracing::enabled!(tracing::Level::INFO) {
-        let (offset, bytes) = (offset.map(|offset| offset.0), response.get_ref().encoded_len());
+        let offset = offset.map(|offset| offset.0);
+        let bytes = response.get_ref().encoded_len();
         response.extensions_mut().insert(ResponseSummary { offset, bytes });
     }
     response

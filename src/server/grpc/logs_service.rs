@@ -156,8 +156,8 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::ListLogsRequest>,
     ) -> Responded<v1::ListLogsResponse> {
-        let (caller, v1::ListLogsRequest { after, limit, only }) =
-            (target::caller(&request), request.into_inner());
+        let caller = target::caller(&request);
+        let v1::ListLogsRequest { after, limit, only } = request.into_inner();
         let page = if only.is_empty() {
             let after = (!after.is_empty()).then(|| LogName::new(&after)).transpose();
             let after = after.map_err(|error| status(&LogError::from(error).into()))?;
@@ -182,7 +182,8 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::SetCursorsRequest>,
     ) -> Responded<v1::SetCursorsResponse> {
-        let (caller, mut updates) = (target::caller(&request), Vec::new());
+        let caller = target::caller(&request);
+        let mut updates = Vec::new();
         for message in request.into_inner().cursors {
             let log = (&*message.log, &*message.log_id);
             let (name, id) = target::named(&self.admission, &caller, log, Action::Consume)?;

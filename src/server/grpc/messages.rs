@@ -146,7 +146,8 @@ pub(super) struct LimitedBody<B> {
 impl<B> LimitedBody<B> {
     /// Follows the messages in `data`, and reserves memory for each of them that has a part in it.
     fn reserve(&mut self, mut data: &[u8]) -> Result<(), Status> {
-        let (mut n_bytes, mut has_compressed) = (self.message_bytes, false);
+        let mut n_bytes = self.message_bytes;
+        let mut has_compressed = false;
         while !data.is_empty() {
             match &mut self.state {
                 FrameState::Prefix { bytes, n_bytes: n_arrived } => {

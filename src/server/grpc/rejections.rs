@@ -46,7 +46,8 @@ impl AppendCall {
         if self == AppendCall::Unary {
             return response;
         }
-        let (log, subject) = (log.clone(), subject_of(&response).map(str::to_owned));
+        let log = log.clone();
+        let subject = subject_of(&response).map(str::to_owned);
         response.map(|body| {
             Body::new(body.map_frame(move |frame| {
                 if let Some(rejection) = frame.trailers_ref().and_then(rejection_in) {

@@ -63,8 +63,9 @@ mod tests {
 
     #[test]
     fn the_valid_range_is_in_the_details_and_in_the_message() {
-        let (offset, lowest, next) = (Offset(9), Offset(2), Offset(5));
-        let status = status(&ServiceError::OutOfRange { offset, lowest, next });
+        let offset = Offset(9);
+        let lowest = Offset(2);
+        let status = status(&ServiceError::OutOfRange { offset, lowest, next: Offset(5) });
         assert_eq!(status.code(), Code::OutOfRange);
         let info = status.get_details_error_info().expect("details");
         assert_eq!((&*info.reason, &*info.domain), ("OFFSET_OUT_OF_RANGE", "proglog"));

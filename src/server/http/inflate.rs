@@ -32,7 +32,8 @@ impl Read for Inflate<'_> {
         if self.is_done {
             return Ok(0);
         }
-        let (n_in, n_out) = (self.state.total_in(), self.state.total_out());
+        let n_in = self.state.total_in();
+        let n_out = self.state.total_out();
         let status = self.state.decompress(self.rest, out, FlushDecompress::None)?;
         let n_in = (self.state.total_in() - n_in) as usize;
         let n_out = (self.state.total_out() - n_out) as usize;

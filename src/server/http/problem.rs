@@ -99,7 +99,8 @@ impl Problem {
 
     /// Removes the details, for callers without credentials.
     pub(super) fn brief(mut self) -> Problem {
-        (self.detail, self.hint) = ("not ready".to_owned(), "see the server's log".to_owned());
+        self.detail = "not ready".to_owned();
+        self.hint = "see the server's log".to_owned();
         self.numbers.clear();
         self
     }
@@ -107,7 +108,8 @@ impl Problem {
 
 impl From<ServiceError> for Problem {
     fn from(error: ServiceError) -> Problem {
-        let (detail, hint) = (error.to_string(), error.hint().to_owned());
+        let detail = error.to_string();
+        let hint = error.hint().to_owned();
         let StatusRow { http, retry_after, .. } = status_row(&error);
         let mut problem = Problem::new(http, error.code(), detail, hint);
         problem.header = retry_after.map(|seconds| (RETRY_AFTER, HeaderValue::from(seconds)));

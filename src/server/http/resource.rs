@@ -100,7 +100,8 @@ impl Resource {
         handler: impl Fn(Context, Request) -> F + Send + Sync + 'static,
         access: Access,
     ) -> Resource {
-        let (path, handler) = (self.path, boxed(handler));
+        let path = self.path;
+        let handler = boxed(handler);
         for method in P::methods() {
             self.handlers.push((name(&method), (Arc::clone(&handler), access)));
             let mut operation = complete(P::operation(), &method);
@@ -124,10 +125,9 @@ impl Resource {
         allowed.sort_unstable();
         let allow = allowed.join(", ");
         let reject = boxed(move |_, request: Request| {
-            let (method, path) = (request.method().to_string(), request.uri().path().to_owned());
             ready(Problem::from(RequestError::MethodNotAllowed {
-                method,
-                path,
+                method: request.method().to_string(),
+                path: request.uri().path().to_owned(),
                 allow: allow.clone(),
             }))
         });

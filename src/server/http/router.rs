@@ -58,10 +58,12 @@ impl Router {
         mut request: Request,
         client: &'a Client,
     ) -> impl Future<Output = Response> + Send + use<'a> {
-        let (started, operation) = (Instant::now(), self.find(&mut request));
+        let started = Instant::now();
+        let operation = self.find(&mut request);
         let span = request_span(Protocol::Http, &operation.label);
         continue_from(&span, request.headers());
-        let (method, origins) = (request.method().clone(), &self.app.origins);
+        let method = request.method().clone();
+        let origins = &self.app.origins;
         let path = tracing::enabled!(Level::INFO).then(|| request.uri().path().to_owned());
         let page = origins.has_pages().then(|| Box::new(origins.page(&request).cloned()));
         let panicked = |_| Problem::from(RequestError::Panicked).into_response();
@@ -80,7 +82,8 @@ impl Router {
             {
                 self.app.rejections.warn(client.address, subject_of(&response), rejection);
             }
-            let (took, status) = (started.elapsed(), response.status());
+            let took = started.elapsed();
+            let status = response.status();
             note_answer(&span, status.as_str(), status.is_server_error());
             operation.metrics.responded(status.as_str());
             operation.metrics.took(took);
@@ -148,8 +151,8 @@ fn admit(
         client.certificate.as_ref(),
         request.headers(),
     );
-    let (caller, log_id) =
-        (caller.map_err(Problem::from)?, context::log_id(request).map_err(Problem::from)?);
+    let caller = caller.map_err(Problem::from)?;
+    let log_id = context::log_id(request).map_err(Problem::from)?;
     if access.uses_log()
         && let Err(starting) = app.logs.default_log()
         && !works_while_starting(request)

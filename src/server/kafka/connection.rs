@@ -129,7 +129,8 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     async fn run(&mut self) -> End {
-        let (slots, mut shutdown) = (self.slots, self.shutdown.clone());
+        let slots = self.slots;
+        let mut shutdown = self.shutdown.clone();
         let idle_timeout = self.broker.config.idle_timeout.saturating_mul(IDLE_FACTOR);
         let mut expired = pin!(sleep_until(self.login.deadline));
         // With a waker of its own, this isn't polled for each request.
@@ -267,8 +268,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 is_last = !self.authenticate(&message, &mut out).await
             }
             Request::Produce(request) => {
-                let (wants_response, call) =
-                    (request.acks != 0, call(self.broker, self.client, &self.login, &self.header)?);
+                let wants_response = request.acks != 0;
+                let call = call(self.broker, self.client, &self.login, &self.header)?;
                 let in_flight = self.in_flight.iter().map(|it| &it.request.sequences);
                 let in_flight = Vec::from_iter(in_flight.filter(|sequences| !sequences.is_empty()));
                 let request = produce::submit(&call, request, &in_flight, out).await;

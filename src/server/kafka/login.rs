@@ -78,7 +78,8 @@ impl<'a> Login<'a> {
         let lifetime = caller
             .expires_at_s()
             .map(|at| Duration::from_secs(at).saturating_sub(now).min(FOREVER));
-        (self.caller, self.deadline) = (Some(caller), Instant::now() + lifetime.unwrap_or(FOREVER));
+        self.caller = Some(caller);
+        self.deadline = Instant::now() + lifetime.unwrap_or(FOREVER);
         lifetime
     }
 

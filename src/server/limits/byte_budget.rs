@@ -236,7 +236,8 @@ mod tests {
     #[test]
     fn a_reservation_grows_and_shrinks_within_the_budget() {
         let budget = ByteBudget::new(10);
-        let (mut first, mut second) = (Reservation::default(), Reservation::default());
+        let mut first = Reservation::default();
+        let mut second = Reservation::default();
         budget.resize(&mut first, 4).expect("all are free");
         budget.grow(&mut first, 3).expect("6 are free");
         let refusal = budget.resize(&mut second, 4).expect_err("3 are free");

@@ -44,7 +44,8 @@ pub(crate) fn check_unit(timestamp_us: Option<u64>) -> Result<(), String> {
     match Unit::of(number) {
         None | Some(Unit::Microseconds) => Ok(()),
         Some(unit) => {
-            let (time, unit) = (display_time(unit.to_micros(number)), unit.name());
+            let time = display_time(unit.to_micros(number));
+            let unit = unit.name();
             Err(format!("timestamp_us is {number}, which is {time} in {unit}, not in microseconds"))
         }
     }

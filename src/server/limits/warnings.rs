@@ -79,7 +79,8 @@ impl LimitWarnings {
             return self.probes_wait();
         }
         if self.address_closed.is_due() {
-            let (max, max_waiting) = (config.max_connections_per_address, config.max_waiting());
+            let max = config.max_connections_per_address;
+            let max_waiting = config.max_waiting();
             tracing::warn!(
                 "{protocol} connections from {address} are rejected: {max} are open and {max_waiting} wait; if the \
                  client needs that many, raise --max-connections and --max-connections-per-address"

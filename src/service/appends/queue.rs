@@ -82,7 +82,8 @@ impl QueueBudget {
         batch: Batch,
         started: Option<std::time::Instant>,
     ) -> Result<(Job, PendingAppend), ServiceError> {
-        let (span, size) = (AppendSpan::begin(), batch.size());
+        let span = AppendSpan::begin();
+        let size = batch.size();
         // A batch larger than the whole budget takes all of it, since it would wait forever for more.
         let bytes =
             size.memory_bytes.clamp(self.min_batch_bytes.into(), self.max_bytes.into()) as u32;
@@ -120,8 +121,8 @@ pub(crate) struct Queue<T> {
 
 impl<T> Queue<T> {
     pub(crate) fn new(config: &LocalLogConfig) -> (Queue<T>, mpsc::UnboundedReceiver<T>) {
-        let ((jobs, waiting), budget) = (mpsc::unbounded_channel(), QueueBudget::new(config));
-        (Queue { jobs: Mutex::new(Some(jobs)), budget }, waiting)
+        let (jobs, waiting) = mpsc::unbounded_channel();
+        (Queue { jobs: Mutex::new(Some(jobs)), budget: QueueBudget::new(config) }, waiting)
     }
 
     /// Makes a job of a batch as soon as there is capacity.
@@ -158,10 +159,9 @@ mod tests {
     }
 
     fn queue(room_wait: Duration) -> (Queue<Job>, mpsc::UnboundedReceiver<Job>) {
-        let (max_waiting_bytes, max_waiting_batches) = (1000, 2);
         let config = LocalLogConfig {
-            max_waiting_bytes,
-            max_waiting_batches,
+            max_waiting_bytes: 1000,
+            max_waiting_batches: 2,
             room_wait,
             max_group_bytes: 0,
         };

@@ -124,7 +124,8 @@ mod tests {
 
     #[test]
     fn what_the_log_rejects_has_its_code_and_its_message() {
-        let (offset, next) = (Offset(2), Offset(5));
+        let offset = Offset(2);
+        let next = Offset(5);
         let corruption = Corruption {
             segment: Offset(0),
             offset,
@@ -161,7 +162,9 @@ mod tests {
 
     #[test]
     fn a_range_is_kept_for_the_caller() {
-        let (offset, lowest, next) = (Offset(9), Offset(2), Offset(5));
+        let offset = Offset(9);
+        let lowest = Offset(2);
+        let next = Offset(5);
         let error = ServiceError::from(LogError::OutOfRange { offset, lowest, next });
         assert!(matches!(
             error,

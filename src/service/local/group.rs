@@ -89,9 +89,10 @@ impl GroupWriter {
         jobs: &[Job],
         buffer: &mut WriteBuffer,
     ) -> Vec<Result<Receipt, LogError>> {
-        let (mut plans, mut staged) =
-            (Vec::with_capacity(jobs.len()), Vec::with_capacity(jobs.len()));
-        let (mut next, mut records) = (log.next_offset(), Vec::new());
+        let mut plans = Vec::with_capacity(jobs.len());
+        let mut staged = Vec::with_capacity(jobs.len());
+        let mut next = log.next_offset();
+        let mut records = Vec::new();
         let written = log.append_with(buffer, |group| {
             for job in jobs {
                 let decision = match group.failure() {

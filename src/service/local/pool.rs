@@ -53,7 +53,9 @@ struct State<L> {
 impl<L: Send + Sync + 'static> Pool<L> {
     /// Starts the first thread.
     pub(super) fn start(max_group_bytes: u64, write: WriteGroup<L>) -> io::Result<Pool<L>> {
-        let (queues, ready, threads) = Default::default();
+        let queues = HashMap::new();
+        let ready = VecDeque::new();
+        let threads = Vec::new();
         let state = Mutex::new(State { queues, ready, threads, n_idle: 0, is_closed: false });
         let pool =
             Pool(Arc::new(Shared { state, has_work: Condvar::default(), max_group_bytes, write }));
@@ -113,7 +115,8 @@ impl<L> fmt::Debug for Pool<L> {
 
 impl<L> Shared<L> {
     fn run(&self) {
-        let (mut state, mut buffer) = (self.state.lock(), WriteBuffer::default());
+        let mut state = self.state.lock();
+        let mut buffer = WriteBuffer::default();
         loop {
             let is_idle = |state: &mut State<L>| state.ready.is_empty() && !state.is_closed;
             state = self.has_work.wait_while(state, is_idle);

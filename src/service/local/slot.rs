@@ -174,7 +174,8 @@ impl Slot {
             );
         }
         self.state.send_modify(|now| {
-            (now.next, now.refusal) = (log.next_offset(), refusal);
+            now.next = log.next_offset();
+            now.refusal = refusal;
             now.extent = Extent::Open(Arc::clone(&log));
         });
         *files = Some(log);
@@ -183,13 +184,18 @@ impl Slot {
     /// Publishes the state of the open log. Waits for the write or sync in flight.
     pub(in crate::service) fn publish(&self, log: &Log) {
         let _publishing = self.publishing.lock();
-        let (next, refusal) = (log.next_offset(), log.refusal().map(ServiceError::from));
+        let next = log.next_offset();
+        let refusal = log.refusal().map(ServiceError::from);
         let was_well = matches!(&*self.state.borrow(), LogState { refusal: None, end: None, .. });
         if let Some(refusal) = refusal.as_ref().filter(|_| was_well) {
-            let (log, code) = (self.label(), refusal.code());
+            let log = self.label();
+            let code = refusal.code();
             tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
         }
-        self.state.send_modify(|now| (now.next, now.refusal) = (next, refusal));
+        self.state.send_modify(|now| {
+            now.next = next;
+            now.refusal = refusal;
+        });
     }
 
     /// Publishes that no record will follow. The log is never opened again.
@@ -235,7 +241,8 @@ impl Slot {
         let closed = log.close();
         *self.producers() = ProducerTable::new(log.next_offset());
         self.state.send_modify(|now| {
-            (now.extent, now.refusal) = (Extent::Closed(log.segments()), None);
+            now.extent = Extent::Closed(log.segments());
+            now.refusal = None;
         });
         closed.inspect_err(
             |error| tracing::error!(log = self.label(), %error, "closing the log failed"),
@@ -281,7 +288,8 @@ impl Slot {
             }
         };
         let refusal = now.end.clone().map(ServiceError::from).or_else(|| now.refusal.clone());
-        let (durability, max_record_bytes) = (now.durability, now.max_record_bytes);
+        let durability = now.durability;
+        let max_record_bytes = now.max_record_bytes;
         LogInfo { lowest, next, committed, durability, max_record_bytes, refusal, disk: None }
     }
 

@@ -47,7 +47,8 @@ impl Storage {
         close_logs: impl FnOnce() -> Result<(), LogError> + Send + 'static,
     ) -> Result<(), ServiceError> {
         self.budget.close();
-        let (threads, background) = (self.pool.close(), self.background.take());
+        let threads = self.pool.close();
+        let background = self.background.take();
         if threads.is_empty() {
             return Ok(());
         }

@@ -119,7 +119,8 @@ fn marks() -> Option<Watermarks> {
 #[tokio::test]
 async fn a_nearly_full_disk_holds_appends_off_until_it_is_not() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, disk) = (start(dir.path()), TestDisk::default());
+    let log = start(dir.path());
+    let disk = TestDisk::default();
     log.append(batch("kept")).await.expect("appends");
     disk.fill_to(949);
     log.watch_disk(disk.watch(marks())).expect("a thread");
@@ -149,7 +150,8 @@ async fn a_nearly_full_disk_holds_appends_off_until_it_is_not() {
 #[tokio::test]
 async fn a_disk_that_is_full_from_the_start_is_noticed_before_the_first_append() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, disk) = (start(dir.path()), TestDisk::default());
+    let log = start(dir.path());
+    let disk = TestDisk::default();
     disk.fill_to(990);
     log.watch_disk(disk.watch(marks())).expect("a thread");
     assert_eq!(log.info().refusal.map(|refusal| refusal.code()), Some("disk_nearly_full"));
@@ -158,7 +160,8 @@ async fn a_disk_that_is_full_from_the_start_is_noticed_before_the_first_append()
 #[tokio::test]
 async fn without_watermarks_a_full_disk_is_only_shown() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, disk) = (start(dir.path()), TestDisk::default());
+    let log = start(dir.path());
+    let disk = TestDisk::default();
     disk.fill_to(1000);
     log.watch_disk(disk.watch(None)).expect("a thread");
     assert_eq!(log.info().disk.map(|disk| disk.used_percent()), Some(100));
@@ -168,10 +171,12 @@ async fn without_watermarks_a_full_disk_is_only_shown() {
 #[tokio::test]
 async fn a_disk_that_can_not_be_measured_changes_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (log, disk) = (start(dir.path()), TestDisk::default());
+    let log = start(dir.path());
+    let disk = TestDisk::default();
     let DiskWatch { gauge, watermarks, pause } = disk.watch(marks());
     let is_blind = Arc::new(AtomicBool::new(false));
-    let (blind, (looked, looks)) = (Arc::clone(&is_blind), mpsc::channel());
+    let blind = Arc::clone(&is_blind);
+    let (looked, looks) = mpsc::channel();
     let gauge = Box::new(move || {
         let _ = looked.send(());
         if blind.load(Ordering::SeqCst) { Err(io::ErrorKind::Other.into()) } else { gauge() }

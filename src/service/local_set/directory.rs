@@ -37,7 +37,10 @@ pub(super) struct Directory {
 
 impl Directory {
     pub(super) fn new(logs: LogSet, log_config: LogConfig, config: LocalLogSetConfig) -> Directory {
-        let (catalog, refreshing, changes, open) = Default::default();
+        let catalog = ArcSwapOption::empty();
+        let refreshing = Mutex::default();
+        let changes = Mutex::default();
+        let open = Mutex::default();
         Directory { logs, log_config, config, catalog, refreshing, changes, open }
     }
 

@@ -49,7 +49,8 @@ impl Slots {
         let mut named = self.named.lock();
         // Under this lock, so that a later deletion or new setting finds the slot.
         let catalog = directory.catalog()?;
-        let (entry, log) = (catalog.find(&entry.name, Some(entry.id))?, peeked?);
+        let entry = catalog.find(&entry.name, Some(entry.id))?;
+        let log = peeked?;
         let slot = named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
             let meter = self.default.meter.for_named_log();
             let config = directory.config_of(&entry.settings, &meter);

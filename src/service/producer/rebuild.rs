@@ -27,7 +27,8 @@ fn read(log: &Log, end: Offset, max_bytes: u64) -> Result<ProducerTable, LogErro
     if expected == end {
         return Ok(table);
     }
-    let (mut scan, mut batch) = (log.scan(expected)?, None);
+    let mut scan = log.scan(expected)?;
+    let mut batch = None;
     while expected < end {
         let record = match scan.next_record() {
             Some(Ok(record)) if record.offset < end => record,

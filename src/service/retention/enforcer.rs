@@ -52,7 +52,8 @@ pub(crate) struct RetentionEnforcer {
 
 impl Default for RetentionEnforcer {
     fn default() -> RetentionEnforcer {
-        let (clock, times) = Default::default();
+        let clock = Clock::default();
+        let times = BTreeMap::new();
         RetentionEnforcer { clock, times, started: Instant::now(), last_check: None }
     }
 }
@@ -67,8 +68,8 @@ impl RetentionEnforcer {
         if self.last_check.is_some_and(is_recent) {
             return;
         }
-        let (before, reading) =
-            (active(), ClockReading { wall_us: now_us(), running: self.started.elapsed() });
+        let before = active();
+        let reading = ClockReading { wall_us: now_us(), running: self.started.elapsed() };
         let checked = self.check(log, retention, reading);
         // A segment that this check has started is no reason for another one.
         let base = if matches!(checked, Ok(true)) { active() } else { before };
@@ -93,7 +94,9 @@ impl RetentionEnforcer {
         retention: Retention,
         reading: ClockReading,
     ) -> Result<bool, LogError> {
-        let (mut segments, mut now_us, mut seals) = (log.segments(), None, false);
+        let mut segments = log.segments();
+        let mut now_us = None;
+        let mut seals = false;
         if let Some(active) = segments.last().filter(|_| retention.max_age.is_some()) {
             self.look_up_times(log, &segments)?;
             let newest_us = self.last_time(active);
@@ -118,7 +121,8 @@ impl RetentionEnforcer {
         if let Some(cut) = retention.cut(&kept, now_us) {
             let lowest = log.truncate_before(cut)?;
             let gone = &kept[..kept[..kept.len() - 1].partition_point(|kept| kept.next <= lowest)];
-            let (segments, bytes) = (gone.len(), gone.iter().map(|gone| gone.bytes).sum::<u64>());
+            let segments = gone.len();
+            let bytes = gone.iter().map(|gone| gone.bytes).sum::<u64>();
             if segments > 0 {
                 tracing::info!(
                     lowest = lowest.0,
@@ -140,7 +144,8 @@ impl RetentionEnforcer {
         let newest =
             segments.iter().filter(has_records).map(|segment| Offset(segment.next_offset.0 - 1));
         let oldest = segments.last().filter(has_records).map(|active| active.base_offset);
-        let (mut times, mut unknown) = (BTreeMap::new(), Vec::new());
+        let mut times = BTreeMap::new();
+        let mut unknown = Vec::new();
         for offset in newest.chain(oldest) {
             match self.times.get(&offset) {
                 Some(time) => drop(times.insert(offset, *time)),

@@ -100,7 +100,8 @@ fn it_looks_more_often_for_a_short_age() {
 
 /// Removes the oldest segment, as long as any is too old or all together are too large.
 fn model(retention: &Retention, segments: &[SegmentFacts], now_us: u64) -> Option<Offset> {
-    let (mut rest, mut cut) = (segments, None);
+    let mut rest = segments;
+    let mut cut = None;
     while let [oldest, newer @ ..] = rest
         && let Some((_active, sealed)) = rest.split_last()
         && !newer.is_empty()
@@ -114,7 +115,8 @@ fn model(retention: &Retention, segments: &[SegmentFacts], now_us: u64) -> Optio
         if !sealed.iter().any(is_too_old) && retention.max_bytes.is_none_or(|max| n_bytes <= max) {
             break;
         }
-        (rest, cut) = (newer, Some(oldest.next));
+        rest = newer;
+        cut = Some(oldest.next);
     }
     cut
 }

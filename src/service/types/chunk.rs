@@ -98,8 +98,9 @@ struct BufferedRecord {
 
 impl<'a> ChunkBuilder<'a> {
     fn new(limits: &'a ScanLimits) -> ChunkBuilder<'a> {
-        let (buffer, records, missing) = (BytesMut::new(), Vec::new(), Vec::new());
-        ChunkBuilder { limits, buffer, n_bytes: 0, records, missing, next: None }
+        let buffer = BytesMut::new();
+        let records = Vec::new();
+        ChunkBuilder { limits, buffer, n_bytes: 0, records, missing: Vec::new(), next: None }
     }
 
     fn has_capacity(&self) -> bool {
@@ -159,8 +160,8 @@ impl<'a> ChunkBuilder<'a> {
     fn miss(&mut self, offsets: Range<Offset>, reason: &str, is_lost: bool) {
         let end = self.limits.end.map_or(offsets.end, |end| end.min(offsets.end));
         if offsets.start < end {
-            let (offsets, reason) = (offsets.start..end, reason.to_owned());
-            self.missing.push(Missing { offsets, reason, is_lost });
+            let offsets = offsets.start..end;
+            self.missing.push(Missing { offsets, reason: reason.to_owned(), is_lost });
         }
     }
 }

@@ -150,7 +150,8 @@ fn family<'a>(
     series: impl Iterator<Item = (&'a Labels<'a>, u64)>,
     kind: MetricType,
 ) -> fmt::Result {
-    let (mut series, help) = (series.peekable(), format!("{help}."));
+    let mut series = series.peekable();
+    let help = format!("{help}.");
     if series.peek().is_none() {
         return Ok(());
     }

@@ -107,8 +107,8 @@ impl Metrics {
         denied: impl Fn() -> u64 + Send + Sync + 'static,
         unauthenticated: impl Fn() -> u64 + Send + Sync + 'static,
     ) {
-        let (denied, unauthenticated) = (Box::new(denied), Box::new(unauthenticated));
-        self.collect(DenialCollector { denied, unauthenticated });
+        let denied = Box::new(denied);
+        self.collect(DenialCollector { denied, unauthenticated: Box::new(unauthenticated) });
     }
 
     /// Exports the expiry of the server's current certificate.

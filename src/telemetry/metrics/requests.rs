@@ -198,8 +198,8 @@ impl RequestMetrics {
         method: &'static str,
         usual: &'static str,
     ) -> MethodMetrics {
-        let (requests, durations) = (self.requests.clone(), self.durations.clone());
-        let (own_durations, usual_responses) = (OnceLock::new(), OnceLock::new());
+        let requests = self.requests.clone();
+        let durations = self.durations.clone();
         MethodMetrics {
             protocol,
             verb: "",
@@ -207,8 +207,8 @@ impl RequestMetrics {
             usual,
             requests,
             durations,
-            own_durations,
-            usual_responses,
+            own_durations: OnceLock::new(),
+            usual_responses: OnceLock::new(),
         }
     }
 

@@ -125,7 +125,8 @@ mod tests {
         let layer = tracing_opentelemetry::layer().with_tracer(tracer);
         with_default(tracing_subscriber::registry().with(layer), || {
             let span = || tracing::info_span!(target: crate::telemetry::SPANS, "request");
-            let (here, there) = (span(), span());
+            let here = span();
+            let there = span();
             let sent = TraceContext::of(&here);
             let trace = sent.traceparent.split('-').nth(1).expect("a trace").to_owned();
             sent.continue_in(&there);

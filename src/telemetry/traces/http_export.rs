@@ -44,7 +44,8 @@ where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-        let (limit, sending) = (self.timeout, send(self.connector.clone(), request));
+        let limit = self.timeout;
+        let sending = send(self.connector.clone(), request);
         // The timeout is part of the task, since its timer needs the runtime, too.
         let sent = self.runtime.spawn(async move { timeout(limit, sending).await }).await?;
         sent.map_err(|_| format!("the collector took longer than {:?}", self.timeout))?

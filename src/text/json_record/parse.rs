@@ -74,7 +74,8 @@ impl RecordLine {
         let timestamp_us = self.timestamp.map(|time| time.to_micros(is_printed)).transpose()?;
         let HeaderList(mut headers, null_headers) =
             self.headers.unwrap_or_else(|| HeaderList(defaults.headers.clone(), Vec::new()));
-        let (is_value_null, created_ms) = (value.is_none(), self.created_ms);
+        let is_value_null = value.is_none();
+        let created_ms = self.created_ms;
         Reserved { null_headers, is_value_null, created_ms }.append_to(&mut headers);
         Ok(NewRecord {
             value: value.unwrap_or_default().into(),
@@ -178,7 +179,8 @@ impl<'de> Deserialize<'de> for HeaderList {
             }
 
             fn visit_seq<S: SeqAccess<'de>>(self, mut list: S) -> Result<HeaderList, S::Error> {
-                let (mut headers, mut null_headers) = (Vec::new(), Vec::new());
+                let mut headers = Vec::new();
+                let mut null_headers = Vec::new();
                 while let Some(header) = list.next_element_seed(from_object(HEADER))? {
                     let HeaderObject { name, text, value } = header;
                     let value = nullable_bytes_of(text, value).map_err(|message| {
@@ -191,7 +193,8 @@ impl<'de> Deserialize<'de> for HeaderList {
             }
 
             fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<HeaderList, M::Error> {
-                let (mut headers, mut names) = (Vec::new(), HashSet::new());
+                let mut headers = Vec::new();
+                let mut names = HashSet::new();
                 while let Some((name, text)) = map.next_entry::<String, String>()? {
                     if !names.insert(name.clone()) {
                         let message = "comes twice in an object; a list may repeat names";

@@ -71,8 +71,9 @@ struct Head {
 
 impl Head {
     fn parse(mut bytes: &[u8]) -> Head {
-        let (length, kind, flags) = (bytes.get_uint(3) as usize, bytes.get_u8(), bytes.get_u8());
-        Head { length, kind, flags, stream: bytes.get_u32() & (u32::MAX >> 1) }
+        let length = bytes.get_uint(3) as usize;
+        let kind = bytes.get_u8();
+        Head { length, kind, flags: bytes.get_u8(), stream: bytes.get_u32() & (u32::MAX >> 1) }
     }
 
     fn write(self, output: &mut BytesMut) {
@@ -140,8 +141,8 @@ pub(super) struct Frames {
 
 impl Frames {
     pub(super) fn new(connection: u32, preface_bytes: usize) -> Frames {
-        let (n_passing, prune_at) = (preface_bytes, PRUNE_INTERVAL);
-        Frames { connection, n_passing, prune_at, ..Frames::default() }
+        let n_passing = preface_bytes;
+        Frames { connection, n_passing, prune_at: PRUNE_INTERVAL, ..Frames::default() }
     }
 
     /// Takes the next bytes from the socket.
@@ -224,7 +225,8 @@ impl Frames {
     fn pass(&mut self, mut head: Head) {
         self.partial.clear();
         self.release_due();
-        let (id, is_content) = (head.stream, matches!(head.kind, DATA | HEADERS));
+        let id = head.stream;
+        let is_content = matches!(head.kind, DATA | HEADERS);
         if !self.is_in_header_block && (is_content || head.kind == RST_STREAM) {
             if let Some(stream) = self.streams.get_mut(&id) {
                 stream.release(id, &mut self.output);
@@ -286,7 +288,8 @@ mod tests {
 
     /// The bytes of each stream's DATA frames. Fails if frames are out of place.
     fn contents(mut bytes: &[u8]) -> BTreeMap<u32, Vec<u8>> {
-        let (mut contents, mut is_in_block) = (BTreeMap::<u32, Vec<u8>>::new(), false);
+        let mut contents = BTreeMap::<u32, Vec<u8>>::new();
+        let mut is_in_block = false;
         while !bytes.is_empty() {
             let head = Head::parse(bytes);
             assert!(head.length <= MAX_PAYLOAD_BYTES);
@@ -322,7 +325,8 @@ mod tests {
                 };
                 input.put(next);
             }
-            let (mut frames, mut rest) = (Frames::new(0, 0), &input[..]);
+            let mut frames = Frames::new(0, 0);
+            let mut rest = &input[..];
             for &(n_bytes, id, reader) in reads.iter().cycle() {
                 let Some(read) = rest.split_off(..n_bytes.min(rest.len())) else { break };
                 frames.receive(read);

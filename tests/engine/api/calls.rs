@@ -135,7 +135,8 @@ fn batches_of_a_group_succeed_and_fail_by_themselves() {
     let dir = LogDir::new();
     let config = LogConfig { max_record_bytes: 50, ..small_segments() };
     let log = Log::open(&dir.path(), config).expect("a new log");
-    let (short, long) = ([NewRecord::new(b"short"), NewRecord::new(b"too")], [0; 51]);
+    let short = [NewRecord::new(b"short"), NewRecord::new(b"too")];
+    let long = [0; 51];
     let long = [NewRecord::new(&long)];
     let plain = Append { records: &short, ..Append::default() };
     let expecting = |offset| Append { expected_offset: Some(Offset(offset)), ..plain };

@@ -78,7 +78,8 @@ fn what_is_not_a_log_is_said_to_be_none() {
 #[test]
 fn a_link_to_nowhere_is_named_with_where_it_leads() {
     let dir = LogDir::new();
-    let (link, second) = (dir.parent().join("link"), dir.parent().join("second"));
+    let link = dir.parent().join("link");
+    let second = dir.parent().join("second");
     symlink("volume/log", &link).expect("a link");
     symlink(&link, &second).expect("a link");
     for (path, named) in [(&link, &link), (&link.join("below"), &link), (&second, &second)] {

@@ -25,7 +25,8 @@ struct FramePlace {
 fn write_small(dir: &LogDir, sync: SyncPolicy) -> Log {
     let config = proglog::log::LogConfig { sync, ..small_segments() };
     let log = Log::open(&dir.path(), config).expect("a new log");
-    let (long, longer) = ([b'l'; 130], [b'm'; 300]);
+    let long = [b'l'; 130];
+    let longer = [b'm'; 300];
     append(&log, &[b"alone"]).expect("an append");
     append(&log, &[b""]).expect("an append");
     append(&log, &[b"one", &longer, b"", &long, &longer, &long, b"seven"]).expect("an append");
@@ -64,7 +65,8 @@ fn flip_each(
     assert!(places.len() > 10 && bases(&dir.path()).len() == 3, "{:?}", bases(&dir.path()));
     thread::scope(|scope| {
         for share in places.chunks(places.len().div_ceil(4)) {
-            let (picks, check) = (&picks, &check);
+            let picks = &picks;
+            let check = &check;
             scope.spawn(move || {
                 let copy = LogDir::copy_of(&dir.path());
                 for place in share {

@@ -53,7 +53,8 @@ impl Damage {
 
     /// The offsets of the records whose frames are changed.
     pub(crate) fn hit(&self, original: &Original, damaged: &Files) -> BTreeSet<u64> {
-        let (before, after) = (&original.files[self.file()], &damaged[self.file()]);
+        let before = &original.files[self.file()];
+        let after = &damaged[self.file()];
         let is_hit = |frame: &Frame| {
             after.get(frame.position..frame.end()) != Some(&before[frame.position..frame.end()])
         };

@@ -101,7 +101,8 @@ impl Trial<'_> {
 
     /// Opening for writing either rejects appends and changes nothing, or continues without a loss.
     fn assert_opens(&self) {
-        let (memory, what) = (self.memory(), &self.what);
+        let memory = self.memory();
+        let what = &self.what;
         let log = Log::open_on(Arc::clone(&memory) as _, Path::new(DIR), config());
         let log = log.unwrap_or_else(|error| panic!("{what}: {error}"));
         let next = log.next_offset();
@@ -150,12 +151,14 @@ fn sample() -> usize {
 
 /// Tries the damages of one kind, and prints the results.
 fn try_all(kind: &str, original: &Original, damages: &[Damage]) {
-    let (tally, sample) = (Tally::default(), sample());
+    let tally = Tally::default();
+    let sample = sample();
     let chosen: Vec<(usize, &Damage)> = damages.iter().step_by(sample).enumerate().collect();
     let n_threads = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {
         for first in 0..n_threads {
-            let (tally, chosen) = (&tally, &chosen);
+            let tally = &tally;
+            let chosen = &chosen;
             scope.spawn(move || {
                 for (number, damage) in chosen.iter().skip(first).step_by(n_threads) {
                     try_one(&format!("{kind} {number}, {damage}"), original, damage, tally);
@@ -165,8 +168,9 @@ fn try_all(kind: &str, original: &Original, damages: &[Damage]) {
     });
     let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
     let state = if original.is_closed { "closed" } else { "killed" };
-    let (found, harmless, none) =
-        (count(&tally.n_found), count(&tally.n_harmless), count(&tally.n_none));
+    let found = count(&tally.n_found);
+    let harmless = count(&tally.n_harmless);
+    let none = count(&tally.n_none);
     println!(
         "{state} log, {kind}s: {} tried of {}: {found} found, {harmless} harmless, {none} changed \
          nothing; 0 lost, 0 wrong",

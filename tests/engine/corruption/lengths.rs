@@ -69,7 +69,8 @@ fn stretch(store: &Path, len: u64) {
 #[test]
 fn a_length_that_fits_into_the_file_is_not_trusted_for_an_allocation() {
     let dir = build_and_kill(&small_segments(), 8);
-    let (store, len) = (dir.file("0.store"), 200_u64 << 20);
+    let store = dir.file("0.store");
+    let len = 200_u64 << 20;
     let end = frames(&dir).last().expect("a frame").end();
     // The head of a record of 200 MiB.
     let head = [&len.to_be_bytes(), b"\x0A\xF0\xFF\xFF\x63".as_slice(), b"value"].concat();

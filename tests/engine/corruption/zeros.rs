@@ -22,7 +22,9 @@ fn config() -> LogConfig {
 fn ranges(frames: &[Frame]) -> Vec<(Range<usize>, Range<u64>)> {
     let mut ranges = Vec::new();
     for (n, pair) in frames.windows(2).enumerate() {
-        let (frame, next, n) = (&pair[0], &pair[1], n as u64);
+        let frame = &pair[0];
+        let next = &pair[1];
+        let n = n as u64;
         let inside = frame.position + 4..frame.end() - 1;
         ranges.extend([
             (frame.position..frame.end(), n..n + 1),
@@ -123,7 +125,8 @@ fn rot_in_a_sealed_segment_without_its_index_costs_one_record() {
 fn of_much_damage_in_many_segments_only_some_is_listed() {
     let config = LogConfig { segment_bytes: 32 << 10, ..small_segments() };
     let dir = build(&config, 3000);
-    let (mut n_damaged, mut bases) = (0, bases(&dir.path()));
+    let mut n_damaged = 0;
+    let mut bases = bases(&dir.path());
     // Damage to the newest segment would look like a torn tail, since nothing was synced.
     bases.pop();
     for base in bases {

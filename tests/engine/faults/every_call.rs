@@ -30,7 +30,8 @@ pub(crate) struct Transcript {
 impl Transcript {
     /// Checks the content of a log. Fails with the error of a record that can't be read.
     fn assert_is(&self, log: &Log, n_promised: usize, what: &str) -> Result<(), LogError> {
-        let (lowest, next) = (log.lowest_offset().0, log.next_offset().0);
+        let lowest = log.lowest_offset().0;
+        let next = log.next_offset().0;
         assert!(lowest <= self.truncated_before, "{what}: {lowest} is the lowest");
         assert!(next >= n_promised as u64, "{what}: {next} of {n_promised} are left");
         assert!(next == 0 || self.ends.contains(&next), "{what}: {next} isn't the end of a batch");
@@ -136,7 +137,8 @@ pub(crate) fn at_each_call(
     check: impl Fn(&LogDir, &Disk, &Transcript, &str),
 ) {
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, fault));
+        let dir = LogDir::quick();
+        let disk = Disk::with_fault(at, fault);
         let transcript = run(&disk, &dir.path(), &config(sync));
         let what = format!("{fault:?} at {:?} {at} with {sync:?}", disk.hit());
         check(&dir, &disk, &transcript, &what);
@@ -189,7 +191,9 @@ fn a_failed_sync_is_not_believed_since_the_next_one_works() {
 
 #[test]
 fn what_a_failed_sync_left_is_found_without_the_index() {
-    let (dir, disk, config) = (LogDir::quick(), Disk::default(), LogConfig::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
+    let config = LogConfig::default();
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone()).expect("a log");
     let value: &[u8] = &[7; 30_000];
     for _ in 0..20 {
@@ -207,7 +211,8 @@ fn what_a_failed_sync_left_is_found_without_the_index() {
 #[test]
 fn a_failed_writeback_is_not_believed_since_a_sync_works() {
     const N_RECORDS: u64 = 130;
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone()).expect("a log");
     for number in 0..N_RECORDS {
@@ -237,7 +242,8 @@ fn a_full_disk_costs_nothing_that_was_acknowledged() {
 fn after_a_failed_write_or_sync_nothing_is_appended_until_a_new_open() {
     let mut n_latched = 0;
     for at in 0..40 {
-        let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, Fault::Once(EIO)));
+        let dir = LogDir::quick();
+        let disk = Disk::with_fault(at, Fault::Once(EIO));
         let opened = Log::open_on(Arc::new(disk.clone()), &dir.path(), config(SyncPolicy::Always));
         let Ok(log) = opened else { continue };
         let appended = (0..20).try_for_each(|_| {

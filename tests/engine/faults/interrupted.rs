@@ -112,7 +112,8 @@ fn assert_all_there(dir: &LogDir, n_records: u64, what: &str) {
 /// visible until the log is opened again.
 #[test]
 fn an_index_that_can_not_be_mapped_latches_the_log() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), LogConfig::default());
     let log = log.expect("a new log");
     disk.fail_next(Call::Map, ENOMEM);

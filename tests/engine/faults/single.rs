@@ -20,7 +20,8 @@ const ENOSPC: i32 = 28;
 #[test]
 fn a_failed_removal_leaves_no_gap_behind_the_next_one() {
     for call in [Call::Remove, Call::SyncDir] {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), small_segments());
         let log = log.expect("a new log");
         for _ in 0..20 {
@@ -49,7 +50,8 @@ fn a_truncation_after_a_failed_removal_gives_out_no_offset_twice() {
     let config = LogConfig { commit: CommitPolicy::Explicit, ..small_segments() };
     // The calls that remove a segment: index, directory, store, directory.
     for at in 0..4 {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone());
         let log = log.expect("a new log");
         for _ in 0..20 {
@@ -79,7 +81,8 @@ fn nobody_sees_a_part_of_a_batch_whose_entries_are_not_all_there() {
     for n_before in [0, 5] {
         let mut n_failed = 0;
         for at in 1.. {
-            let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, Fault::Full));
+            let dir = LogDir::quick();
+            let disk = Disk::with_fault(at, Fault::Full);
             let on_disk = Arc::new(disk.clone());
             let Ok(log) = Log::open_on(on_disk, &dir.path(), LogConfig::default()) else {
                 continue;
@@ -124,7 +127,8 @@ fn appends_go_on_while_old_segments_are_removed() {
 }
 
 fn append_while_removing_waits_for(call: Call) {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), small_segments());
     let log = log.expect("a new log");
     for _ in 0..20 {
@@ -171,7 +175,8 @@ fn assert_survives(dir: &LogDir, disk: &Disk) {
 #[test]
 fn names_that_a_failed_open_left_are_synced_by_the_next() {
     for n_syncs_before in 0..2 {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         if n_syncs_before == 1 {
             disk.create_dir(&dir.path()).expect("a directory");
             disk.sync_dir(dir.parent()).expect("a sync");
@@ -185,7 +190,8 @@ fn names_that_a_failed_open_left_are_synced_by_the_next() {
 
 #[test]
 fn a_directory_that_someone_else_made_is_synced_in_its_parent() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     disk.create_dir(&dir.path()).expect("a directory");
     assert_survives(&dir, &disk);
 }
@@ -208,7 +214,8 @@ fn files_that_a_killed_process_left_half_written_are_removed() {
 
 #[test]
 fn a_disk_that_is_full_for_a_moment_does_not_latch_an_empty_log() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), small_segments());
     let log = log.expect("a new log");
     disk.fail_next(Call::Reserve, ENOSPC);
@@ -227,7 +234,8 @@ fn a_disk_that_is_full_for_a_moment_does_not_latch_an_empty_log() {
 #[test]
 fn a_batch_whose_entries_find_no_space_is_gone_even_if_the_sync_of_its_cut_fails() {
     for sync in [SyncPolicy::Always, SyncPolicy::Never] {
-        let (dir, disk) = (LogDir::quick(), Disk::default().copying_on_write());
+        let dir = LogDir::quick();
+        let disk = Disk::default().copying_on_write();
         let config = LogConfig { sync, ..LogConfig::default() };
         let open = || Log::open_on(Arc::new(disk.clone()), &dir.path(), config.clone());
         let log = open().expect("a new log");
@@ -256,7 +264,8 @@ fn a_batch_that_is_rejected_starts_no_segment() {
     let dir = LogDir::quick();
     let config = LogConfig { max_record_bytes: 1000, ..small_segments() };
     let log = Log::open(&dir.path(), config).expect("a new log");
-    let (fitting, too_large) = ([NewRecord::new(&[1; 900]); 2], [NewRecord::new(&[1; 1001]); 2]);
+    let fitting = [NewRecord::new(&[1; 900]); 2];
+    let too_large = [NewRecord::new(&[1; 1001]); 2];
     for _ in 0..20 {
         append(&log, &[b"x"]).expect("an append");
         let expected_offset = Some(Offset(999));
@@ -271,7 +280,8 @@ fn a_batch_that_is_rejected_starts_no_segment() {
 
 /// A log that doesn't sync its appends. It holds just enough for a sync to begin early.
 fn much_appended(disk: &Disk, dir: &LogDir) -> Log {
-    let (sync, commit) = (SyncPolicy::Never, CommitPolicy::Explicit);
+    let sync = SyncPolicy::Never;
+    let commit = CommitPolicy::Explicit;
     let config = LogConfig { sync, commit, segment_bytes: 256 << 20, ..LogConfig::default() };
     let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), config).expect("a new log");
     for _ in 0..64 {
@@ -282,7 +292,8 @@ fn much_appended(disk: &Disk, dir: &LogDir) -> Log {
 
 #[test]
 fn a_log_that_does_not_sync_begins_before_the_segment_is_full() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let gate = disk.hold_others(Call::Sync);
     let log = much_appended(&disk, &dir);
     assert!(gate.wait_for(1), "nothing is synced");
@@ -293,7 +304,8 @@ fn a_log_that_does_not_sync_begins_before_the_segment_is_full() {
 
 #[test]
 fn an_early_sync_that_fails_latches_the_log() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     disk.fail_next(Call::Sync, EIO);
     let log = much_appended(&disk, &dir);
     let end = Instant::now() + Duration::from_secs(20);
@@ -305,7 +317,8 @@ fn an_early_sync_that_fails_latches_the_log() {
 
 #[test]
 fn truncating_records_tells_of_an_early_sync_that_failed() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     disk.fail_next(Call::Sync, EIO);
     let log = much_appended(&disk, &dir);
     let end = Instant::now() + Duration::from_secs(20);

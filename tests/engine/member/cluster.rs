@@ -143,7 +143,8 @@ impl Cluster {
     /// A cluster without entries, whose first record will have this offset.
     pub(super) fn new(first_offset: Offset) -> Cluster {
         let boundary = Boundary { next_offset: first_offset, ..Boundary::default() };
-        let (fs, config) = (Arc::new(MemoryDisk::new(true)), LogConfig::default());
+        let fs = Arc::new(MemoryDisk::new(true));
+        let config = LogConfig::default();
         let leader =
             MemberLog::create_on(fs, Path::new("/leader"), config, (1, CLUSTER), &boundary);
         Cluster {
@@ -220,7 +221,8 @@ impl Cluster {
                 return Request::Control(Control::Membership(members));
             }
             3 => {
-                let (lowest, committed) = (self.first_offset, self.next_offset(self.n_committed));
+                let lowest = self.first_offset;
+                let committed = self.next_offset(self.n_committed);
                 let floor = Offset(random.within(lowest.0..=committed.0));
                 let floor = floor.max(self.boundary_after(self.log().len()).floor);
                 return Request::Control(Control::Floor(floor));

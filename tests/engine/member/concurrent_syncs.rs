@@ -22,7 +22,8 @@ fn index(id: Option<EntryId>) -> Option<u64> {
 /// Appends batches, with a control entry now and then. Once a sync has reported one of them, the power fails after
 /// `n_calls` more calls to the disk. Returns the index of the newest entry that a sync has reported.
 fn append_and_sync_until_power_cut(log: &MemberLog, disk: &MemoryDisk, n_calls: u64) -> u64 {
-    let (has_synced, has_ended) = (AtomicBool::new(false), AtomicBool::new(false));
+    let has_synced = AtomicBool::new(false);
+    let has_ended = AtomicBool::new(false);
     thread::scope(|scope| {
         let syncing = scope.spawn(|| {
             let mut newest = None;

@@ -38,8 +38,8 @@ fn open_or_create(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<MemberLog, LogE
 
 /// Does everything that a node does, until a call fails.
 fn run(disk: &Disk, dir: &Path) -> World {
-    let (cluster, promises) = (Cluster::new(Offset(0)), Promises::default());
-    let mut world = World { cluster, promises, is_done: false };
+    let cluster = Cluster::new(Offset(0));
+    let mut world = World { cluster, promises: Promises::default(), is_done: false };
     world.is_done = world.run_until_failure(disk, dir).is_ok();
     world
 }
@@ -109,7 +109,8 @@ fn assert_goes_on(
 /// Runs the program with the fault at one call after another, until it ends before the fault.
 fn at_each_call(fault: Fault, check: impl Fn(&LogDir, &Disk, &World, &str)) {
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::with_fault(at, fault));
+        let dir = LogDir::quick();
+        let disk = Disk::with_fault(at, fault);
         let world = run(&disk, &dir.path());
         let what = format!("{fault:?} at {:?} {at}", disk.hit());
         check(&dir, &disk, &world, &what);
@@ -197,11 +198,14 @@ fn begin_after_snapshot(log: &MemberLog, world: &mut World) -> Result<(), LogErr
 /// Lets the disk be full from one call after another on, until there is free space and the node resumes. Returns how
 /// many nodes couldn't.
 fn count_lasting_failures(run: fn(&MemberLog, &mut World) -> Result<(), LogError>) -> usize {
-    let (mut n_resumed, mut n_lasting) = (0, 0);
+    let mut n_resumed = 0;
+    let mut n_lasting = 0;
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = open_or_create(Arc::new(disk.clone()), &dir.path()).expect("a new member");
-        let (mut cluster, mut promises) = (Cluster::new(Offset(0)), Promises::default());
+        let mut cluster = Cluster::new(Offset(0));
+        let mut promises = Promises::default();
         let mut random = Random::new(7);
         cluster.elect_with_committed();
         (0..9).for_each(|_| cluster.append(&mut random));
@@ -246,11 +250,14 @@ fn a_member_that_was_emptied_on_a_full_disk_resumes() {
 /// off. The next leader's blank entry, which fits, takes their place.
 #[test]
 fn rejected_batches_do_not_come_back_in_place_of_a_later_entry() {
-    let (seed, mut n_rejected) = (seed(), 0);
+    let seed = seed();
+    let mut n_rejected = 0;
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = open_or_create(Arc::new(disk.clone()), &dir.path()).expect("a new member");
-        let (mut cluster, mut promises) = (Cluster::new(Offset(0)), Promises::default());
+        let mut cluster = Cluster::new(Offset(0));
+        let mut promises = Promises::default();
         cluster.elect_with_committed();
         cluster.append_values(&[&[1; 100]]);
         promises.catch_up(&log, &cluster).expect("the entries of the first leader");
@@ -272,7 +279,8 @@ fn rejected_batches_do_not_come_back_in_place_of_a_later_entry() {
         n_rejected += 1;
         let world = World { cluster, promises, is_done: true };
         for_each_outcome(&disk.content(), &dir, seed, |after, outcome| {
-            let (fs, mut promises) = (Arc::new(OsFileSystem), world.promises.clone());
+            let fs = Arc::new(OsFileSystem);
+            let mut promises = world.promises.clone();
             let what = format!("full at {at}, {outcome}");
             assert_goes_on(fs, &after.path(), &world, &mut promises, &what);
         });
@@ -282,8 +290,10 @@ fn rejected_batches_do_not_come_back_in_place_of_a_later_entry() {
 /// The store has zeros for later batches. If they stayed there, the log would look as if it hadn't been closed.
 #[test]
 fn a_member_whose_index_had_no_space_is_closed_cleanly() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
-    let (fs, config) = (Arc::new(disk.clone()), LogConfig::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
+    let fs = Arc::new(disk.clone());
+    let config = LogConfig::default();
     let log =
         MemberLog::create_on(fs.clone(), &dir.path(), config.clone(), (1, 7), &Boundary::default());
     let log = log.expect("a new member");
@@ -322,9 +332,11 @@ fn has_old_segment(log: &MemberLog, dir: &Path) -> bool {
 fn segments_that_could_not_be_removed_go_with_the_next_call() {
     let mut n_left = 0;
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = open_or_create(Arc::new(disk.clone()), &dir.path()).expect("a new member");
-        let (mut cluster, mut promises) = (Cluster::new(Offset(0)), Promises::default());
+        let mut cluster = Cluster::new(Offset(0));
+        let mut promises = Promises::default();
         cluster.elect_with_committed();
         (0..30).for_each(|_| cluster.append_values(&[&[7; 400], &[7; 400]]));
         cluster.commit(30);

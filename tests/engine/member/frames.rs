@@ -11,9 +11,10 @@ use crate::support::{LogDir, read_all, small_segments, walk_log};
 
 #[test]
 fn a_received_batch_is_the_one_that_the_leader_stored() {
-    let (leader_dir, dir) = (LogDir::quick(), LogDir::quick());
-    let (leader, log) =
-        (new_member(&leader_dir, small_segments()), new_member(&dir, small_segments()));
+    let leader_dir = LogDir::quick();
+    let dir = LogDir::quick();
+    let leader = new_member(&leader_dir, small_segments());
+    let log = new_member(&dir, small_segments());
     let header = |name: &str, value: &[u8]| Header { name: name.into(), value: value.to_vec() };
     let headers = [header("colour", b"blue"), header("colour", b""), header("", b"\xFF\0")];
     let new = [

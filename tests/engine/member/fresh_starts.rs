@@ -63,7 +63,8 @@ fn assert_new(log: &MemberLog, all: &[Record], what: &str) {
     assert_eq!(((node, cluster), n_starts > 0), (NEW, true), "{what}");
     assert_eq!(newest_members(log), members(ONE), "{what}");
     assert!(seen(log) == all, "{what}: records are missing");
-    let (vote, last) = (log.vote().expect("a vote"), log.last().expect("an entry"));
+    let vote = log.vote().expect("a vote");
+    let last = log.last().expect("an entry");
     assert!(
         (vote.term, vote.node) == (last.term, Some(NEW.0)) && last.term > 4,
         "{what}: {vote:?}"
@@ -93,7 +94,8 @@ fn assert_old_or_new(dir: &Path, all: &[Record], what: &str) {
 /// Starts afresh with a fault at one call after another, until that ends before the fault.
 fn at_each_call(fault: Fault, check: impl Fn(&LogDir, &Disk, &[Record], &str)) {
     for at in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         make_old_member(&disk, &dir.path());
         let half = LogReader::open(&dir.path()).expect("a reader").next_offset();
         assert_eq!(half, Offset(N_RECORDS / 2), "the old cluster had committed one half");

@@ -176,7 +176,8 @@ impl History {
             50..55 => {
                 self.note(|_| "close".into());
                 self.log().close().expect("a clean close");
-                let (committed, n_power_cuts) = (self.log().committed(), self.tally.power_cuts);
+                let committed = self.log().committed();
+                let n_power_cuts = self.tally.power_cuts;
                 self.end(End::Killed);
                 if self.tally.power_cuts == n_power_cuts {
                     assert_eq!(self.log().committed(), committed, "after a clean close");
@@ -208,7 +209,8 @@ impl History {
         }
         self.cluster.elect(&mut self.random);
         self.note(|history| {
-            let (log, term) = (history.cluster.log(), history.cluster.term);
+            let log = history.cluster.log();
+            let term = history.cluster.term;
             format!("leader of term {term} with {} entries", log.len())
         });
     }
@@ -448,7 +450,8 @@ fn run(seeds: impl Iterator<Item = u64>) -> Tally {
 
 #[test]
 fn a_member_keeps_its_promises_through_random_histories() {
-    let (seed, n_histories) = (seed(), from_environment("PROGLOG_HISTORIES", 200));
+    let seed = seed();
+    let n_histories = from_environment("PROGLOG_HISTORIES", 200);
     let n_threads = thread::available_parallelism().map_or(1, usize::from);
     let mut tally = Tally::default();
     thread::scope(|scope| {

@@ -73,8 +73,8 @@ fn moments() -> Moments {
     log.close().expect("a clean close");
     drop(log);
     assert_eq!(bases(&dir.path()), [0, 6, 12, 18]);
-    let (older, n_entries) = ([first, second, third], last.index as usize + 1);
-    Moments { older, killed, closed: dir, n_entries }
+    let older = [first, second, third];
+    Moments { older, killed, closed: dir, n_entries: last.index as usize + 1 }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -105,7 +105,8 @@ impl Moments {
 
     /// Returns whether the node may vote.
     fn check(&self, dir: &LogDir, what: &str) -> bool {
-        let (report, before) = (verify(&dir.path()), snapshot(&dir.path()));
+        let report = verify(&dir.path());
+        let before = snapshot(&dir.path());
         let opened = MemberLog::open(&dir.path(), small_segments());
         if let Err(error) = &opened {
             assert!(snapshot(&dir.path()) == before, "{what}: {error}, but files were changed");
@@ -126,7 +127,8 @@ impl Moments {
 fn sets() -> Vec<Vec<String>> {
     let of = |kind: &str| [0, 6, 12, 18].map(|base| format!("{base}.{kind}")).to_vec();
     let raft = ["id", "vote", "control", "committed", "durable"].map(|name| format!("raft/{name}"));
-    let (stores, indexes) = (of("store"), of("index"));
+    let stores = of("store");
+    let indexes = of("index");
     let single = stores.iter().chain(&indexes).chain(&raft).map(|name| vec![name.clone()]);
     let segments = stores.iter().zip(&indexes).map(|(a, b)| vec![a.clone(), b.clone()]);
     let all = [stores.clone(), indexes.clone(), [stores.clone(), indexes.clone()].concat()];
@@ -247,8 +249,10 @@ fn the_watermark_of_an_earlier_start_accuses_nobody() {
 
 #[test]
 fn a_member_without_news_writes_nothing() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
-    let (fs, boundary) = (Arc::new(disk.clone()), Boundary::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
+    let fs = Arc::new(disk.clone());
+    let boundary = Boundary::default();
     let log = MemberLog::create_on(fs, &dir.path(), small_segments(), (1, 7), &boundary);
     let log = log.expect("a new member");
     let settle = || {

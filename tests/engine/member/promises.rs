@@ -47,7 +47,8 @@ impl Promises {
         let vote = log.vote();
         let is_known = vote == self.vote || vote.is_some() && vote == self.unfinished_vote;
         assert!(is_known, "the saved vote is lost: {vote:?} instead of {:?}", self.vote);
-        (self.vote, self.unfinished_vote) = (vote, None);
+        self.vote = vote;
+        self.unfinished_vote = None;
     }
 
     pub(super) fn save_vote(&mut self, log: &MemberLog, vote: Vote) -> Result<(), LogError> {

@@ -19,7 +19,8 @@ const EIO: i32 = 5;
 /// A node on `disk` with a blank entry and then single records up to entry `last`, all of term 3 and synced. A segment
 /// holds three of them.
 fn member_with_entries(dir: &LogDir, disk: &Disk, last: u64) -> MemberLog {
-    let (fs, config) = (Arc::new(disk.clone()), small_segments());
+    let fs = Arc::new(disk.clone());
+    let config = small_segments();
     let log = MemberLog::create_on(fs, &dir.path(), config, (1, 7), &Boundary::default());
     let log = log.expect("a new member");
     store_blank(&log, id(0, 3)).expect("an entry");
@@ -62,7 +63,8 @@ fn change_at_read<T: Send>(
 #[test]
 fn entries_that_are_read_during_a_truncation_are_those_of_one_leader() {
     for n_before in 0.. {
-        let (dir, disk) = (LogDir::quick(), Disk::default());
+        let dir = LogDir::quick();
+        let disk = Disk::default();
         let log = member_with_entries(&dir, &disk, 12);
         let found = change_at_read(
             &disk,
@@ -86,7 +88,8 @@ fn entries_that_are_read_during_a_truncation_are_those_of_one_leader() {
 
 #[test]
 fn a_sync_reports_no_entry_that_has_come_during_a_truncation() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = member_with_entries(&dir, &disk, 12);
     append(&log, 13, 13, 3);
     let syncs = disk.hold_others(Call::Sync);
@@ -110,7 +113,8 @@ fn a_sync_reports_no_entry_that_has_come_during_a_truncation() {
 /// follows.
 #[test]
 fn after_a_failed_truncation_no_entry_is_accepted_and_lost() {
-    let (dir, disk) = (LogDir::quick(), Disk::default());
+    let dir = LogDir::quick();
+    let disk = Disk::default();
     let log = member_with_entries(&dir, &disk, 12);
     log.commit(9).expect("a commit");
     // A purge fails that has moved the snapshot. A tail truncation begins with removing the same segment.
@@ -134,7 +138,8 @@ fn after_a_failed_truncation_no_entry_is_accepted_and_lost() {
 #[test]
 fn a_power_cut_while_a_killed_truncation_is_recovered_damages_nothing() {
     const KEPT: u64 = 3;
-    let (dir, config) = (Path::new("/log"), LogConfig::default());
+    let dir = Path::new("/log");
+    let config = LogConfig::default();
     for n_before_kill in 0.. {
         let disk = MemoryDisk::new(true);
         let fs = Arc::new(disk.clone());

@@ -41,7 +41,8 @@ impl Archive {
     pub(crate) fn compare(&self, server: usize) -> Result<(), String> {
         let name = NAMES[server];
         let lowest = get(server, "/v1/log")?["lowest_offset"].as_u64().ok_or("no lowest offset")?;
-        let (mut next, end) = (lowest, self.end());
+        let mut next = lowest;
+        let end = self.end();
         loop {
             let records = page(server, next)?;
             for (offset, record) in &records {

@@ -205,7 +205,8 @@ impl Client {
 
     /// Asks where the log ends.
     fn read_end(&mut self) {
-        let (server, end) = (NAMES[self.server], self.progress.end());
+        let server = NAMES[self.server];
+        let end = self.progress.end();
         let asked = self.ask(|connection| connection.get("/v1/log"));
         let Some((span, Some(Reply { body, .. }))) = asked else { return };
         let Some(next) = body["next_offset"].as_u64() else { return };

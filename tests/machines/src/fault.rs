@@ -234,8 +234,10 @@ impl Fault {
     /// The links that are cut, each from one node to another.
     fn links(self) -> Vec<(usize, usize)> {
         let [next, last] = [1, 2].map(|distance| (self.server + distance) % NAMES.len());
-        let (to_next, from_next) = ((self.server, next), (next, self.server));
-        let (to_last, from_last) = ((self.server, last), (last, self.server));
+        let to_next = (self.server, next);
+        let from_next = (next, self.server);
+        let to_last = (self.server, last);
+        let from_last = (last, self.server);
         match self.kind {
             Kind::Mute | Kind::ClockSetBack | Kind::LargePacketsLost | Kind::CallsBlocked => {
                 vec![to_next, to_last]

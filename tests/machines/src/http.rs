@@ -54,7 +54,8 @@ impl Connection {
         let status_line = self.line()?;
         let status = status_line.split(' ').nth(1).and_then(|status| status.parse().ok());
         let status = status.ok_or_else(|| io::Error::other(status_line.clone()))?;
-        let (mut n_bytes, mut has_retry_after) = (0, false);
+        let mut n_bytes = 0;
+        let mut has_retry_after = false;
         loop {
             let line = self.line()?.to_ascii_lowercase();
             match line.split_once(": ") {

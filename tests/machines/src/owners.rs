@@ -28,15 +28,17 @@ pub(crate) struct Owners(Vec<JoinHandle<Vec<Owner>>>);
 impl Owners {
     pub(crate) fn start(progress: &Arc<Progress>, seed: u64) -> Owners {
         let start = |thread: u64| {
-            let (progress, mut numbers) = (Arc::clone(progress), Numbers::new(seed ^ !thread));
+            let progress = Arc::clone(progress);
+            let mut numbers = Numbers::new(seed ^ !thread);
             let mut owners =
                 Vec::from_iter((thread..N_LOGS).step_by(N_THREADS as usize).map(Owner::new));
             thread::spawn(move || {
                 let mut connections = NAMES.map(|_| None);
                 while !progress.is_over() && progress.check_responses().is_ok() {
-                    let (owner, server) =
-                        (numbers.below(owners.len() as u64), numbers.below(NAMES.len() as u64));
-                    let (owner, server) = (&mut owners[owner as usize], server as usize);
+                    let owner = numbers.below(owners.len() as u64);
+                    let server = numbers.below(NAMES.len() as u64);
+                    let owner = &mut owners[owner as usize];
+                    let server = server as usize;
                     let answer = send(&mut connections[server], server, owner, &owner.call);
                     if let Err(wrong) = owner.note(&answer, numbers.next()) {
                         progress.report_wrong_response(format!("{wrong} at {}", NAMES[server]));
@@ -108,7 +110,8 @@ fn body(reply: io::Result<Reply>) -> Result<Value, Failure> {
 }
 
 fn exchange(connection: &mut Connection, owner: &Owner, call: &Call) -> Result<Answer, Failure> {
-    let (log, id) = (format!("/v1/logs/{}", owner.name), owner.id.clone().unwrap_or_default());
+    let log = format!("/v1/logs/{}", owner.name);
+    let id = owner.id.clone().unwrap_or_default();
     let mut send =
         |request: String, headers: &str, text: &str| body(connection.call(&request, headers, text));
     let offset = |body: Value, name| Answer::Offset(body[name].as_u64().unwrap_or(u64::MAX));

@@ -56,7 +56,8 @@ fn run_cluster(
     while result.is_ok() && progress.check_responses().is_ok() && progress.now() < time {
         result = rounds.run_one(kinds, cluster);
     }
-    let (history, owners) = (clients.end(), owners.end());
+    let history = clients.end();
+    let owners = owners.end();
     result.and_then(|()| rounds.check_links())?;
     liveness::all_catch_up(progress.end())?;
     let records = cluster.records(rounds.take_archive())?;

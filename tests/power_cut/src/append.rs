@@ -40,14 +40,15 @@ impl Append {
 
     /// Returns the offsets that were printed, in the order of the lines.
     pub(crate) fn run(&self, program: &Program, device: &Device) -> Result<Vec<u64>, String> {
-        let (segment_bytes, batch) =
-            (self.segment_bytes.to_string(), self.batch_records.to_string());
+        let segment_bytes = self.segment_bytes.to_string();
+        let batch = self.batch_records.to_string();
         // A batch waits until it is full, so that the same lines make the same batches.
         let args = ["append", "--print-offsets", "--linger", "1h", "--fsync", self.fsync];
         let mut command = program.command(&args);
         command.args(["--segment-bytes", &segment_bytes, "--batch-records", &batch]);
         let mut child = command.stdin(Stdio::piped()).spawn().expect("the program runs");
-        let (stdin, stdout) = (child.stdin.take(), child.stdout.take());
+        let stdin = child.stdin.take();
+        let stdout = child.stdout.take();
         let mut stderr = child.stderr.take().expect("a pipe");
         let (ended, offsets) = thread::scope(|scope| {
             scope.spawn(|| self.send(stdin.expect("a pipe")));
@@ -79,7 +80,8 @@ impl Append {
 /// Returns the offsets in whole lines. The kill may have cut the last line short.
 fn printed_offsets(stdout: ChildStdout) -> Vec<u64> {
     let mut lines = BufReader::new(stdout);
-    let (mut offsets, mut text) = (Vec::new(), String::new());
+    let mut offsets = Vec::new();
+    let mut text = String::new();
     while lines.read_line(&mut text).is_ok_and(|n_bytes| n_bytes > 0) && text.ends_with('\n') {
         offsets.push(text.trim().parse().expect("an offset"));
         text.clear();

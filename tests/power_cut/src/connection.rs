@@ -27,7 +27,9 @@ impl Connection {
         let length = body.len();
         let head = format!("{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}");
         self.0.get_mut().write_all(format!("{head}\r\n{headers}\r\n{body}").as_bytes())?;
-        let (mut status, mut n_bytes, mut line) = (None, 0, String::new());
+        let mut status = None;
+        let mut n_bytes = 0;
+        let mut line = String::new();
         loop {
             line.clear();
             self.0.read_line(&mut line)?;

@@ -76,7 +76,9 @@ impl Device {
     /// Starts to count operations towards a cut.
     pub(crate) fn arm(&self, plan: CutPlan) {
         let mut state = self.state();
-        (state.plan, state.n_ops, state.is_over) = (plan, 0, false);
+        state.plan = plan;
+        state.n_ops = 0;
+        state.is_over = false;
     }
 
     pub(crate) fn read<T>(&self, look: impl FnOnce(&Disk) -> T) -> T {

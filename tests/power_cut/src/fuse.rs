@@ -93,7 +93,10 @@ impl DeviceFileSystem {
     }
 
     fn rename(&self, from: (INodeNo, &OsStr), to: (INodeNo, &OsStr)) -> Result<(), Errno> {
-        let (from_dir, from, to_dir, to) = (from.0.0, text(from.1)?, to.0.0, text(to.1)?);
+        let from_dir = from.0.0;
+        let from = text(from.1)?;
+        let to_dir = to.0.0;
+        let to = text(to.1)?;
         self.0.change(|disk| {
             let inode = disk.child(from_dir, from).ok_or(Errno::ENOENT)?;
             if from_dir == to_dir {

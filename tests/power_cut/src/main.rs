@@ -74,10 +74,13 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
     let mount = tempfile::tempdir().map_err(|error| format!("no temporary directory: {error}"))?;
     Program::new(mount.path()).is_there()?;
     let mut numbers = Numbers::new(seed);
-    let (mut disk, mut model, mut tally) = (Disk::empty(), Model::default(), Tally::default());
+    let mut disk = Disk::empty();
+    let mut model = Model::default();
+    let mut tally = Tally::default();
     for number in 0..n_cuts {
         if number == 0 || numbers.one_in(12) {
-            (disk, model) = (Disk::empty(), Model::default());
+            disk = Disk::empty();
+            model = Model::default();
             tally.n_logs += 1;
         }
         let round = Round::choose(number, &model, &mut numbers);

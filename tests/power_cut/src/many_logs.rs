@@ -64,8 +64,8 @@ impl Producer {
                 true => format!("Idempotency-Key: {batch}\r\n"),
                 false => format!("X-Proglog-Producer: p\r\nX-Proglog-Sequence: {first}\r\n"),
             };
-            let (request, lines) =
-                (format!("POST {path}/records?split=lines"), format!("{first}\n{}\n", first + 1));
+            let request = format!("POST {path}/records?split=lines");
+            let lines = format!("{first}\n{}\n", first + 1);
             let appended = call(connection, &request, &headers, &lines, &[201])?;
             if appended["first_offset"] != first {
                 return Err(Stop::Wrong(format!("TWICE or LOST: {path}, {first}: {appended}")));
@@ -166,11 +166,15 @@ fn create_and_delete(
 /// Cuts the power `n_cuts` times, and prints what was checked.
 pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Result<(), String> {
     let program = Program::new(mount);
-    let (mut disk, mut clients) = (Disk::empty(), Clients::new());
-    let (mut n_amid_work, mut n_batches, mut n_deleted) = (0, 0, 0);
+    let mut disk = Disk::empty();
+    let mut clients = Clients::new();
+    let mut n_amid_work = 0;
+    let mut n_batches = 0;
+    let mut n_deleted = 0;
     for round in 0..n_cuts {
         if numbers.one_in(8) {
-            (disk, clients) = (Disk::empty(), Clients::new());
+            disk = Disk::empty();
+            clients = Clients::new();
         }
         let failed = |error| format!("with many logs, in round {round}:\n{error}");
         let device = Device::new(disk);

@@ -115,7 +115,8 @@ fn look(program: &Program) -> Result<Model, String> {
     let document: Value = serde_json::from_slice(&report.stdout)
         .map_err(|error| format!("verify: {error}: {}", said(&report)))?;
     let number = |name: &str| document[name].as_u64().ok_or(format!("no {name}: {document}"));
-    let (lowest, next) = (number("lowest_offset")?, number("next_offset")?);
+    let lowest = number("lowest_offset")?;
+    let next = number("next_offset")?;
     let output = program.output(&["read", "--format", "%o %v"]);
     if !output.status.success() {
         return Err(format!("read: {}", said(&output)));

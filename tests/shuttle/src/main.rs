@@ -49,9 +49,11 @@ fn assert_holds(log: &Log, appended: &Appended, values: &[Vec<u8>]) {
 fn explore(name: &str, scenario: impl Fn() + Send + Sync + 'static) {
     let n_schedules = std::env::var("PROGLOG_SCHEDULES").ok();
     let n_schedules = n_schedules.map_or(300, |n| n.parse().expect("a number of schedules"));
-    let (scenario, n_run) = (Arc::new(scenario), Arc::new(AtomicU64::new(0)));
+    let scenario = Arc::new(scenario);
+    let n_run = Arc::new(AtomicU64::new(0));
     let counted = || {
-        let (scenario, n_run) = (Arc::clone(&scenario), Arc::clone(&n_run));
+        let scenario = Arc::clone(&scenario);
+        let n_run = Arc::clone(&n_run);
         move || {
             scenario();
             n_run.fetch_add(1, Ordering::Relaxed);
@@ -106,7 +108,8 @@ fn who_is_told_busy_has_appended_nothing() {
         let log = open(Memory::default(), LogConfig { max_waiting_bytes: 1, ..config() });
         let n_appended = Arc::new(AtomicU64::new(0));
         let trier = |_| {
-            let (log, n_appended) = (Arc::clone(&log), Arc::clone(&n_appended));
+            let log = Arc::clone(&log);
+            let n_appended = Arc::clone(&n_appended);
             thread::spawn(move || match log.try_append(&Append::new(&[NewRecord::new(b"value")])) {
                 Ok(_) => drop(n_appended.fetch_add(1, Ordering::SeqCst)),
                 Err(LogError::Busy { .. }) => {}

@@ -258,7 +258,8 @@ impl<'a> Log<'a> {
 /// The first offset and the name of each batch. The rest of one whose start was removed is left out.
 fn whole_batches(records: &Records) -> Result<Vec<(u64, &str)>, String> {
     let mut batches = Vec::new();
-    let (mut next_offset, mut left) = (records.keys().next().copied().unwrap_or(0), None);
+    let mut next_offset = records.keys().next().copied().unwrap_or(0);
+    let mut left = None;
     let is_cut = next_offset > 0;
     for (&offset, value) in records {
         if offset != next_offset {

@@ -12,7 +12,8 @@ fn batch(name: &str, n_records: u64, expected_offset: Option<u64>) -> Batch {
 
 /// Two batches, one after the other, and what the log holds then: offsets 0 and 1 of `a`, 2 of `b`.
 fn two_batches() -> (History, Records) {
-    let (a, b) = (batch("a", 2, None), batch("b", 1, Some(2)));
+    let a = batch("a", 2, None);
+    let b = batch("b", 1, Some(2));
     let values = a.values(10).into_iter().chain(b.values(10));
     let records = (0..).zip(values).collect();
     let mut history = History::default();
@@ -71,7 +72,8 @@ fn a_batch_that_is_there_twice_or_against_the_word_of_the_cluster_is_found() {
 
 #[test]
 fn a_batch_before_one_that_was_acknowledged_earlier_is_found() {
-    let (late, early) = (batch("late", 1, None), batch("early", 1, None));
+    let late = batch("late", 1, None);
+    let early = batch("early", 1, None);
     let values = late.values(10).into_iter().chain(early.values(10));
     let mut history = History::default();
     history.append(early, span(10, 20), Response::Appended(1));

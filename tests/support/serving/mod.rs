@@ -44,7 +44,8 @@ impl Serving {
         let (Some(http), Some(grpc)) = (address("http"), address("grpc")) else {
             panic!("not ready: {line:?}, {child:?}")
         };
-        let (health, peers) = (address("health"), address("peers"));
+        let health = address("health");
+        let peers = address("peers");
         Serving { http, grpc, health, peers, kafka: address("kafka"), child, _stdout: stdout }
     }
 

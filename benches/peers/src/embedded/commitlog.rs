@@ -36,7 +36,8 @@ impl Store for Shared {
     }
 
     fn read_all(&self) -> Option<u64> {
-        let (log, mut next) = (self.log(), 0);
+        let log = self.log();
+        let mut next = 0;
         while next < log.next_offset() {
             let messages = log.read(next, ReadLimit::max_bytes(READ_BYTES)).expect("messages");
             for message in messages.iter() {

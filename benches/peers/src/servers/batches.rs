@@ -59,7 +59,8 @@ pub(super) async fn consume(address: SocketAddr) -> Outcome {
         max_bytes: 2 << 20,
         ..v1::ConsumeBatchRequest::default()
     };
-    let (start, mut n_records) = (Instant::now(), 0);
+    let start = Instant::now();
+    let mut n_records = 0;
     while start.elapsed() < RUN {
         let mut messages =
             client.consume_batch(request.clone()).await.expect("a stream").into_inner();

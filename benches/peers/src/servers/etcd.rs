@@ -109,7 +109,8 @@ impl Connection {
     {
         let is_ready = self.calls.ready().await;
         is_ready.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
-        let (path, codec) = (PathAndQuery::from_static(method), ProstCodec::<Q, A>::default());
+        let path = PathAndQuery::from_static(method);
+        let codec = ProstCodec::<Q, A>::default();
         Ok(self.calls.unary(Request::new(request), path, codec).await?.into_inner())
     }
 }

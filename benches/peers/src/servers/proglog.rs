@@ -89,7 +89,8 @@ impl Client for Grpc {
             },
         );
         let replies = self.calls.produce_stream(requests).await.expect("a stream");
-        let (mut replies, mut n_replies) = (replies.into_inner(), 0);
+        let mut replies = replies.into_inner();
+        let mut n_replies = 0;
         while let Some(reply) = replies.next().await {
             reply.expect("appended");
             permits.add_permits(1);
@@ -122,7 +123,8 @@ impl Http {
 impl Client for Http {
     async fn append(&mut self) {
         self.stream.get_mut().write_all(&self.request).await.expect("sent");
-        let (mut head, mut length) = (String::new(), 0);
+        let mut head = String::new();
+        let mut length = 0;
         while !head.ends_with("\r\n\r\n") {
             let start = head.len();
             self.stream.read_line(&mut head).await.expect("a response");

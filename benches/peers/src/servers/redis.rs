@@ -67,7 +67,8 @@ impl Client for Connection {
     async fn stream(mut self, n_in_flight: usize, until: Instant) -> u64 {
         // Half of the requests are sent while the other half is acknowledged.
         let half = n_in_flight / 2;
-        let (mut line, mut n_replies) = (String::new(), 0);
+        let mut line = String::new();
+        let mut n_replies = 0;
         self.send(half).await;
         while Instant::now() < until {
             self.send(half).await;

@@ -130,7 +130,8 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
             }
             let place =
                 InputLine { input: self.inputs.len().saturating_sub(1), line: self.n_lines };
-            let (format, defaults) = (self.decoding.format, &self.decoding.defaults);
+            let format = self.decoding.format;
+            let defaults = &self.decoding.defaults;
             match format.decode(piece, self.n_lines == 1, defaults) {
                 Ok(record) => {
                     if self.batcher.is_empty() {
@@ -184,7 +185,8 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                 self.bad_input(place, "record_too_large", &reason, Some(self.raise_limit)).into()
             }
             BatchError::Record(place, RecordFault::TimestampAhead { timestamp_us, latest_us }) => {
-                let (time, latest) = (display_time(timestamp_us), display_time(latest_us));
+                let time = display_time(timestamp_us);
+                let latest = display_time(latest_us);
                 let reason = format!(
                     "the time {time} is too far in the future: the server accepts times up to {latest}"
                 );
@@ -263,7 +265,8 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
         reason: &str,
         remedy: Option<&str>,
     ) -> Failure {
-        let (name, tally) = (self.name(place), self.describe_tally());
+        let name = self.name(place);
+        let tally = self.describe_tally();
         let failure = if self.is_raw() {
             Failure::new(Exit::Failed, code, format!("{name}: {reason}; {tally}"))
         } else {

@@ -134,12 +134,14 @@ impl<'a, S: Sink> Batcher<'a, S> {
 
     /// Appends the records that were collected.
     pub(crate) fn flush(&mut self) -> Result<(), BatchError> {
-        let (mut batch, mut lines) = (take(&mut self.pending), take(&mut self.lines));
+        let mut batch = take(&mut self.pending);
+        let mut lines = take(&mut self.lines);
         self.pending_bytes = 0;
         self.append(&batch, &lines)?;
         batch.clear();
         lines.clear();
-        (self.pending, self.lines) = (batch, lines);
+        self.pending = batch;
+        self.lines = lines;
         Ok(())
     }
 

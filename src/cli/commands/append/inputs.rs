@@ -192,8 +192,8 @@ mod tests {
 
     fn events(files: &[PathBuf], delimiter: Delimiter) -> Vec<String> {
         let (events, receiver) = channel();
-        let (inputs, stopping) = (Input::all(files), Arc::default());
-        InputReader { inputs, delimiter, limit: 1000, events, stopping }.start();
+        let inputs = Input::all(files);
+        InputReader { inputs, delimiter, limit: 1000, events, stopping: Arc::default() }.start();
         let mut seen = Vec::new();
         while let Ok(event) = receiver.recv() {
             match event {
@@ -213,7 +213,8 @@ mod tests {
     #[test]
     fn files_come_in_order_and_a_missing_one_ends_it() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (first, second) = (dir.path().join("first"), dir.path().join("second"));
+        let first = dir.path().join("first");
+        let second = dir.path().join("second");
         std::fs::write(&first, "a\nb").expect("written");
         std::fs::write(&second, "").expect("written");
         let missing = dir.path().join("missing");

@@ -64,7 +64,9 @@ impl Tally {
         else {
             return format!("appended {records}");
         };
-        let (first, last, durability) = (first.0, last.0, durability.as_str());
+        let first = first.0;
+        let last = last.0;
+        let durability = durability.as_str();
         if self.records == 1 {
             format!("appended {records} at offset {first} ({durability})")
         } else {
@@ -117,7 +119,8 @@ mod tests {
     fn tally(parts: &[(u64, u64)]) -> Tally {
         let mut tally = Tally::default();
         for &(first, last) in parts {
-            let (first_offset, last_offset) = (Offset(first), Offset(last));
+            let first_offset = Offset(first);
+            let last_offset = Offset(last);
             tally.add(&Appended { first_offset, last_offset, durability: Durability::Fsync });
         }
         tally

@@ -107,7 +107,8 @@ pub(super) fn unfinished(log: &LogName, backup: &Path) -> Failure {
 
 /// A failure of the backup's own files. The usual hints are about the source.
 pub(super) fn in_backup(error: &LogError, backup: &Path) -> Failure {
-    let (failure, dir) = (Failure::from(error), quoted(backup.as_os_str()));
+    let failure = Failure::from(error);
+    let dir = quoted(backup.as_os_str());
     match error {
         _ if failure.exit == Exit::Damaged => failure.hint(format!(
             "the backup is damaged: start another in a new directory; `proglog -d {dir} verify --all` lists the damage"

@@ -24,6 +24,7 @@ use super::pass::{Options, Pass};
 use super::stop::Stop;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::OutputFormat;
 use crate::log::backup::BackupDir;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{
@@ -37,7 +38,8 @@ const BACKUP: &str = "/backup";
 fn grow(dir: &Path) {
     let config = LogConfig { segment_bytes: 1024, sync: SyncPolicy::Never, ..LogConfig::default() };
     let default = Arc::new(Log::open(dir, config).unwrap());
-    let (logs, name) = (LogSet::beside(&default).unwrap(), LogName::new("orders").unwrap());
+    let logs = LogSet::beside(&default).unwrap();
+    let name = LogName::new("orders").unwrap();
     let _ = logs.create(&name, Default::default());
     for (name, log) in [(LogName::default(), &*default), (name.clone(), &logs.get(&name).unwrap())]
     {
@@ -51,7 +53,9 @@ fn grow(dir: &Path) {
 
 /// One pass that leaves the backup open, as `--follow` does.
 fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
-    let (root, (log, output)) = (dir.to_owned(), Default::default());
+    let root = dir.to_owned();
+    let log = LogName::default();
+    let output = OutputFormat::default();
     let context = &Context { dir: root.clone(), root, log, output, progress: false, quiet: true };
     let source = &DirectorySource::open(dir, context, false)?;
     let path = Path::new(BACKUP);
@@ -82,13 +86,15 @@ fn content(fs: Arc<dyn FileSystem>, dir: &Path) -> Vec<(LogEntry, Vec<Record>)> 
 
 #[test]
 fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
-    let (older, newer) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let older = tempfile::tempdir().unwrap();
+    let newer = tempfile::tempdir().unwrap();
     grow(older.path());
     let copied =
         std::process::Command::new("cp").arg("-aT").args([older.path(), newer.path()]).status();
     assert!(copied.unwrap().success());
     grow(newer.path());
-    let (expected, random) = (content(Arc::new(OsFileSystem), newer.path()), &mut Random::new(1));
+    let expected = content(Arc::new(OsFileSystem), newer.path());
+    let random = &mut Random::new(1);
     let of_backup = |disk: &MemoryDisk| content(Arc::new(disk.clone()), Path::new(BACKUP));
     let first = content(Arc::new(OsFileSystem), older.path());
     let step = std::env::var("PROGLOG_SAMPLE").map_or(5, |step| step.parse().unwrap());

@@ -97,7 +97,8 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("floor");
         let workload = Workload { n_records: 10, record_bytes: 100, batch: 3, threads: 2 };
-        let (flag, mut n_random) = (AtomicBool::new(false), 0);
+        let flag = AtomicBool::new(false);
+        let mut n_random = 0;
         let stop = StopFlag(&flag);
         assert_eq!(append(&path, &workload, true, stop).expect("written").n_records, 10);
         assert_eq!(path.metadata().expect("there").len(), 1080);

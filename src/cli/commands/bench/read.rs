@@ -36,7 +36,8 @@ pub(crate) fn run(
     dir: &Path,
     stop: StopFlag<'_>,
 ) -> anyhow::Result<Vec<Comparison>> {
-    let (log_dir, floor_path) = (dir.join("log"), dir.join("floor"));
+    let log_dir = dir.join("log");
+    let floor_path = dir.join("floor");
     fill(&log_dir, workload, stop)?;
     floor::append(&floor_path, workload, false, stop)?;
     let log = LogReader::open(&log_dir)?;

@@ -113,7 +113,8 @@ impl Comparison {
     }
 
     fn document(&self) -> ComparisonDocument<'_> {
-        let (log, floor) = (Statistics::of(&self.log), Statistics::of(&self.floor));
+        let log = Statistics::of(&self.log);
+        let floor = Statistics::of(&self.floor);
         ComparisonDocument { name: self.name, log, floor, ratio: self.ratio() }
     }
 }

@@ -45,7 +45,6 @@ impl SizeArgs {
                 counted(n_records, "record")
             )));
         }
-        let (record_bytes, threads) = (self.size, self.threads);
-        Ok(Workload { n_records, record_bytes, batch, threads })
+        Ok(Workload { n_records, record_bytes: self.size, batch, threads: self.threads })
     }
 }

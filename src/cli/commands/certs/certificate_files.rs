@@ -160,7 +160,8 @@ mod tests {
     #[test]
     fn a_link_is_not_followed() {
         let place = tempfile::tempdir().expect("a directory");
-        let (dir, outside) = (place.path().join("certs"), place.path().join("outside"));
+        let dir = place.path().join("certs");
+        let outside = place.path().join("outside");
         fs::create_dir(&dir).expect("a directory");
         let pair = CertificateFiles::new(&dir, "x");
         symlink(&outside, &pair.key).expect("a link");

@@ -57,7 +57,8 @@ impl TestDir {
     }
 
     fn server(&self) -> Arc<ServerTls> {
-        let (identity, client_ca) = (self.identity("server"), Some(self.path("ca.pem")));
+        let identity = self.identity("server");
+        let client_ca = Some(self.path("ca.pem"));
         Arc::new(ServerTls::load(TlsFiles { identity, client_ca }).expect("a server's files"))
     }
 
@@ -76,13 +77,15 @@ async fn subject(server: &Arc<ServerTls>, client: &Arc<ClientTls>) -> Option<Str
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
     let uri: Uri = format!("https://{address}").parse().expect("a URI");
-    let (acceptor, connector) = (server.acceptor(Alpn::Http2), client.connector(TIMEOUT));
+    let acceptor = server.acceptor(Alpn::Http2);
+    let connector = client.connector(TIMEOUT);
     let accept = async {
         let (stream, _) = listener.accept().await.expect("a connection");
         acceptor.accept(stream, TIMEOUT).await
     };
     let (accepted, connected) = tokio::join!(accept, connector.connect(&uri));
-    let (stream, _connected) = (accepted.ok()?, connected.ok()?);
+    let stream = accepted.ok()?;
+    let _connected = connected.ok()?;
     let subject = peer_subject(&stream).expect("one name")?;
     Some(subject.as_str().to_owned())
 }
@@ -158,13 +161,15 @@ fn copy(from: &Path, to: &Path) {
 
 #[test]
 fn a_ca_that_cannot_sign_says_why() {
-    let (place, other) = (TestDir::new(), TestDir::new());
+    let place = TestDir::new();
+    let other = TestDir::new();
     assert_eq!(place.failure("client --cn root").code, "no_authority");
     place.made("init");
     other.made("init");
     place.made("server");
 
-    let (ca, key) = (place.path("ca.pem"), place.path("ca-key.pem"));
+    let ca = place.path("ca.pem");
+    let key = place.path("ca-key.pem");
     let kept = [place.path("kept.pem"), place.path("kept-key.pem")];
     copy(&ca, &kept[0]);
     copy(&key, &kept[1]);

@@ -57,8 +57,8 @@ pub(super) fn run(
         created => created,
     };
     let created = created.map_err(|error| explain(&error, &context.dir))?;
-    let (cluster, first_offset) =
-        (format!("{:016x}", created.membership.cluster), created.offsets.start.0);
+    let cluster = format!("{:016x}", created.membership.cluster);
+    let first_offset = created.offsets.start.0;
     if context.is_json() {
         print_json(out, &json!({ "cluster": cluster, "first_offset": first_offset }))?;
         return Ok(Exit::Done);

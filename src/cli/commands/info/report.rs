@@ -57,7 +57,8 @@ impl Info {
     pub(super) fn of(dir: &Path) -> anyhow::Result<Info> {
         let log = LogReader::open(dir)?;
         log_dir::check(&log, dir)?;
-        let (lowest, next) = (log.lowest_offset(), log.next_offset());
+        let lowest = log.lowest_offset();
+        let next = log.next_offset();
         let ends = log.ends()?;
         let recovery = log.recovery();
         // A node's files may all be valid although some are missing, such as its newest segment.

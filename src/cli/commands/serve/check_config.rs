@@ -99,8 +99,7 @@ impl Row {
             }
             SettingSource::Default => ("default", None, None, None),
         };
-        let (key, value) = (setting.dotted(), setting.value.clone());
-        Row { key, value, source, variable, path, line }
+        Row { key: setting.dotted(), value: setting.value.clone(), source, variable, path, line }
     }
 }
 

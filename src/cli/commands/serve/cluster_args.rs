@@ -148,7 +148,8 @@ impl ClusterArgs {
 
     fn check(&self, max_record_bytes: u64) -> Result<(), Failure> {
         let is_named = self.node_name.is_some();
-        let (cert, key) = (self.peer_tls_cert.is_some(), self.peer_tls_key.is_some());
+        let cert = self.peer_tls_cert.is_some();
+        let key = self.peer_tls_key.is_some();
         flag_requirements::check(&[
             ("--initial-nodes", !self.initial_nodes.is_empty(), "--node-name", is_named),
             ("--join", !self.join.is_empty(), "--node-name", is_named),
@@ -334,7 +335,8 @@ mod tests {
     #[test]
     fn a_member_keeps_the_line_that_lists_only_itself() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (dir, args) = (dir.path().join("a"), parse("--node-name a --initial-nodes a=h:1"));
+        let dir = dir.path().join("a");
+        let args = parse("--node-name a --initial-nodes a=h:1");
         let failure = args.to_node(&dir, 0).err().expect("its disk may be lost");
         assert!(failure.hint.as_ref().is_some_and(|hint| hint.contains("cluster init")));
         StoppedServer::create(&dir, "a", Offset(0)).expect("a cluster of one");

@@ -31,7 +31,8 @@ impl DiskArgs {
             return Ok(None);
         }
         Watermarks::new(self.disk_high, self.disk_low).map(Some).map_err(|_| {
-            let (high, low) = (self.disk_high, self.disk_low);
+            let high = self.disk_high;
+            let low = self.disk_low;
             Failure::usage(format!("--disk-low {low} is not below --disk-high {high}"))
                 .hint("appends stop at --disk-high and resume below --disk-low; --disk-high 100 turns both off")
         })

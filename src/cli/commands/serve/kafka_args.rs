@@ -79,7 +79,8 @@ impl KafkaArgs {
         settings: LogSettings,
         max_logs: u64,
     ) -> Option<KafkaConfig> {
-        let (n_partitions, auto_create) = (self.kafka_partitions, !self.no_kafka_auto_create);
+        let n_partitions = self.kafka_partitions;
+        let auto_create = !self.no_kafka_auto_create;
         let topics = TopicDefaults { n_partitions, auto_create, settings, max_logs };
         (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics })
     }

@@ -56,7 +56,8 @@ impl KnownNode {
 
 /// The failure for a named node that has neither a cluster nor seeds.
 pub(super) fn no_cluster(dir: &Path, name: Option<&String>) -> Failure {
-    let (place, name) = (dir.display(), name.map_or("NAME", |name| name));
+    let place = dir.display();
+    let name = name.map_or("NAME", |name| name);
     if is_log(dir) {
         let message = format!("{place} holds a log that belongs to no cluster");
         return Failure::usage(message).hint(migration_hint(dir, name));

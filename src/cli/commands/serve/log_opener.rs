@@ -110,7 +110,8 @@ impl LocalOpener {
                 tracing::warn!("damaged: {corruption}");
             }
         }
-        let (dir, marks) = (self.dir, self.disk.watermarks);
+        let dir = self.dir;
+        let marks = self.disk.watermarks;
         self.metrics.watch_disk(move || disk_figures(&dir, marks));
         let logs = LocalLogSet::start(log, self.limits, Some(&self.metrics));
         let logs = logs.map_err(|error| failed("start to serve the logs", &error))?;

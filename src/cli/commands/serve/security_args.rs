@@ -79,8 +79,10 @@ impl SecurityArgs {
     }
 
     fn check_pairs(&self) -> Result<(), Failure> {
-        let (cert, key) = (self.tls_cert.is_some(), self.tls_key.is_some());
-        let (policy, model) = (self.acl_policy_file.is_some(), self.acl_model_file.is_some());
+        let cert = self.tls_cert.is_some();
+        let key = self.tls_key.is_some();
+        let policy = self.acl_policy_file.is_some();
+        let model = self.acl_model_file.is_some();
         let takes_tokens = !self.token_key.is_empty();
         flag_requirements::check(&[
             ("--tls-cert", cert, "--tls-key", key),

@@ -135,7 +135,8 @@ impl Screen<'_, '_> {
 
     fn log(&mut self, sample: &Sample) {
         let committed = sample.committed.map(|offset| format!(", committed {offset}"));
-        let (lowest, next) = (sample.lowest, sample.next);
+        let lowest = sample.lowest;
+        let next = sample.next;
         let committed = committed.unwrap_or_default();
         self.row("offsets", format!("lowest {lowest}, next {next}{committed}"));
         let segments = counted(sample.n_segments, "segment");
@@ -156,7 +157,8 @@ impl Screen<'_, '_> {
         let Some(area) = self.take(1) else { return };
         let style = if is_over { self.palette.bad() } else { Style::new() };
         let name = Span::styled(padded("disk"), self.palette.name());
-        let ([name_area, rest], width) = (split(area, NAME_WIDTH), GAUGE_WIDTH);
+        let [name_area, rest] = split(area, NAME_WIDTH);
+        let width = GAUGE_WIDTH;
         let [gauge_area, text_area] = split(rest, width);
         let gauge = LineGauge::default()
             .label("")
@@ -171,7 +173,8 @@ impl Screen<'_, '_> {
 
     fn connections(&mut self, server: Option<&ServerMetrics>) {
         let Some(server) = server else { return };
-        let (http, grpc) = (server.http_connections, server.grpc_connections);
+        let http = server.http_connections;
+        let grpc = server.grpc_connections;
         self.row("connections", format!("HTTP {http}, gRPC {grpc}"));
     }
 

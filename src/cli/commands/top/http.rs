@@ -120,7 +120,8 @@ impl HttpSource {
             servers.rotate_left(1);
         }
         let attempts = servers.iter().enumerate().map(async |(place, server)| {
-            let (mut kept, mut may_ask_about) = (None, true);
+            let mut kept = None;
+            let mut may_ask_about = true;
             let sample = scrape_with_timeout(server, &mut kept, &mut may_ask_about).await?;
             Ok::<_, Failure>((place, sample, kept, may_ask_about))
         });
@@ -212,7 +213,8 @@ impl Server {
             *kept = Some(old);
             return Ok(response);
         }
-        let (host, port) = (self.authority.host(), self.authority.port_u16().unwrap_or_default());
+        let host = self.authority.host();
+        let port = self.authority.port_u16().unwrap_or_default();
         let first = net::connect(host, port, |address| self.get_at(address, path)).await;
         let (new, response) = first.map_err(|failed| unreached(&failed.describe(host, port)))?;
         *kept = Some(new);
@@ -309,7 +311,8 @@ mod tests {
 
     #[test]
     fn a_log_that_is_being_opened_differs_from_no_log() {
-        let (runtime, (trigger, shutdown)) = (runtime().expect("a runtime"), shutdown());
+        let runtime = runtime().expect("a runtime");
+        let (trigger, shutdown) = shutdown();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0"));
         let listener = listener.expect("a port");
         let address = listener.local_addr().expect("an address").to_string();

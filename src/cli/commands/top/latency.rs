@@ -52,7 +52,8 @@ impl Buckets {
 
 /// The duration with this rank, counted from the shortest.
 fn quantile(buckets: &[Bucket], rank: f64) -> f64 {
-    let (mut lower_s, mut n_below) = (0.0, 0);
+    let mut lower_s = 0.0;
+    let mut n_below = 0;
     for bucket in buckets {
         // Of longer durations only the last finite bound is known.
         if bucket.upper_s.is_infinite() {
@@ -62,7 +63,8 @@ fn quantile(buckets: &[Bucket], rank: f64) -> f64 {
             let n_within = bucket.count.saturating_sub(n_below).max(1) as f64;
             return lower_s + (bucket.upper_s - lower_s) * (rank - n_below as f64) / n_within;
         }
-        (lower_s, n_below) = (bucket.upper_s, bucket.count);
+        lower_s = bucket.upper_s;
+        n_below = bucket.count;
     }
     lower_s
 }

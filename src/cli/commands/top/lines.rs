@@ -188,7 +188,8 @@ impl<'a> Line<'a> {
 
     fn with_sample(self, view: &'a View) -> Line<'a> {
         let Some(sample) = &view.sample else { return self };
-        let (disk, server) = (sample.disk, sample.server.as_ref());
+        let disk = sample.disk;
+        let server = sample.server.as_ref();
         Line {
             state: sample.health.word,
             detail: sample.health.detail.as_deref(),
@@ -241,7 +242,8 @@ mod tests {
     #[test]
     fn a_row_has_a_value_below_each_name() {
         let view = view_of(of_server());
-        let (header, row) = (header(&view), row(&view));
+        let header = header(&view);
+        let row = row(&view);
         assert_eq!(header.chars().count(), row.chars().count());
         let pairs: Vec<_> = words(&header).into_iter().zip(words(&row)).skip(1).collect();
         for pair in [
@@ -269,7 +271,8 @@ mod tests {
     fn a_server_that_cannot_be_reached_is_a_line_as_well() {
         let mut view = view_of(of_server());
         view.take(Err(Failure::new(Exit::Failed, "unavailable", "can't reach it")));
-        let (mut text, mut json) = (Vec::new(), Vec::new());
+        let mut text = Vec::new();
+        let mut json = Vec::new();
         print(&view, false, &mut text).expect("printed");
         print(&view, true, &mut json).expect("printed");
         assert!(String::from_utf8_lossy(&text).ends_with("  can't reach it\n"));

@@ -82,7 +82,8 @@ impl Health {
 
 impl From<DiskUse> for Disk {
     fn from(disk: DiskUse) -> Disk {
-        let (used, free) = (disk.used_bytes as f64, disk.available_bytes as f64);
+        let used = disk.used_bytes as f64;
+        let free = disk.available_bytes as f64;
         let used_ratio = used / (used + free).max(1.0);
         Disk { used_ratio, free_bytes: disk.available_bytes, high_ratio: None }
     }

@@ -175,7 +175,8 @@ mod tests {
         metrics.log.read(1, 10, Duration::from_micros(70));
         let after = sample(&metrics, None);
         assert_eq!(after.appended, Counters { records: 3, bytes: Some(30) });
-        let (before, after) = (before.server.expect("metrics"), after.server.expect("metrics"));
+        let before = before.server.expect("metrics");
+        let after = after.server.expect("metrics");
         assert_eq!(after.read, Counters { records: 1, bytes: Some(10) });
         let latency = after.append_latency.quantiles_since(&before.append_latency);
         let p50_s = latency.expect("one append").p50_s;

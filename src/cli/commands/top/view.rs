@@ -56,9 +56,13 @@ impl View {
                 let before = self.sample.as_ref();
                 self.rates = before.and_then(|before| Rates::between(before, &now));
                 self.target.note_responder(now.address.as_ref());
-                (self.sample, self.trouble) = (Some(now), None);
+                self.sample = Some(now);
+                self.trouble = None;
             }
-            Err(failure) => (self.rates, self.trouble) = (None, Some(failure)),
+            Err(failure) => {
+                self.rates = None;
+                self.trouble = Some(failure);
+            }
         }
         if had_sample {
             let rates = self.rates.as_ref();

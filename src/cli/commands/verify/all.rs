@@ -16,7 +16,8 @@ pub(super) fn verify<W: Write>(
     verify_one: fn(&Context, bool, &mut W) -> anyhow::Result<Exit>,
 ) -> anyhow::Result<Exit> {
     let reader = CatalogReader::open(&context.root)?;
-    let (catalog, mut exits) = (reader.load()?, Vec::new());
+    let catalog = reader.load()?;
+    let mut exits = Vec::new();
     for entry in catalog.logs() {
         let context =
             Context { dir: reader.path_of(entry), log: entry.name.clone(), ..context.clone() };
@@ -52,7 +53,9 @@ fn note_cursors(entry: &LogEntry, context: &Context) -> Result<(), LogError> {
     }
     let next = LogReader::open(&context.dir)?.next_offset();
     for cursor in entry.cursors().filter(|cursor| cursor.offset > next) {
-        let (name, log, offset) = (&cursor.name, &entry.name, cursor.offset);
+        let name = &cursor.name;
+        let log = &entry.name;
+        let offset = cursor.offset;
         context.note(&format!(
             "cursor {name:?} of log {log} is at {offset}, but the log ends before {next}"
         ));

@@ -54,7 +54,8 @@ fn notes_are_wrapped_once_at_every_width() {
         for notes in notes(&command) {
             let lines: Vec<&str> = notes.lines().collect();
             for pair in lines.windows(2) {
-                let (line, next) = (pair[0], pair[1]);
+                let line = pair[0];
+                let next = pair[1];
                 assert!(line.chars().count() <= width, "{width}: {line}");
                 let is_paragraph = |line: &str| !line.is_empty() && !line.starts_with(' ');
                 if is_paragraph(line) && is_paragraph(next) {

@@ -51,7 +51,9 @@ impl Settings {
         file: Option<&ConfigFile>,
     ) -> Settings {
         let mut settings = Settings { file: file.map(|file| file.path.clone()), all: Vec::new() };
-        let (mut command, mut matches, mut subcommands) = (command, matches, Vec::new());
+        let mut command = command;
+        let mut matches = matches;
+        let mut subcommands = Vec::new();
         loop {
             for (arg, key) in command.get_arguments().filter_map(|arg| Some((arg, key_of(arg)?))) {
                 settings.all.push(Setting {

@@ -34,7 +34,8 @@ mod tests {
     #[test]
     fn a_read_waits_until_it_has_its_response_or_times_out() {
         let reads = PendingReads::default();
-        let (first, second) = (reads.begin(), reads.begin());
+        let first = reads.begin();
+        let second = reads.begin();
         drop(first);
         assert!(!reads.is_empty());
         drop(second);

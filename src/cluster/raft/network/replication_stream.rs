@@ -60,7 +60,8 @@ where
         });
         let call = client.replicate(keepalive::request(unsent));
         let responses = with_timeout(OPEN_TIMEOUT, call).await.map_err(unreachable)?;
-        let (is_complete, in_flight) = (false, InFlightRequests::new());
+        let is_complete = false;
+        let in_flight = InFlightRequests::new();
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut call = ReplicationStream {

@@ -50,7 +50,8 @@ impl RaftNetworkV2<Types> for Link {
         if !self.links.quorum.sends_heartbeats() {
             return Err(Unreachable::from_string("no quorum responds, so heartbeats pause").into());
         }
-        let (mut client, sent) = (self.client(Lane::Heartbeat)?, SentRange::of(&request));
+        let mut client = self.client(Lane::Heartbeat)?;
+        let sent = SentRange::of(&request);
         let request = messages::from_append(request, self.route()).map_err(unreachable)?;
         let responded = with_timeout(option.hard_ttl(), client.append_entries(request)).await;
         Ok(self.appended(responded.map_err(unreachable)?, &sent)?)
@@ -106,7 +107,8 @@ impl RaftNetworkV2<Types> for Link {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let mut client = self.client(Lane::Entries)?;
         let checkpoint = snapshot.snapshot.encode().map_err(Unreachable::from_string)?.into();
-        let (route, vote) = (Some(self.route()), Some(messages::from_vote(&vote)));
+        let route = Some(self.route());
+        let vote = Some(messages::from_vote(&vote));
         // There is no timeout, since the peer copies all records first. Keepalive pings detect a dead one.
         let vote = tokio::select! {
             response = client.install_snapshot(InstallSnapshotRequest { route, vote, checkpoint }) => {

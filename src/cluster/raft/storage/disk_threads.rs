@@ -29,9 +29,11 @@ pub(crate) struct DiskThreads {
 
 impl DiskThreads {
     pub(crate) fn start(log: &SharedLog) -> io::Result<DiskThreads> {
-        let ((appended, unsynced), synced) = (mpsc::unbounded_channel(), log.clone());
+        let (appended, unsynced) = mpsc::unbounded_channel();
+        let synced = log.clone();
         start_worker("proglog-sync", unsynced, move |appends| sync(&synced, appends))?;
-        let ((writes, waiting), log) = (mpsc::unbounded_channel(), log.clone());
+        let (writes, waiting) = mpsc::unbounded_channel();
+        let log = log.clone();
         start_worker("proglog-write", waiting, move |writes| {
             for Write { entries, flushed, written } in writes {
                 // The fsync begins before Raft has learned of the write.

@@ -71,7 +71,12 @@ pub(crate) struct SharedLog {
 
 impl SharedLog {
     pub(crate) fn new(replica: Arc<Replica>) -> SharedLog {
-        let (cache, waits, disk_full, visible, watched, metrics) = Default::default();
+        let cache = Arc::default();
+        let waits = DiskStalls::default();
+        let disk_full = DiskFull::default();
+        let visible = Arc::default();
+        let watched = Arc::default();
+        let metrics = Arc::default();
         let wal = Arc::clone(replica.wal());
         let log = SharedLog { replica, wal, cache, waits, disk_full, visible, watched, metrics };
         log.publish(None);
@@ -117,11 +122,13 @@ impl SharedLog {
     pub(crate) async fn apply(&self, entries: Vec<EntryOf<Types>>) -> io::Result<Vec<bool>> {
         let log = self.clone();
         let applied = blocking(&self.replica, move |replica| {
-            let (mut executed, mut changed) = (Vec::with_capacity(entries.len()), Vec::new());
+            let mut executed = Vec::with_capacity(entries.len());
+            let mut changed = Vec::new();
             let mut apply_rest = |wal: &MemberLog, note_step: &dyn Fn()| {
                 entries.last().map_or(Ok(()), |last| wal.commit(last.log_id.index))?;
                 entries[executed.len()..].iter().try_for_each(|entry| {
-                    let (id, entry) = (entry_id(entry.log_id), wal_entry(entry)?);
+                    let id = entry_id(entry.log_id);
+                    let entry = wal_entry(entry)?;
                     let is_executed = replica.apply(id, entry, &mut |log| {
                         changed.push(log);
                         note_step();
@@ -141,7 +148,8 @@ impl SharedLog {
 
     pub(crate) async fn install(&self, checkpoint: Arc<Checkpoint>) -> io::Result<()> {
         self.cache.clear();
-        let (next_index, n_logs) = (checkpoint.next_index(), checkpoint.logs.len());
+        let next_index = checkpoint.next_index();
+        let n_logs = checkpoint.logs.len();
         blocking(&self.replica, move |replica| replica.install(&checkpoint)).await?;
         tracing::info!(next_index, n_logs, "a snapshot was installed");
         self.publish(None);

@@ -106,11 +106,14 @@ async fn a_panic_of_openraft_is_a_failure_of_the_member() {
 /// Nothing else touches the disk meanwhile, so the leader would otherwise keep leading and commit nothing.
 #[tokio::test]
 async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
-    let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+    let dir = tempfile::tempdir().expect("a directory");
+    let device = Device::default();
     let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
     until("its term has begun", || consensus.settled_term()).await;
     let start = || Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
-    let (name, id, first) = (LogName::new("orders").expect("a name"), LogId(1), start());
+    let name = LogName::new("orders").expect("a name");
+    let id = LogId(1);
+    let first = start();
     let append = |producer| {
         Arc::new(Request::Append { log: (name.clone(), id), batch: batch("x", 1, None), producer })
     };
@@ -122,7 +125,8 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
     let configure = Change::Configure { name: name.clone(), id, change: SettingsChange::default() };
     first.submit(Arc::new(Request::Change(configure))).await;
     device.hang_at_list();
-    let (second, last) = (start(), consensus.wal().last());
+    let second = start();
+    let last = consensus.wal().last();
     let appended = second.submit(append(Producer::key("", b"7").ok()));
     let stall = || consensus.log.waits.longest().filter(|wait| wait.as_millis() > 100);
     until("the stall is noticed", stall).await;
@@ -134,7 +138,8 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
 #[tokio::test]
 async fn a_sole_voter_acknowledges_what_is_durable() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (path, device) = (dir.path().join("log"), Device::default());
+    let path = dir.path().join("log");
+    let device = Device::default();
     let consensus = bootstrap_on(Arc::new(device.clone()), &path).await;
     append(&consensus, 0..3).await;
     device.cut_power();
@@ -155,7 +160,8 @@ async fn a_sole_voter_acknowledges_what_is_durable() {
 async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_space() {
     // The first record needs an index, which is made first.
     for (full_for, file) in [(FullFor::Records, "0.store"), (FullFor::Everything, "0.index")] {
-        let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+        let dir = tempfile::tempdir().expect("a directory");
+        let device = Device::default();
         let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
         device.fill(full_for);
         let proposed = propose(&consensus, 10_000).await;
@@ -171,7 +177,8 @@ async fn a_sole_member_says_that_its_disk_is_full_and_continues_once_there_is_sp
 
 #[tokio::test]
 async fn a_sole_member_stops_if_its_disk_turns_out_to_be_full_at_a_sync() {
-    let (dir, device) = (tempfile::tempdir().expect("a directory"), Device::default());
+    let dir = tempfile::tempdir().expect("a directory");
+    let device = Device::default();
     let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
     device.fill(FullFor::Syncs);
     let proposed = propose(&consensus, 1).await;

@@ -89,7 +89,8 @@ impl Cluster {
             logs: Mutex::default(),
         };
         for member in MEMBERS {
-            let (path, fs) = (cluster.path(member), Arc::new(cluster.device(member).clone()));
+            let path = cluster.path(member);
+            let fs = Arc::new(cluster.device(member).clone());
             let log = Replica::create(fs, &path, storage(), (member, 1), Boundary::default());
             log.and_then(|log| log.close()).expect("a new member");
             cluster.start(member).await;
@@ -144,7 +145,8 @@ impl Cluster {
         let log = SharedLog::new(log);
         log.disk_full.allow_waits();
         let store = LogStore::new(log.clone(), None).expect("a thread");
-        let (config, links) = (Arc::clone(&self.config), self.network.links_of(member));
+        let config = Arc::clone(&self.config);
+        let links = self.network.links_of(member);
         let node = Raft::new(member, config, links, store, StateMachine(log)).await;
         self.network.connect(member, node.expect("a member that starts"));
     }

@@ -80,7 +80,8 @@ impl Device {
     /// Has no space until [`Device::resume`].
     pub(super) fn fill(&self, full_for: FullFor) {
         let mut state = self.state();
-        (state.full_for, state.n_rejected) = (Some(full_for), 0);
+        state.full_for = Some(full_for);
+        state.n_rejected = 0;
     }
 
     /// How many calls have found no space since the device is full.
@@ -108,7 +109,9 @@ impl Device {
 
     pub(super) fn resume(&self) {
         let mut state = self.state();
-        (state.full_for, state.hangs, state.hangs_at_list) = (None, false, false);
+        state.full_for = None;
+        state.hangs = false;
+        state.hangs_at_list = false;
         self.state.1.notify_all();
     }
 
@@ -140,7 +143,8 @@ impl Device {
                 change.revert(&*file, n_kept).expect("a file as it was");
             }
         }
-        (state.is_off, state.hangs) = (false, false);
+        state.is_off = false;
+        state.hangs = false;
     }
 }
 
@@ -154,7 +158,8 @@ impl Change {
 }
 
 fn read(file: &dyn StorageFile, position: u64, n_bytes: usize) -> io::Result<Vec<u8>> {
-    let (mut bytes, mut n_read) = (vec![0; n_bytes], 0);
+    let mut bytes = vec![0; n_bytes];
+    let mut n_read = 0;
     while n_read < n_bytes {
         match file.read_at(&mut bytes[n_read..], position + n_read as u64)? {
             0 => break,
@@ -168,7 +173,8 @@ fn read(file: &dyn StorageFile, position: u64, n_bytes: usize) -> io::Result<Vec
 fn write(file: &dyn StorageFile, mut position: u64, mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
         let n_written = file.write_at(bytes, position)?;
-        (position, bytes) = (position + n_written as u64, &bytes[n_written..]);
+        position = position + n_written as u64;
+        bytes = &bytes[n_written..];
     }
     Ok(())
 }

@@ -24,7 +24,8 @@ fn others(member: u64) -> [u64; 2] {
 
 /// Proposes a batch whose response may take until the cluster has recovered.
 fn propose_later(cluster: &Arc<Cluster>, to: u64, name: &str) -> tokio::task::JoinHandle<Response> {
-    let (cluster, proposal) = (Arc::clone(cluster), batch(name, 10, None));
+    let cluster = Arc::clone(cluster);
+    let proposal = batch(name, 10, None);
     tokio::spawn(async move { cluster.propose(to, proposal).await })
 }
 
@@ -264,7 +265,8 @@ async fn a_snapshot_removes_the_records_of_a_dead_leader() {
         if cluster.log(leader).committed().is_some_and(|last| last.index > index + 5) {
             break;
         }
-        let (name, expected) = (format!("void{number}"), Offset(1000));
+        let name = format!("void{number}");
+        let expected = Offset(1000);
         let response = cluster.propose(leader, batch(&name, 1, Some(expected))).await;
         history.note_response(&name, &response);
     }
@@ -287,7 +289,8 @@ fn last_committed(cluster: &Cluster, member: u64) -> u64 {
 
 /// Lets the log of a member begin after a committed entry.
 async fn purge(cluster: &Cluster, member: u64, last: u64) {
-    let (node, timeout) = (cluster.node(member), Some(TIMEOUT));
+    let node = cluster.node(member);
+    let timeout = Some(TIMEOUT);
     node.trigger().snapshot().await.expect("a member that runs");
     let is_built =
         |metrics: &RaftMetrics<Types>| metrics.snapshot.is_some_and(|id| id.index >= last);

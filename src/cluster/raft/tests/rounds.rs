@@ -18,7 +18,8 @@ pub(super) enum Outcome {
 pub(super) fn decide(replica: &Replica, batch: &Batch) -> (Bytes, Outcome) {
     let mut round =
         Round { id: fastrand::u64(1..), after: replica.last_round(), commands: Vec::new() };
-    let (mut extent, mut frames) = (replica.default_log().extent(), Vec::new());
+    let mut extent = replica.default_log().extent();
+    let mut frames = Vec::new();
     let next = extent.next;
     if batch.expected_offset.is_some_and(|expected| expected != next) {
         return (round.encode().into(), Outcome::Mismatch(next));

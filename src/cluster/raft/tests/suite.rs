@@ -150,7 +150,8 @@ impl StoreBuilder<Types, FilledLog, FilledStateMachine, TempDir> for Builder {
     ) -> std::result::Result<(TempDir, FilledLog, FilledStateMachine), StorageError<Types>> {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("log");
-        let (fs, config) = (Arc::new(OsFileSystem), ReplicaConfig::default());
+        let fs = Arc::new(OsFileSystem);
+        let config = ReplicaConfig::default();
         let replica = Replica::create(fs, &path, config, (0, 1), Boundary::default());
         let shared = SharedLog::new(Arc::new(replica.expect("a new member")));
         let member = Arc::clone(&shared.wal);

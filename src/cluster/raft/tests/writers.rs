@@ -28,7 +28,8 @@ struct Shared {
 impl Writers {
     /// Starts writers. Each batch names the offset that it has to get.
     pub(super) fn start(cluster: &Arc<Cluster>, n_writers: usize) -> Writers {
-        let (shared, mut tasks) = (Arc::<Shared>::default(), JoinSet::new());
+        let shared = Arc::<Shared>::default();
+        let mut tasks = JoinSet::new();
         for writer in 0..n_writers {
             tasks.spawn(write(Arc::clone(cluster), Arc::clone(&shared), writer));
         }
@@ -61,7 +62,8 @@ async fn write(cluster: Arc<Cluster>, shared: Arc<Shared>, writer: usize) {
             tokio::time::sleep(Duration::from_millis(5)).await;
             continue;
         };
-        let (name, n_records) = (format!("{writer}.{number}"), 1 + (writer + number) % 5);
+        let name = format!("{writer}.{number}");
+        let n_records = 1 + (writer + number) % 5;
         let proposal = batch(&name, n_records, Some(next_offset));
         let response = cluster.propose(leader, proposal).await;
         match response {

@@ -87,7 +87,8 @@ fn in_lanes(crc: u32, bytes: &[u8]) -> u32 {
         let (first, others) = words.split_at(n_words);
         let (second, others) = others.split_at(n_words);
         let (third, others) = others.split_at(n_words);
-        let (mut crc_2, mut crc_3) = (0, 0);
+        let mut crc_2 = 0;
+        let mut crc_3 = 0;
         for ((first, second), third) in first.iter().zip(second).zip(third) {
             crc = _mm_crc32_u64(crc, u64::from_le_bytes(*first));
             crc_2 = _mm_crc32_u64(crc_2, u64::from_le_bytes(*second));

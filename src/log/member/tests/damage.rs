@@ -139,7 +139,8 @@ fn one_damaged_record_hides_few_entries_and_no_record() {
         member.close().expect("a clean close");
         drop(member);
         let path = dir.path().join("log");
-        let (base, number) = (damaged / 6 * 6, damaged as usize % 6);
+        let base = damaged / 6 * 6;
+        let number = damaged as usize % 6;
         let index = fs::read(path.join(format!("{base}.index"))).expect("an index");
         let position = &index[number * 12 + 4..][..8];
         let position = u64::from_be_bytes(position.try_into().expect("8 bytes")) as usize;

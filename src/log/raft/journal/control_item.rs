@@ -109,7 +109,8 @@ fn read_entry(message: &mut MessageReader<'_>) -> Result<ControlEntry, DecodeErr
     let id =
         message.message(1, read_id)?.ok_or(DecodeError::Damage("it has an entry without an ID"))?;
     let next_offset = Offset(message.number(2)?);
-    let (members, floor) = (message.bytes(3)?, message.optional_number(4)?);
+    let members = message.bytes(3)?;
+    let floor = message.optional_number(4)?;
     let void = message.message(5, |message| Ok((message.number(1)?, message.number(2)?)))?;
     let control = match (members, floor, void) {
         (None, None, None) => Control::Blank,

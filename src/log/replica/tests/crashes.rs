@@ -20,7 +20,8 @@ fn every_acknowledged_entry_survives_a_crash_and_a_second_one() {
     for seed in seeds() {
         let history = History::random(seed, N_ROUNDS);
         let work = |disk: &MemoryDisk, n_calls| {
-            let (replica, mut n_acknowledged) = (node::create(disk), 0);
+            let replica = node::create(disk);
+            let mut n_acknowledged = 0;
             disk.end_after(n_calls);
             let result = follow(&replica, &history, N_ROUNDS, &mut n_acknowledged);
             assert!(result.is_ok() || disk.has_ended(), "{result:?}");
@@ -44,7 +45,8 @@ fn every_acknowledged_entry_survives_a_crash_and_a_second_one() {
 
 #[test]
 fn a_deleted_log_stays_until_a_checkpoint_covers_its_deletion() {
-    let (gone, mut history) = (LogId(1), History::empty());
+    let gone = LogId(1);
+    let mut history = History::empty();
     history.push(vec![history::create(gone, "gone"), history::append(gone, 0, 2)]);
     history.push(vec![(gone, Command::Delete)]);
     let work = |disk: &MemoryDisk, n_calls| {
@@ -75,13 +77,18 @@ impl Observer for DuringSync {
 
 #[test]
 fn what_is_applied_during_a_checkpoint_waits_for_the_next_one() {
-    let (old, gone, new, mut history) = (LogId(1), LogId(2), LogId(3), History::empty());
+    let old = LogId(1);
+    let gone = LogId(2);
+    let new = LogId(3);
+    let mut history = History::empty();
     history.push(vec![history::create(old, "old"), history::create(gone, "gone")]);
     history.push(vec![history::append(LogId::default(), 0, 2)]);
     let created = history::create(new, "new");
     history.push(vec![history::append(old, 0, 9), (gone, Command::Delete), created]);
     history.push(vec![history::append(new, 0, 1)]);
-    let (disk, hook, mut config) = (MemoryDisk::new(true), Arc::default(), node::config());
+    let disk = MemoryDisk::new(true);
+    let hook = Arc::default();
+    let mut config = node::config();
     config.log.observer = Some(ObserverHandle::new(Arc::<DuringSync>::clone(&hook)));
     let created =
         Replica::create(Arc::new(disk.clone()), node::dir(), config, IDS, Boundary::default());
@@ -116,8 +123,10 @@ fn content(disk: &MemoryDisk, path: &str) -> Vec<u8> {
 
 #[test]
 fn a_node_that_has_lost_a_file_has_everything_or_does_not_start() {
-    let (history, disk) = (History::random(1, N_ROUNDS), MemoryDisk::new(true));
-    let (replica, random) = (node::create(&disk), &mut Random::new(1));
+    let history = History::random(1, N_ROUNDS);
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    let random = &mut Random::new(1);
     follow(&replica, &history, N_ROUNDS, &mut 0).unwrap();
     let mut rejected = Vec::new();
     for path in files_below(&disk.after(End::Killed, random), node::dir()) {
@@ -152,8 +161,10 @@ fn a_missing_checkpoint_is_not_taken_for_an_empty_one() {
 
 #[test]
 fn a_checkpoint_that_is_older_than_the_wal_is_rejected() {
-    let (history, disk) = (History::random(1, N_ROUNDS), MemoryDisk::new(true));
-    let (replica, path) = (node::create(&disk), "/node/raft/checkpoint");
+    let history = History::random(1, N_ROUNDS);
+    let disk = MemoryDisk::new(true);
+    let replica = node::create(&disk);
+    let path = "/node/raft/checkpoint";
     follow(&replica, &history, 5, &mut 0).unwrap();
     let old = content(&disk, path);
     follow(&replica, &history, N_ROUNDS, &mut 0).and_then(|()| replica.close()).unwrap();
@@ -165,7 +176,9 @@ fn a_checkpoint_that_is_older_than_the_wal_is_rejected() {
 
 #[test]
 fn trimmed_and_deleted_records_leave_the_disk() {
-    let (kept, gone, mut history) = (LogId::default(), LogId(1), History::empty());
+    let kept = LogId::default();
+    let gone = LogId(1);
+    let mut history = History::empty();
     history.push(vec![history::create(gone, "gone"), history::append(gone, 0, 3)]);
     history.push(vec![history::append(kept, 0, 3)]);
     history.push(vec![(gone, Command::Delete), (kept, Command::Trim(Offset(3)))]);

@@ -16,8 +16,11 @@ use crate::log::{LogId, LogSettings, Offset};
 fn history() -> History {
     let mut history = History::empty();
     for (number, name) in [(0, "orders"), (1, "payments")] {
-        let (default, log, gone) = (LogId::default(), LogId(0xA1 + number), LogId(0xB1 + number));
-        let (retain_age, segment_bytes) = (Some(Duration::from_secs(60)), Some(4096));
+        let default = LogId::default();
+        let log = LogId(0xA1 + number);
+        let gone = LogId(0xB1 + number);
+        let retain_age = Some(Duration::from_secs(60));
+        let segment_bytes = Some(4096);
         let settings = LogSettings { retain_age, segment_bytes, ..LogSettings::default() };
         history.push(vec![history::create(log, name), history::create(gone, "gone")]);
         history.push(vec![history::append(default, 2 * number, 2), history::append(log, 0, 3)]);
@@ -51,8 +54,10 @@ fn copy(from: &Path, to: &Path) {
 #[test]
 fn a_node_with_a_wal_is_written_and_read_as_ever() {
     let golden = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/data/node-with-wal");
-    let (history, scratch) = (history(), tempfile::tempdir().unwrap());
-    let (written, copied) = (scratch.path().join("written"), scratch.path().join("copied"));
+    let history = history();
+    let scratch = tempfile::tempdir().unwrap();
+    let written = scratch.path().join("written");
+    let copied = scratch.path().join("copied");
     write(&written, &history);
     for file in ["raft/checkpoint", "raft/id", "0.store"] {
         assert_eq!(fs::read(written.join(file)).unwrap(), fs::read(golden.join(file)).unwrap());

@@ -32,7 +32,8 @@ pub(super) fn seen_in(replica: &Replica) -> Model {
             read(next.0).is_err() && lowest.0.checked_sub(1).is_none_or(|at| read(at).is_err())
         );
         let cursor = entry.cursor("c").map(|cursor| cursor.offset.0);
-        let (name, settings) = (entry.name.to_string(), entry.settings);
+        let name = entry.name.to_string();
+        let settings = entry.settings;
         let group = catalog.groups().next().filter(|_| entry.name.is_default());
         let group = group.map(|(_, state)| state.to_vec());
         (entry.id, Seen { name, lowest: lowest.0, values, cursor, settings, group })
@@ -56,7 +57,8 @@ impl History {
     }
 
     pub(super) fn random(seed: u64, n_rounds: usize) -> History {
-        let (mut history, random) = (History::empty(), &mut Random::new(seed));
+        let mut history = History::empty();
+        let random = &mut Random::new(seed);
         for _ in 0..n_rounds {
             let mut model = history.last().clone();
             let commands = (0..random.within(1..=3)).map(|_| {
@@ -100,7 +102,8 @@ fn value_at(log: LogId, offset: u64) -> String {
 /// The command that appends `n_records` to a log whose next offset is `next`.
 pub(super) fn append(log: LogId, next: u64, n_records: u64) -> (LogId, Command<'static>) {
     let values = Vec::from_iter((next..next + n_records).map(|offset| value_at(log, offset)));
-    let (mut extent, mut frames) = (Extent { next: Offset(next), ..Extent::default() }, Vec::new());
+    let mut extent = Extent { next: Offset(next), ..Extent::default() };
+    let mut frames = Vec::new();
     let records = values.iter().map(|value| NewRecord::new(value.as_bytes()));
     extent.append(&mut frames, records, None, next + 1);
     (log, Command::Append(frames.into()))
@@ -120,7 +123,8 @@ fn random_command(model: &Model, random: &mut Random) -> (LogId, Command<'static
     let Some((&id, log)) = model.iter().find(|(_, log)| log.name == name) else {
         return create(LogId(random.number()), name);
     };
-    let (next, is_named) = (log.lowest + log.values.len() as u64, id != LogId::default());
+    let next = log.lowest + log.values.len() as u64;
+    let is_named = id != LogId::default();
     match random.within(0..=19) {
         0 | 1 if is_named => (id, Command::Delete),
         2 if is_named => {
@@ -150,7 +154,10 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
             log.values.drain(..(lowest.0 - log.lowest) as usize);
             log.lowest = lowest.0;
         }
-        Command::Create(name, settings) => (log.name, log.settings) = (name.to_string(), *settings),
+        Command::Create(name, settings) => {
+            log.name = name.to_string();
+            log.settings = *settings;
+        }
         Command::Configure(settings) => log.settings = *settings,
         Command::Delete => drop(model.remove(&id)),
         Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),

@@ -31,7 +31,8 @@ fn append(old: &MemberLog, term: u64, control: Option<Control>, expected: Option
 
 /// A killed node with each kind of entry before and after its commit index. Its newest ones are not synced.
 fn old_node(disk: &MemoryDisk, random: &mut Random) -> MemoryDisk {
-    let (fs, config) = (Arc::new(disk.clone()), node::config().log);
+    let fs = Arc::new(disk.clone());
+    let config = node::config().log;
     let old = MemberLog::create_on(fs, node::dir(), config, IDS, &Boundary::default()).unwrap();
     old.save_vote(VOTE).unwrap();
     for lowest in [1, 3] {
@@ -63,7 +64,8 @@ fn a_migration_keeps_entries_vote_and_incarnation() {
         let disk = disk.after(end, random);
         assert!(matches!(open_old(&disk), Err(LogError::Migrated { .. })));
         let replica = node::open(&disk).unwrap();
-        let (wal, identity) = (replica.wal(), replica.wal().identity());
+        let wal = replica.wal();
+        let identity = replica.wal().identity();
         assert_eq!((wal.vote(), (identity.node, identity.cluster)), (Some(VOTE), IDS));
         assert_eq!((identity.n_starts, terms(&replica)), (3, (1, "1".repeat(7))));
         apply_all(&replica).unwrap();
@@ -75,7 +77,8 @@ fn a_migration_keeps_entries_vote_and_incarnation() {
 #[test]
 fn an_interrupted_migration_leaves_a_node_that_the_right_version_opens() {
     let random = &mut Random::new(1);
-    let (mut n_old, mut n_new) = (0, 0);
+    let mut n_old = 0;
+    let mut n_new = 0;
     for n_calls in 0.. {
         let disk = old_node(&MemoryDisk::new(n_calls % 2 == 0), random);
         disk.end_after(n_calls);

@@ -27,11 +27,13 @@ fn copy(leader: &Replica, snapshot: &Checkpoint, follower: &Replica) -> Result<(
 
 /// The follower has `before` entries when it begins to copy, and `during` when it installs.
 fn install_with_crashes(seed: u64, before: usize, during: usize) {
-    let (history, leader) = (History::random(seed, N_ROUNDS), node::create(&MemoryDisk::new(true)));
+    let history = History::random(seed, N_ROUNDS);
+    let leader = node::create(&MemoryDisk::new(true));
     follow(&leader, &history, SNAPSHOT_AT, &mut 0).and_then(|()| leader.checkpoint()).unwrap();
     let snapshot = Checkpoint::decode(&leader.durable().encode().unwrap()).unwrap();
     let work = |disk: &MemoryDisk, n_calls| {
-        let (follower, mut n_acknowledged) = (node::create(disk), 0);
+        let follower = node::create(disk);
+        let mut n_acknowledged = 0;
         follow(&follower, &history, before, &mut n_acknowledged).unwrap();
         disk.end_after(n_calls);
         let result = copy(&leader, &snapshot, &follower).and_then(|()| {

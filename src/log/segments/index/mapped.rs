@@ -203,7 +203,8 @@ impl MappedIndex {
     /// Releases the memory of chunks that have just been filled. So the memory of a process that
     /// appends without end stays constant.
     fn release_full_chunks(&self, first: u64, n_entries: u64) {
-        let (from, to) = (first / CHUNK_ENTRIES, (first + n_entries) / CHUNK_ENTRIES);
+        let from = first / CHUNK_ENTRIES;
+        let to = (first + n_entries) / CHUNK_ENTRIES;
         for chunk in from..to {
             if let Some(mapping) = self.chunks.get(chunk as usize).and_then(OnceLock::get) {
                 mapping.release(CHUNK_BYTES as usize / 4);

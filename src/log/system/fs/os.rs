@@ -83,7 +83,8 @@ impl FileSystem for OsFileSystem {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let (from, to) = (Place::of(from)?, Place::of(to)?);
+        let from = Place::of(from)?;
+        let to = Place::of(to)?;
         Ok(renameat(&from.dir, from.name, &to.dir, to.name)?)
     }
 

@@ -26,7 +26,8 @@ pub(super) struct Ownership {
 
 impl Ownership {
     pub(super) fn of(dir: &OwnedFd) -> io::Result<Ownership> {
-        let (store, dir) = (any_store(dir)?, fstat(dir)?);
+        let store = any_store(dir)?;
+        let dir = fstat(dir)?;
         // Earlier versions, run by root, have left root's files in the logs of others.
         let owner =
             store.as_ref().filter(|store| store.st_uid != 0 || dir.st_uid == 0).unwrap_or(&dir);

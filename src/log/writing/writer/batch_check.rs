@@ -51,7 +51,8 @@ impl Writer {
         let index = batch.entry.map_or(0, |entry| entry.index);
         let rejected = |reason| Err(LogError::EntryRefused { index, reason });
         if batch.first_offset != self.next {
-            let (first, next) = (batch.first_offset, self.next);
+            let first = batch.first_offset;
+            let next = self.next;
             return rejected(format!(
                 "its first record has offset {first}, but the next one is {next}"
             ));

@@ -60,18 +60,21 @@ impl Writer {
             Some(SpaceNeeded::Bytes(n_bytes)) => self.resume_store(n_bytes)?,
             Some(SpaceNeeded::Segment) => return self.resume_roll(),
             Some(SpaceNeeded::Truncation(offset)) => {
-                (self.failure, self.space_needed) = (None, None);
+                self.failure = None;
+                self.space_needed = None;
                 return self.remove_tail(offset);
             }
             Some(SpaceNeeded::FirstSegment(offset)) => {
                 // As after a roll, one of its files may be there.
                 self.dir.remove_segment(SegmentFiles::whole(offset))?;
-                (self.failure, self.space_needed) = (None, None);
+                self.failure = None;
+                self.space_needed = None;
                 return self.reset_to(offset);
             }
             None => return Err(rejection),
         }
-        (self.failure, self.space_needed) = (None, None);
+        self.failure = None;
+        self.space_needed = None;
         self.write_held_entries(self.synced)
     }
 
@@ -80,7 +83,8 @@ impl Writer {
     /// next appends.
     fn resume_store(&mut self, n_bytes: u64) -> Result<(), LogError> {
         self.reserve_index()?;
-        let (store, end) = (Arc::clone(&self.files.store), self.position + n_bytes);
+        let store = Arc::clone(&self.files.store);
+        let end = self.position + n_bytes;
         if n_bytes > 0 {
             if let Err(error) = fs::write_zeros(&*store, self.position, end) {
                 let _ = store.set_len(self.position);
@@ -109,7 +113,8 @@ impl Writer {
     /// Starts the segment that couldn't be started. One of its files may be there, and is empty.
     fn resume_roll(&mut self) -> Result<(), LogError> {
         self.dir.remove_segment(SegmentFiles::whole(self.next))?;
-        (self.failure, self.space_needed) = (None, None);
+        self.failure = None;
+        self.space_needed = None;
         self.start_next_segment()
     }
 

@@ -82,7 +82,8 @@ impl Preallocation {
 
     /// Notes that there are zeros up to `end`.
     pub(super) fn note_zeros(&mut self, end: u64) {
-        (self.zeroed, self.reserved) = (end, self.reserved.max(end));
+        self.zeroed = end;
+        self.reserved = self.reserved.max(end);
     }
 
     /// Frees the zeros and the reserved blocks after `position`, since something else needs the space, and reserves no

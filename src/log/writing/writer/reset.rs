@@ -24,7 +24,8 @@ impl Writer {
         let segment = started.map_err(|failure| {
             self.latch_until_space(failure, SpaceNeeded::FirstSegment(offset))
         })?;
-        (self.last_timestamp_us, self.published_timestamp_us) = (0, 0);
+        self.last_timestamp_us = 0;
+        self.published_timestamp_us = 0;
         self.view.set_last_timestamp_us(0);
         self.next = offset;
         self.append_to(segment)?;

@@ -38,7 +38,8 @@ impl Writer {
         self.view.set_segments(segments);
         mem::replace(&mut self.active, segment).seal();
         self.files = files;
-        (self.position, self.index_len) = (0, 0);
+        self.position = 0;
+        self.index_len = 0;
         self.early_sync = EarlySync::after(0, self.config.segment_bytes);
         self.preallocation.reset(0);
         self.was_truncated = false;

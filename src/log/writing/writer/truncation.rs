@@ -71,8 +71,8 @@ impl Writer {
         self.truncate_active(offset)?;
         segments.push(Arc::clone(&self.active));
         self.view.set_segments(segments);
-        (self.last_timestamp_us, self.published_timestamp_us) =
-            (last_timestamp_us, last_timestamp_us);
+        self.last_timestamp_us = last_timestamp_us;
+        self.published_timestamp_us = last_timestamp_us;
         self.view.set_last_timestamp_us(last_timestamp_us);
         Ok(splits_batch)
     }

@@ -98,7 +98,8 @@ impl Writer {
     /// Writes the index entries of the frames. That can fail on a full disk although space was reserved: copy-on-write
     /// file systems never overwrite a block.
     fn write_entries(&mut self) -> Result<(), LogError> {
-        let (n_bytes, entries) = (self.buffer.bytes().len() as u64, self.buffer.entries());
+        let n_bytes = self.buffer.bytes().len() as u64;
+        let entries = self.buffer.entries();
         let first = self.next.since(self.active.base) - entries.len() as u64;
         if self.role == Role::Member {
             self.mapped()?.hold(first, entries);

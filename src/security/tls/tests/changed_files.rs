@@ -14,7 +14,8 @@ use crate::security::tls::{IdentityFiles, Reloaded, ServerTls, TlsFiles};
 
 #[tokio::test]
 async fn a_new_certificate_is_for_new_connections() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let server = dir.server(&ca.server(), None);
     let client = dir.client(&ca, None);
     let mut open = connect(&server, &client).await.expect("a connection");
@@ -30,7 +31,9 @@ async fn a_new_certificate_is_for_new_connections() {
 
 #[tokio::test]
 async fn a_client_takes_new_files_too() {
-    let (dir, ca, next) = (TestDir::new(), TestCa::new("ca"), TestCa::new("next"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
+    let next = TestCa::new("next");
     let server = dir.server(&next.server(), None);
     let client = dir.client(&ca, None);
     assert!(connect(&server, &client).await.is_err(), "not trusted yet");
@@ -41,7 +44,8 @@ async fn a_client_takes_new_files_too() {
 
 #[test]
 fn files_are_replaced_in_any_way() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let files = dir.server_files(&ca.server(), None);
     let server = ServerTls::load(files.clone()).expect("TLS");
     let IdentityFiles { cert, key } = files.identity;
@@ -64,7 +68,8 @@ fn files_are_replaced_in_any_way() {
 /// Kubernetes replaces the files of a secret by swapping a link to their directory.
 #[test]
 fn a_link_is_swapped() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let put = |version: &str, issued: &PemIdentity| {
         fs::create_dir(dir.path(version)).expect("a directory");
         dir.identity(&format!("{version}/tls"), issued);
@@ -83,8 +88,10 @@ fn a_link_is_swapped() {
 
 #[tokio::test]
 async fn a_broken_file_changes_nothing() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
-    let (old, next) = (ca.server(), ca.server());
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
+    let old = ca.server();
+    let next = ca.server();
     let files = dir.server_files(&old, Some(&ca));
     let server = Arc::new(ServerTls::load(files.clone()).expect("TLS"));
     let client = dir.client(&ca, Some(&ca.client("root")));
@@ -146,7 +153,8 @@ fn logged(work: impl FnOnce()) -> Vec<String> {
 
 #[test]
 fn bad_files_are_logged_once_and_so_is_their_recovery() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let old = ca.server();
     let server = ServerTls::load(dir.server_files(&old, None)).expect("TLS");
     let look_often = || (0..5).map(|_| server.reload_if_changed()).last();
@@ -177,7 +185,8 @@ fn bad_files_are_logged_once_and_so_is_their_recovery() {
 
 #[test]
 fn a_certificate_that_is_not_valid_now_causes_a_warning() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let files = dir.server_files(&ca.sign(&expired(server(HOST))), None);
     let lines = logged(|| {
         let server = ServerTls::load(files).expect("a warning is all");
@@ -194,7 +203,8 @@ fn a_certificate_that_is_not_valid_now_causes_a_warning() {
 
 #[tokio::test]
 async fn changed_files_are_noticed_without_a_call() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let server = dir.server(&ca.sign(&expired(server(HOST))), None);
     let reloading = tokio::spawn(Arc::clone(&server).reload_every(Duration::from_millis(5)));
     dir.identity("server", &ca.server());

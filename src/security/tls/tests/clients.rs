@@ -13,7 +13,8 @@ fn self_signed(name: &str) -> PemIdentity {
 
 #[tokio::test]
 async fn a_server_rejects_clients_that_its_ca_does_not_vouch_for() {
-    let (ca, other) = (TestCa::new("ca"), TestCa::new("ca"));
+    let ca = TestCa::new("ca");
+    let other = TestCa::new("ca");
     let dir = TestDir::new();
     let own = ca.server();
     let strict = dir.server(&own, Some(&ca));
@@ -37,7 +38,8 @@ async fn a_server_rejects_clients_that_its_ca_does_not_vouch_for() {
 
 #[tokio::test]
 async fn a_client_rejects_servers_that_its_ca_does_not_vouch_for() {
-    let (ca, other) = (TestCa::new("ca"), TestCa::new("ca"));
+    let ca = TestCa::new("ca");
+    let other = TestCa::new("ca");
     let dir = TestDir::new();
     let client = dir.client(&ca, None);
     for (what, issued, said) in [

@@ -44,7 +44,8 @@ fn serve(listener: TcpListener, tls: Arc<ServerTls>) {
 
 #[tokio::test]
 async fn tonic_connects_with_a_tls_connector() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let tls = dir.server(&ca.server(), Some(&ca));
     let (listener, uri) = listener().await;
     serve(listener, tls);
@@ -58,7 +59,8 @@ async fn tonic_connects_with_a_tls_connector() {
 
 #[tokio::test]
 async fn a_server_of_http_1_is_asked_for_that() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let client = dir.client(&ca, None);
     for (alpn, fits) in [(Alpn::Http1, true), (Alpn::Http2, false)] {
         let (listener, uri) = listener().await;
@@ -79,7 +81,8 @@ async fn error_of(client: &Arc<ClientTls>, uri: &Uri, within: Duration) -> Conne
 
 #[tokio::test]
 async fn the_certificate_has_to_name_the_host_unless_another_name_is_set() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     for (host, names_host, expected) in
         [("127.0.0.1", false, true), (HOST, false, false), (HOST, true, true)]
     {
@@ -98,7 +101,9 @@ async fn the_certificate_has_to_name_the_host_unless_another_name_is_set() {
 
 #[tokio::test]
 async fn an_untrusted_server_causes_another_error_than_a_missing_one() {
-    let (dir, ca, other) = (TestDir::new(), TestCa::new("ca"), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
+    let other = TestCa::new("ca");
     let client = dir.client(&ca, None);
     let (untrusted, uri) = listener().await;
     serve(untrusted, dir.server(&other.server(), None));
@@ -112,7 +117,8 @@ async fn an_untrusted_server_causes_another_error_than_a_missing_one() {
 
 #[tokio::test]
 async fn a_server_without_tls_or_without_a_response_is_not_waited_for() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let client = dir.client(&ca, None);
     let (plain, uri) = listener().await;
     tokio::spawn(async move {

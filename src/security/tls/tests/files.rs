@@ -13,7 +13,8 @@ struct Rejection {
 
 impl Rejection {
     fn new() -> Rejection {
-        let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+        let dir = TestDir::new();
+        let ca = TestCa::new("ca");
         let files = dir.server_files(&ca.server(), Some(&ca));
         ServerTls::load(files.clone()).expect("valid files");
         Rejection { dir, files }
@@ -92,8 +93,10 @@ fn a_key_that_others_can_read_is_rejected() {
 
 #[test]
 fn errors_of_a_client_say_which_file_is_wrong() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
-    let (own, other) = (ca.client("root"), ca.client("root"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
+    let own = ca.client("root");
+    let other = ca.client("root");
     let options = ClientTlsOptions {
         ca: dir.write("ca.pem", &ca.pem()),
         identity: Some(dir.identity("client", &own)),

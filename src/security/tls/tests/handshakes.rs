@@ -16,7 +16,8 @@ use crate::security::tls::pem::ca_certificates;
 use crate::security::tls::{AcceptError, Alpn, ServerTls, peer_subject};
 
 fn plain_server() -> (TestDir, TestCa, Arc<ServerTls>) {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let server = dir.server(&ca.server(), None);
     (dir, ca, server)
 }
@@ -36,7 +37,8 @@ async fn a_client_needs_no_certificate_unless_one_is_demanded() {
 
 #[tokio::test]
 async fn the_subject_of_a_client_is_its_common_name() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let server = dir.server(&ca.server(), Some(&ca));
     for name in ["root", " Root ", "rööt", "a,b=c"] {
         let client = dir.client(&ca, Some(&ca.client(name)));
@@ -107,7 +109,8 @@ async fn a_client_that_says_nothing_is_not_waited_for() {
 
 #[tokio::test]
 async fn the_chain_is_sent_whole() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let mut issued: PemIdentity = ca.server();
     issued.cert.push_str(&ca.pem());
     let server = dir.server(&issued, None);

@@ -52,7 +52,8 @@ pub(super) async fn connect_by(
 impl Pair {
     /// Sends some bytes in both directions.
     pub(super) async fn talk(&mut self) {
-        let (mut question, mut response) = ([0; 5], [0; 4]);
+        let mut question = [0; 5];
+        let mut response = [0; 4];
         self.client.write_all(b"hello").await.expect("a client that writes");
         self.client.flush().await.expect("a client that flushes");
         self.server.read_exact(&mut question).await.expect("a server that reads");

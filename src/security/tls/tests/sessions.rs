@@ -20,7 +20,8 @@ async fn second_handshake(server: &Arc<ServerTls>, client: &ClientTls) -> Handsh
 
 #[tokio::test]
 async fn a_client_without_a_certificate_may_resume() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let server = dir.server(&ca.server(), None);
     let client = dir.client(&ca, None);
     assert_eq!(second_handshake(&server, &client).await, HandshakeKind::Resumed);
@@ -28,7 +29,8 @@ async fn a_client_without_a_certificate_may_resume() {
 
 #[tokio::test]
 async fn a_client_with_a_certificate_shows_it_each_time() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let server = dir.server(&ca.server(), Some(&ca));
     let client = dir.client(&ca, Some(&ca.client("root")));
     let kind = second_handshake(&server, &client).await;
@@ -37,7 +39,8 @@ async fn a_client_with_a_certificate_shows_it_each_time() {
 
 #[tokio::test]
 async fn no_session_outlives_a_certificate_of_the_server() {
-    let (dir, ca) = (TestDir::new(), TestCa::new("ca"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
     let server = dir.server(&ca.server(), None);
     let client = dir.client(&ca, None);
     assert_eq!(second_handshake(&server, &client).await, HandshakeKind::Resumed);
@@ -49,7 +52,9 @@ async fn no_session_outlives_a_certificate_of_the_server() {
 
 #[tokio::test]
 async fn a_client_is_out_once_its_ca_is() {
-    let (dir, ca, next) = (TestDir::new(), TestCa::new("ca"), TestCa::new("next"));
+    let dir = TestDir::new();
+    let ca = TestCa::new("ca");
+    let next = TestCa::new("next");
     let server = dir.server(&ca.server(), Some(&ca));
     let client = dir.client(&ca, Some(&ca.client("root")));
     let mut open = connect(&server, &client).await.expect("a connection");

@@ -29,7 +29,8 @@ fn rejection(key_files: &[&Path]) -> String {
 #[test]
 fn keys_of_a_jwks_file_go_by_their_ids_and_can_be_rotated() {
     let dir = TestDir::new();
-    let (old, new) = (dir.ed25519("old"), dir.ed25519("new"));
+    let old = dir.ed25519("old");
+    let new = dir.ed25519("new");
     let jwk = |raw: &[u8], kid: &str| {
         let x = base64url(raw);
         format!(r#"{{"kty":"OKP","crv":"Ed25519","use":"sig","kid":"{kid}","x":"{x}"}}"#)
@@ -39,7 +40,8 @@ fn keys_of_a_jwks_file_go_by_their_ids_and_can_be_rotated() {
         let key = SigningKey::read(pair, kid.map(str::to_owned)).expect("a key");
         issue(&key, &new_token("root", now_s())).expect("a token")
     };
-    let (old_key, new_key) = (jwk(&old.raw, "old"), jwk(&new.raw, "new"));
+    let old_key = jwk(&old.raw, "old");
+    let new_key = jwk(&new.raw, "new");
     let file = dir.public("jwks.json", jwks(std::slice::from_ref(&old_key)));
     let verifier = verifier(&[&file]);
     assert_eq!(check(&verifier, &token(&old.private, Some("old"))).as_deref(), Ok("root"));
@@ -69,7 +71,8 @@ fn keys_of_a_jwks_file_go_by_their_ids_and_can_be_rotated() {
 #[test]
 fn keys_of_a_jwks_file_are_those_of_the_pem_files() {
     let dir = TestDir::new();
-    let (ec, secret) = (dir.p256("ec"), dir.private("secret", SECRET));
+    let ec = dir.p256("ec");
+    let secret = dir.private("secret", SECRET);
     let [x, y] = [&ec.raw[1..33], &ec.raw[33..]].map(base64url);
     let ec_key = format!(r#"{{"kty":"EC","crv":"P-256","kid":"a","x":"{x}","y":"{y}"}}"#);
     let oct_key = format!(r#"{{"kty":"oct","kid":"b","k":"{}"}}"#, base64url(SECRET));
@@ -139,9 +142,10 @@ fn keys_are_read_whatever_an_editor_made_of_their_files() {
         |text| format!("\n   {}  ", text.replace('\n', "  \n   ")).into(),
     ];
     for pair in [dir.ed25519("ed"), dir.p256("ec"), dir.rsa("rsa")] {
-        let (private, public) =
-            (fs::read_to_string(&pair.private), fs::read_to_string(&pair.public));
-        let (private, public) = (private.expect("PEM"), public.expect("PEM"));
+        let private = fs::read_to_string(&pair.private);
+        let public = fs::read_to_string(&pair.public);
+        let private = private.expect("PEM");
+        let public = public.expect("PEM");
         for save in editors {
             let key = dir.private("saved.key", save(&private));
             // If the public key were used as a secret, the token's algorithm would be wrong.

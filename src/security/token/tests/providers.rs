@@ -57,7 +57,8 @@ fn sets(key: &Value, old: &Value) -> Vec<(&'static str, Value)> {
 #[test]
 fn the_key_sets_of_identity_providers_load() {
     let dir = TestDir::new();
-    let (pair, other) = (dir.rsa("signs"), dir.rsa("other"));
+    let pair = dir.rsa("signs");
+    let other = dir.rsa("other");
     for (provider, keys) in sets(&rsa(&pair), &rsa(&other)) {
         let verifier = verifier(&[&dir.public("jwks.json", json!({"keys": keys}).to_string())]);
         for kid in [Some("k"), None] {

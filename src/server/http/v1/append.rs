@@ -89,7 +89,8 @@ pub(super) fn append(
     request: Request,
 ) -> impl Future<Output = Result<Response, Box<Problem>>> {
     // The head stays out of the future, which is copied and boxed.
-    let (options, body) = (AppendOptions::of(&request, &context), UnreadBody::from(request));
+    let options = AppendOptions::of(&request, &context);
+    let body = UnreadBody::from(request);
     async move {
         let app = &*context.app;
         let (options, log) = match (options, context.log().await.map_err(problem)) {
@@ -103,7 +104,8 @@ pub(super) fn append(
         let fail = |problem: Problem| {
             Box::new(if is_from_shipper { problem.retryable() } else { problem })
         };
-        let (expected_offset, producer) = (options.expected_offset, options.producer);
+        let expected_offset = options.expected_offset;
+        let producer = options.producer;
         let mut body = options
             .coding
             .read_body(&app.bodies, body)

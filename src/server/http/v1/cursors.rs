@@ -178,7 +178,8 @@ pub(super) async fn delete_cursor(
     context: Context,
     request: Request,
 ) -> Result<StatusCode, Problem> {
-    let (name, expected) = (cursor_name(&request)?, expected(&Query::of(&request, &[EXPECT])?)?);
+    let name = cursor_name(&request)?;
+    let expected = expected(&Query::of(&request, &[EXPECT])?)?;
     context.app.logs.set()?.delete_cursor(context.name(), context.log_id, name, expected).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -42,7 +42,8 @@ const BUSY_BACKOFF: Duration = Duration::from_secs(1);
 /// Streams records. The first chunk is read before the response starts, so that an invalid offset gets an error status.
 /// But if the log can't be read yet, the stream starts and waits for it: browsers never reconnect after an error.
 pub(super) async fn respond(context: Context, query: ListQuery) -> Result<Response, Problem> {
-    let (app, peer) = (Arc::clone(&context.app), context.peer.clone());
+    let app = Arc::clone(&context.app);
+    let peer = context.peer.clone();
     let on_shutdown = if query.is_bounded() { OnShutdown::Abort } else { OnShutdown::End };
     let (first, source) = match begin(&context, &query).await {
         Ok(Start::Replaced(error)) => return Err(error.into()),

@@ -85,7 +85,8 @@ async fn respond(
     if query.media_type == EVENTS {
         return events::respond(context, query).await;
     }
-    let (app, log) = (&context.app, &context.log().await?);
+    let app = &context.app;
+    let log = &context.log().await?;
     if let Some(replaced) = query.replaced(log).await? {
         return Err(replaced.into());
     }

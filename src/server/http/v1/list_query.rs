@@ -79,7 +79,8 @@ impl ListQuery {
             (None, Some(tag)) => Some((offset_before(offset)?, tag)),
             (None, None) => None,
         };
-        let (filter, limit) = (filter(&query)?.map(Arc::new), query.get("limit", positive)?);
+        let filter = filter(&query)?.map(Arc::new);
+        let limit = query.get("limit", positive)?;
         if resumed.is_some() && filter.is_some() && limit.is_some() {
             let reason = "can't count the matches before Last-Event-ID: leave it out".to_owned();
             return Err(RequestError::BadParameter { name: "limit", reason });

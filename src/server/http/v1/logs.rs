@@ -83,7 +83,8 @@ pub(super) async fn list_logs(context: Context, request: Request) -> Result<Resp
     let after = query.get("after", |name| LogName::new(name).map_err(|error| error.to_string()))?;
     let Context { app, caller, .. } = context;
     let limit = query.get("limit", positive)?;
-    let (part, viewer) = (query.get("contains", |text| Ok(text.to_lowercase()))?, caller.clone());
+    let part = query.get("contains", |text| Ok(text.to_lowercase()))?;
+    let viewer = caller.clone();
     let is_listed = move |name: &LogName| {
         part.as_ref().is_none_or(|part| name.as_str().to_lowercase().contains(part))
             && viewer.may_see(name)

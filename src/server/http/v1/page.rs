@@ -49,7 +49,8 @@ pub(super) async fn respond(
 
 async fn read(log: &LogHandle, limits: ReadLimits, room: usize) -> Result<Vec<u8>, ServiceError> {
     let deadline = limits.filter.as_ref().map(|_| Instant::now() + MAX_SEARCH_TIME);
-    let (has_tags, mut reader) = (limits.has_tags, RangeReader::new(log, limits));
+    let has_tags = limits.has_tags;
+    let mut reader = RangeReader::new(log, limits);
     let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
     let next = loop {

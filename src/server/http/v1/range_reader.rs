@@ -91,8 +91,8 @@ pub(super) struct RangeReader {
 
 impl RangeReader {
     pub(super) fn new(log: &LogHandle, limits: ReadLimits) -> RangeReader {
-        let (log, reported) = (log.clone(), limits.from);
-        RangeReader { log, left: limits, has_started: false, is_full: false, reported }
+        let reported = limits.from;
+        RangeReader { log: log.clone(), left: limits, has_started: false, is_full: false, reported }
     }
 
     /// The offset of the next record.

@@ -89,10 +89,12 @@ pub(super) async fn servers(
     request: Request,
 ) -> Result<Response, Problem> {
     Query::of(&request, &[])?;
-    let (mut seen_by, mut problems) = (None, Vec::new());
+    let mut seen_by = None;
+    let mut problems = Vec::new();
     let servers = match app.logs.cluster() {
         Some(cluster) => {
-            (seen_by, problems) = (Some(cluster.seen_by), cluster.problems);
+            seen_by = Some(cluster.seen_by);
+            problems = cluster.problems;
             cluster.servers.into_iter().map(LogServer::from).collect()
         }
         // They aren't known yet.

@@ -144,7 +144,8 @@ fn push(records: &mut Vec<Bytes>, record: Bytes) -> Result<(), RequestError> {
 }
 
 fn unexpected(body: &Bytes, at: usize, n_before: usize) -> RequestError {
-    let (position, end) = (at + 1, body.len().min(at + 4));
+    let position = at + 1;
+    let end = body.len().min(at + 4);
     let found = String::from_utf8_lossy(&body[at..end]).chars().next().unwrap_or_default();
     let number = n_before + 1;
     malformed(format!(
@@ -153,7 +154,8 @@ fn unexpected(body: &Bytes, at: usize, n_before: usize) -> RequestError {
 }
 
 fn not_utf8(at: usize, n_before: usize) -> RequestError {
-    let (number, position) = (n_before + 1, at + 1);
+    let number = n_before + 1;
+    let position = at + 1;
     malformed(format!("record {number}: it isn't UTF-8 at byte {position}, so it isn't JSON"))
 }
 
@@ -175,7 +177,8 @@ mod tests {
 
     #[test]
     fn objects_stay_as_they_came_however_they_are_put_together() {
-        let (a, b) = (r#"{ "a":1.0e2, "a":"}\u00e9\"" }"#, "{\n\"b\":[{}]}");
+        let a = r#"{ "a":1.0e2, "a":"}\u00e9\"" }"#;
+        let b = "{\n\"b\":[{}]}";
         for body in [
             format!("[{a},{b}]"),
             format!(" [ {a}\r\n,\n {b} ]\n"),

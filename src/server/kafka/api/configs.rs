@@ -88,8 +88,8 @@ pub(super) async fn describe(
     resources: Vec<(i8, String, Vec<String>)>,
     out: &mut Writer,
 ) {
-    let (catalog, nodes) =
-        (call.set.latest_catalog().await.map_err(of_controller), Nodes::of(call));
+    let catalog = call.set.latest_catalog().await.map_err(of_controller);
+    let nodes = Nodes::of(call);
     let resources = BTreeMap::from_iter(
         resources.into_iter().map(|(kind, name, wanted)| ((kind, name), wanted)),
     );
@@ -108,7 +108,8 @@ pub(super) async fn describe(
         configs
             .retain(|(name, ..)| wanted.is_empty() || wanted.iter().any(|wanted| wanted == name));
         out.array(configs, |out, (name, value, source)| {
-            let (is_read_only, is_sensitive) = (true, false);
+            let is_read_only = true;
+            let is_sensitive = false;
             out.string(name).string(&value).bool(is_read_only);
             out.i8(if out.version == 0 { (source == DEFAULT).into() } else { source });
             out.bool(is_sensitive).since(1, |synonyms| synonyms.count(0))
@@ -145,7 +146,8 @@ fn of_topic(
 }
 
 fn of_broker(call: &Call<'_>, nodes: &Nodes) -> Vec<Config> {
-    let (mut configs, topics) = (of_log(call, LogSettings::default(), 1), call.broker.topics);
+    let mut configs = of_log(call, LogSettings::default(), 1);
+    let topics = call.broker.topics;
     configs.extend([
         ("num.partitions", topics.n_partitions.to_string(), DEFAULT),
         ("auto.create.topics.enable", topics.auto_create.to_string(), DEFAULT),

@@ -60,10 +60,11 @@ pub(super) async fn fetch(
     }
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
-    let (mut topics, mut may_wait) = (Vec::with_capacity(request.topics.len()), true);
+    let mut topics = Vec::with_capacity(request.topics.len());
+    let mut may_wait = true;
     for (name, requests) in &request.topics {
-        let (topic, mut partitions) =
-            (call.led_topic(name, Action::Consume), Vec::with_capacity(requests.len()));
+        let topic = call.led_topic(name, Action::Consume);
+        let mut partitions = Vec::with_capacity(requests.len());
         for request in requests {
             let log = call.partition(&topic, request.index).await;
             partitions.push(Partition { request: *request, log });
@@ -97,7 +98,8 @@ pub(super) async fn fetch(
 /// Timer coalescing: rounds the end of a wait down, by at most a fifth of it. Idle consumers then expire together, which
 /// costs much less than a wake-up for each.
 fn coalesce(now: Duration, wait: Duration) -> Duration {
-    let (end, slack) = (now + wait, (wait / 5).min(MAX_SLACK));
+    let end = now + wait;
+    let slack = (wait / 5).min(MAX_SLACK);
     end - Duration::from_nanos(end.as_nanos().checked_rem(slack.as_nanos()).unwrap_or(0) as u64)
 }
 

@@ -44,12 +44,12 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
     let id = if is_new { new_member_id(call.client_id) } else { request.member.id.clone() };
     let reply = match metadata(call, &mut request) {
         Ok(metadata) => {
-            let (n_bytes, protocol_type) = (metadata.memory_bytes(), request.protocol_type);
+            let n_bytes = metadata.memory_bytes();
             let joiner = Joiner {
                 id: id.clone(),
                 is_new,
                 requires_known_id: out.version >= 4,
-                protocol_type,
+                protocol_type: request.protocol_type,
                 metadata,
             };
             ask(call, group, n_bytes, |group, waiter| group.join(joiner, waiter, Instant::now()))
@@ -107,8 +107,8 @@ pub(super) async fn sync(
     assignments: Vec<(String, Vec<u8>)>,
     out: &mut Writer,
 ) {
-    let (n_bytes, member) =
-        (assignments.iter().map(|(_, bytes)| bytes.len()).sum(), (&claim.member, claim.generation));
+    let n_bytes = assignments.iter().map(|(_, bytes)| bytes.len()).sum();
+    let member = (&claim.member, claim.generation);
     let send =
         |group: &mut Group<_>, waiter| group.sync(member, assignments, waiter, Instant::now());
     let reply = ask(call, &claim.group, n_bytes, send).await;

@@ -21,7 +21,8 @@ pub(super) async fn describe(
     may_create: bool,
     out: &mut Writer,
 ) -> Option<()> {
-    let (catalog, mut described) = (call.set.latest_catalog().await.ok()?, Vec::new());
+    let catalog = call.set.latest_catalog().await.ok()?;
+    let mut described = Vec::new();
     match names {
         Some(names) => {
             for name in names {

@@ -88,7 +88,8 @@ pub(in crate::server::kafka) async fn submit(
     let mut is_pipelined = |sequence| {
         !sequences.insert(sequence) || in_flight.iter().any(|earlier| earlier.contains(&sequence))
     };
-    let (mut topics, mut may_continue) = (Vec::with_capacity(request.topics.len()), true);
+    let mut topics = Vec::with_capacity(request.topics.len());
+    let mut may_continue = true;
     for (name, batches) in request.topics {
         let topic = match request.acks {
             _ if request.is_transactional => Err(no_transactions()),
@@ -164,7 +165,8 @@ async fn submit_batch(
         .producer
         .is_some_and(|(id, epoch, sequence)| is_pipelined((log.id, id, epoch)) && sequence > 0);
     let producer = producer.map(|producer| producer.not_before(is_pipelined.then_some(Offset(0))));
-    let (budget, info) = (&call.broker.decoding_budget, log.info());
+    let budget = &call.broker.decoding_budget;
+    let info = log.info();
     let max_bytes = MAX_BATCH_BYTES.max(info.max_record_bytes + (1 << 20)) as usize;
     batch.check_length(max_bytes)?;
     // Once the log has accepted the batch, it counts in the log's own budget.
@@ -197,7 +199,8 @@ fn producer_of(
     (id, epoch, sequence): (i64, i16, i32),
 ) -> Result<Producer, ServiceError> {
     // Negative numbers become too large ones.
-    let (epoch, sequence) = (i64::from(epoch).cast_unsigned(), i64::from(sequence).cast_unsigned());
+    let epoch = i64::from(epoch).cast_unsigned();
+    let sequence = i64::from(sequence).cast_unsigned();
     Ok(Producer::new(call.caller.name(), &id.to_be_bytes(), epoch, sequence)
         .map_err(LogError::from)?)
 }

@@ -269,12 +269,15 @@ impl Coordinator {
             is_kept.then_some(())
         };
         loop {
-            let (mut unstored, mut replies, mut deadline) = Default::default();
+            let mut unstored = None;
+            let mut replies = Vec::new();
+            let mut deadline = None;
             let mut generation = 0;
             let stepped = with_own(&mut |group| {
                 group.expire(Instant::now());
                 generation = group.generation;
-                ((unstored, replies), deadline) = (group.take_output(), group.next_deadline());
+                (unstored, replies) = group.take_output();
+                deadline = group.next_deadline();
                 unstored.is_some() || !replies.is_empty() || deadline.is_some()
             });
             let Some(()) = stepped else { return };

@@ -398,7 +398,8 @@ impl<T> Group<T> {
                 (MemberId { id: id.clone(), instance: metadata.instance.clone() }, subscription)
             },
         );
-        let (protocol, leader) = (self.protocol.clone(), self.leader.clone());
+        let protocol = self.protocol.clone();
+        let leader = self.leader.clone();
         Joined { generation: self.generation, protocol, leader, members: members.collect() }
     }
 

@@ -24,7 +24,8 @@ pub(super) fn encode<T>(
     (is_stable, generation, names): Head<&String>,
     members: &Members<T>,
 ) -> Vec<u8> {
-    let (mut out, [protocol_type, protocol, leader]) = (Writer::bare(), names);
+    let mut out = Writer::bare();
+    let [protocol_type, protocol, leader] = names;
     out.i8(if is_stable { STABLE } else { REBALANCING });
     out.i32(generation).string(protocol_type).string(protocol).string(leader);
     out.array(members, |out, (id, Member { metadata, assignment, .. })| {

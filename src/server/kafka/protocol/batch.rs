@@ -50,19 +50,23 @@ impl RecordBatch {
         }
         let header = bytes.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == 2);
         let mut header = header.ok_or_else(|| invalid("the partition has no record batch"))?;
-        let (_base_offset, length) = (header.get_i64(), header.get_i32());
-        let (_leader_epoch, _magic, checksum) =
-            (header.get_i32(), header.get_i8(), header.get_u32());
+        let _base_offset = header.get_i64();
+        let length = header.get_i32();
+        let _leader_epoch = header.get_i32();
+        let _magic = header.get_i8();
+        let checksum = header.get_u32();
         if usize::try_from(length) != Ok(bytes.len() - 12) {
             return Err(invalid("a partition has to have exactly one record batch"));
         }
         if extend_checksum(0, &bytes[CHECKSUMMED_AT..]) != checksum {
             return Err(CORRUPT_MESSAGE.because("the checksum of the batch is wrong"));
         }
-        let (attributes, last_offset_delta) = (header.get_i16(), header.get_i32());
-        let (base_timestamp, _max_timestamp) = (header.get_i64(), header.get_i64());
-        let (producer, count) =
-            ((header.get_i64(), header.get_i16(), header.get_i32()), header.get_i32());
+        let attributes = header.get_i16();
+        let last_offset_delta = header.get_i32();
+        let base_timestamp = header.get_i64();
+        let _max_timestamp = header.get_i64();
+        let producer = (header.get_i64(), header.get_i16(), header.get_i32());
+        let count = header.get_i32();
         if attributes & TRANSACTION_BITS != 0 {
             return Err(invalid("transactions aren't supported"));
         }
@@ -115,7 +119,8 @@ impl RecordBatch {
 
     /// The records of a batch without compression. Keys and values share its buffer.
     pub(crate) fn decode(&self) -> Result<Vec<NewRecord>, Failure> {
-        let (mut rest, mut n_headers) = (Fields(&self.records), 0);
+        let mut rest = Fields(&self.records);
+        let mut n_headers = 0;
         let mut records = Vec::with_capacity(self.n_records.min(self.records.len()));
         for number in 0..self.n_records {
             let record = self.decode_record(&mut rest, number, &mut n_headers);
@@ -145,19 +150,21 @@ impl RecordBatch {
         if fields.varint()? != number as i64 {
             return Err("has the wrong offset");
         }
-        let (key, value) = (fields.bytes()?, fields.bytes()?);
+        let key = fields.bytes()?;
+        let value = fields.bytes()?;
         let count = usize::try_from(fields.varint()?).map_err(|_| MALFORMED)?;
         *n_headers = n_headers.saturating_add(count);
         if *n_headers > MAX_HEADERS || count > fields.0.len() {
             return Err("has too many headers");
         }
-        let (is_value_null, null_headers) = (value.is_none(), Vec::new());
+        let is_value_null = value.is_none();
+        let null_headers = Vec::new();
         let mut reserved = Reserved { null_headers, is_value_null, created_ms: Some(created_ms) };
         let mut headers = Vec::with_capacity(count + 1);
         for position in 0..count {
             let name = str::from_utf8(fields.bytes()?.ok_or(MALFORMED)?);
-            let (name, value) =
-                (name.map_err(|_| "has a header whose name isn't UTF-8")?, fields.bytes()?);
+            let name = name.map_err(|_| "has a header whose name isn't UTF-8")?;
+            let value = fields.bytes()?;
             if Reserved::is_reserved(name) {
                 return Err("has a header whose name is reserved for proglog");
             }

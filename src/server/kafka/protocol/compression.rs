@@ -37,7 +37,8 @@ pub(super) fn too_large(max_bytes: usize) -> Failure {
 fn snappy(bytes: &[u8], max_bytes: usize) -> io::Result<Vec<u8>> {
     let mut out = Vec::new();
     let mut add_block = |block: &[u8]| {
-        let (start, n_bytes) = (out.len(), snap::raw::decompress_len(block)?);
+        let start = out.len();
+        let n_bytes = snap::raw::decompress_len(block)?;
         if n_bytes > max_bytes - start {
             return Err(io::Error::from(io::ErrorKind::FileTooLarge));
         }

@@ -139,7 +139,9 @@ pub(crate) struct NewTopic {
 
 impl Header {
     pub(crate) fn decode(reader: &mut Reader) -> Decoded<Header> {
-        let (api_key, version, correlation_id) = (reader.i16()?, reader.i16()?, reader.i32()?);
+        let api_key = reader.i16()?;
+        let version = reader.i16()?;
+        let correlation_id = reader.i32()?;
         reader.version = version;
         Ok(Header { api_key, version, correlation_id, client_id: reader.string()? })
     }
@@ -209,7 +211,8 @@ impl Request {
 
 fn produce(r: &mut Reader) -> Decoded<Produce> {
     let is_transactional = r.since(3, Reader::nullable_string)?.is_some();
-    let (acks, _timeout_ms) = (r.i16()?, r.i32()?);
+    let acks = r.i16()?;
+    let _timeout_ms = r.i32()?;
     Ok(Produce { is_transactional, acks, topics: r.topics(|r| Ok((r.i32()?, r.bytes()?)))? })
 }
 
@@ -223,22 +226,29 @@ fn metadata(r: &mut Reader) -> Decoded<Other> {
 }
 
 fn fetch(r: &mut Reader) -> Decoded<Fetch> {
-    let (_replica, max_wait_ms, min_bytes, max_bytes) = (r.i32()?, r.i32()?, r.i32()?, r.i32()?);
+    let _replica = r.i32()?;
+    let max_wait_ms = r.i32()?;
+    let min_bytes = r.i32()?;
+    let max_bytes = r.i32()?;
     let is_read_committed = r.bool()?;
     let _session = r.since(7, Reader::i32)?;
     let is_incremental = r.since(7, Reader::i32)? > 0;
     let topics = r.topics(|r| {
-        let (index, _leader_epoch) = (r.i32()?, r.since(9, Reader::i32)?);
-        let (offset, _log_start) = (r.i64()?, r.since(5, Reader::i64)?);
+        let index = r.i32()?;
+        let _leader_epoch = r.since(9, Reader::i32)?;
+        let offset = r.i64()?;
+        let _log_start = r.since(5, Reader::i64)?;
         Ok(FetchPartition { index, offset, max_bytes: r.i32()? })
     })?;
     Ok(Fetch { max_wait_ms, min_bytes, max_bytes, is_read_committed, is_incremental, topics })
 }
 
 fn list_offsets(r: &mut Reader) -> Decoded<Other> {
-    let (_replica, _isolation) = (r.i32()?, r.since(2, Reader::i8)?);
+    let _replica = r.i32()?;
+    let _isolation = r.since(2, Reader::i8)?;
     let topics = r.topics(|r| {
-        let (index, _leader_epoch) = (r.i32()?, r.since(4, Reader::i32)?);
+        let index = r.i32()?;
+        let _leader_epoch = r.since(4, Reader::i32)?;
         Ok((index, r.i64()?))
     });
     topics.map(Other::ListOffsets)
@@ -274,7 +284,9 @@ fn offset_commit(r: &mut Reader) -> Decoded<Other> {
         let _retention_ms = r.i64()?;
     }
     let topics = r.topics(|r| {
-        let (index, offset, _leader_epoch) = (r.i32()?, r.i64()?, r.since(6, Reader::i32)?);
+        let index = r.i32()?;
+        let offset = r.i64()?;
+        let _leader_epoch = r.since(6, Reader::i32)?;
         if r.version == 1 {
             let _timestamp = r.i64()?;
         }
@@ -294,7 +306,8 @@ fn new_topic(r: &mut Reader) -> Decoded<NewTopic> {
 }
 
 fn new_partitions(r: &mut Reader) -> Decoded<NewTopic> {
-    let (name, n_partitions) = (r.string()?, r.i32()?);
+    let name = r.string()?;
+    let n_partitions = r.i32()?;
     let has_assignments = !r.array(|r| r.array(Reader::i32))?.is_empty();
     Ok(NewTopic { name, n_partitions, has_assignments, ..NewTopic::default() })
 }

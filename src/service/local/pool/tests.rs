@@ -15,7 +15,8 @@ struct GatedLog {
 }
 
 fn gated() -> (Arc<GatedLog>, Receiver<Vec<Vec<u8>>>, Sender<()>) {
-    let ((groups, written), (open, gate)) = (channel(), channel());
+    let (groups, written) = channel();
+    let (open, gate) = channel();
     (Arc::new(GatedLog { groups, gate: Mutex::new(gate) }), written, open)
 }
 
@@ -36,7 +37,8 @@ async fn push(pool: &Pool<GatedLog>, log: &Arc<GatedLog>, value: Vec<u8>) {
 
 #[tokio::test]
 async fn what_waits_while_a_group_is_written_forms_bounded_groups_in_order() {
-    let (pool, (log, written, open)) = (pool(10 * 65), gated());
+    let pool = pool(10 * 65);
+    let (log, written, open) = gated();
     push(&pool, &log, vec![0]).await;
     assert_eq!(written.recv().expect("the first group starts alone"), [[0]]);
     for number in 1..=15 {
@@ -51,7 +53,9 @@ async fn what_waits_while_a_group_is_written_forms_bounded_groups_in_order() {
 
 #[tokio::test]
 async fn a_stalled_log_delays_no_other() {
-    let (pool, (stalled, started, _open), (other, written, _)) = (pool(1 << 20), gated(), gated());
+    let pool = pool(1 << 20);
+    let (stalled, started, _open) = gated();
+    let (other, written, _) = gated();
     push(&pool, &stalled, vec![0]).await;
     started.recv().expect("it is being written");
     push(&pool, &other, vec![1]).await;

@@ -64,14 +64,19 @@ fn an_unknown_producer_is_rejected_if_it_may_have_been_forgotten() {
 #[test]
 fn with_not_before_no_retry_is_appended_twice() {
     let tiny = |start| ProducerTable { capacities: [3, 3], ..ProducerTable::new(Offset(start)) };
-    let (mut random, mut n_duplicates, mut n_unknown) = (fastrand::Rng::with_seed(1), 0, 0);
-    let (mut table, mut log, mut sequences) = (tiny(0), Vec::<Producer>::new(), [0; 8]);
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut n_duplicates = 0;
+    let mut n_unknown = 0;
+    let mut table = tiny(0);
+    let mut log = Vec::<Producer>::new();
+    let mut sequences = [0; 8];
     for _ in 0..20_000 {
         let next = Offset(log.len() as u64);
         if random.u8(..30) == 0 {
             table = tiny(next.0);
         }
-        let (id, is_retry) = (random.usize(..8), !log.is_empty() && random.bool());
+        let id = random.usize(..8);
+        let is_retry = !log.is_empty() && random.bool();
         let retried = log.len().saturating_sub(random.usize(1..20));
         let batch = match is_retry {
             true => log[retried],

@@ -34,7 +34,8 @@ fn a_bucket_holds_durations_up_to_its_bound() {
 
 #[test]
 fn each_instance_has_its_own_numbers() {
-    let (one, other) = (Metrics::new(), Metrics::new());
+    let one = Metrics::new();
+    let other = Metrics::new();
     let mut appends = Appends::default();
     appends.note(3, 30, 0);
     one.log.appended(&appends);

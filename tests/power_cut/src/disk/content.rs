@@ -86,7 +86,8 @@ impl Content {
             (0..length.div_ceil(SECTOR_BYTES)).map(|sector| (any_moment(), sector)).collect();
         moments.sort_unstable();
         let mut torn = vec![0; length];
-        let (mut state, mut n_applied) = (self.durable.clone(), 0);
+        let mut state = self.durable.clone();
+        let mut n_applied = 0;
         for (moment, sector) in moments {
             for change in &self.pending[n_applied..moment as usize] {
                 change.apply(&mut state);

@@ -46,8 +46,8 @@ impl Callers {
                 let mut connections = connections(&servers, workload.threads).await?;
                 let log = connections[0].get_log(v1::GetLogRequest::default()).await;
                 let log = log.map_err(|status| failed(&status))?.into_inner();
-                let (lowest, n_records) =
-                    (log.lowest_offset, log.next_offset.saturating_sub(log.lowest_offset));
+                let lowest = log.lowest_offset;
+                let n_records = log.next_offset.saturating_sub(log.lowest_offset);
                 if n_records == 0 {
                     let message = "the server's log is empty: there is nothing to read";
                     let failure = Failure::new(Exit::NotInLog, "offset_out_of_range", message);

@@ -26,7 +26,8 @@ impl Poster {
         let config = ClientConfig::default();
         let server = authority(address, &config)
             .map_err(|error| Failure::from(&error).hint("such as localhost:8080"))?;
-        let (host, port) = (server.host(), server.port_u16().unwrap_or_default());
+        let host = server.host();
+        let port = server.port_u16().unwrap_or_default();
         let attempt = |at| net::within(config.connect_timeout, open(at, address));
         let requests = net::connect(host, port, attempt).await.map_err(|failed| {
             let message = format!("can't reach {}", failed.describe(host, port));

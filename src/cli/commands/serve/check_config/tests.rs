@@ -54,7 +54,8 @@ fn every_flag_of_serve_and_every_global_one_is_there() {
         if ["config", "check-config"].contains(&long) {
             continue;
         }
-        let (value, unset) = (format!("{long} = "), format!("# {long} is not set"));
+        let value = format!("{long} = ");
+        let unset = format!("# {long} is not set");
         let is_printed = |line: &str| line.starts_with(&value) || line == unset;
         assert_eq!(part.lines().filter(|line| is_printed(line)).count(), 1, "{long}: {part}");
         let document = serde_json::to_value(SettingsDocument::of(&settings)).expect("JSON");

@@ -42,14 +42,13 @@ impl World {
     fn new(n_clients: usize) -> World {
         let mut clients = vec![Client::default(); n_clients];
         clients[n_clients - 1].member.instance = Some("static".into());
-        let (group, waiting, stored) = Default::default();
         World {
-            group,
+            group: Default::default(),
             now: Instant::now(),
             clients,
-            waiting,
+            waiting: Default::default(),
             n_requests: 0,
-            stored,
+            stored: Default::default(),
             last_commit: 0,
             last_generation: 0,
             floor: 0,
@@ -64,7 +63,8 @@ impl World {
 
     fn join(&mut self, client: usize, subscription: u8) {
         let MemberId { id, instance } = self.clients[client].member.clone();
-        let (is_new, requires_known_id) = (id.is_empty(), client.is_multiple_of(2));
+        let is_new = id.is_empty();
+        let requires_known_id = client.is_multiple_of(2);
         let id = if is_new { format!("m{}", self.n_requests) } else { id };
         let names = if client == 0 { &["sticky", "range"][..] } else { &["range"] };
         let protocols = names.iter().map(|name| ((*name).to_owned(), vec![subscription])).collect();
@@ -215,7 +215,8 @@ impl Client {
 fn a_group_keeps_its_rules_and_converges_after_any_history() {
     for seed in 0..150 {
         println!("seed {seed}");
-        let (mut random, mut world) = (fastrand::Rng::with_seed(seed), World::new(4));
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut world = World::new(4);
         for _ in 0..150 {
             let client = random.usize(..4);
             match random.u8(..20) {
@@ -242,7 +243,8 @@ fn a_group_keeps_its_rules_and_converges_after_any_history() {
 fn neither_a_failover_nor_the_restart_of_a_static_member_causes_a_rebalance() {
     let mut world = World::new(3);
     world.converge();
-    let (generation, fenced) = (world.group.generation, world.clients[2].clone());
+    let generation = world.group.generation;
+    let fenced = world.clients[2].clone();
     world.fail_over();
     world.clients[2].restart();
     world.converge();
