@@ -2,7 +2,7 @@
 //! directories without a sync. A checkpoint says where each log ended at one entry.
 //!
 //! - `round`, `wal_entry`: the commands, and how the WAL holds them
-//! - `applied_log`, `open_logs`, `apply`: one log, the limit of open ones, and the applier
+//! - `applied_log`, `log_files`, `apply`: one log, opening and closing it, and the applier
 //! - `fingerprint`: what nodes compare to detect divergence
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
 //! - `lost_files`: files and directories that vanish while the node runs
@@ -24,10 +24,10 @@ mod config;
 mod create;
 mod fingerprint;
 mod inspect;
+mod log_files;
 mod lost_files;
 mod migrate;
 mod open;
-mod open_logs;
 mod rollback;
 mod round;
 mod snapshot;
@@ -36,8 +36,7 @@ mod tests;
 mod wal_entry;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::applied_log::AppliedLog;
 use self::ballast::Ballast;
@@ -50,6 +49,7 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::member::MemberLog;
+use crate::log::open_logs::OpenLogs;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Recovery};
 use crate::log::writing::writer::WriteBuffer;
 
@@ -66,10 +66,7 @@ pub(crate) struct Replica {
     applier: Mutex<Applier>,
     /// Held briefly, never across a system call.
     state: Mutex<State>,
-    /// The named logs that are open.
-    open: Mutex<Vec<Weak<AppliedLog>>>,
-    /// Counts the uses of logs, to find the least recently used one.
-    n_uses: AtomicU64,
+    open: OpenLogs<AppliedLog>,
     /// Why nothing more is applied or checkpointed.
     failure: OnceLock<LogError>,
     /// Its lock keeps other processes out of all logs, so it is dropped last.
@@ -167,13 +164,12 @@ impl Replica {
     }
 
     pub(crate) fn n_open(&self) -> usize {
-        self.open.lock().len()
+        self.open.len()
     }
 
     /// Whether a log's files are open. Never blocks.
     pub(crate) fn is_open(&self, id: LogId) -> bool {
-        let is_it = |open: &Weak<AppliedLog>| open.upgrade().is_some_and(|log| log.id == id);
-        id == LogId::default() || self.open.lock().iter().any(is_it)
+        id == LogId::default() || self.open.contains(id)
     }
 
     /// What opening the WAL found and repaired.

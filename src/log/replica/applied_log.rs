@@ -1,11 +1,12 @@
 //! One log of a node, whether its files are open or not.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::locks::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::catalog::{Extent, StoredLog};
 use crate::log::log::Log;
+use crate::log::open_logs::{Files, LogFiles};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{CatalogError, LogError, LogId, LogName, Offset};
@@ -17,33 +18,13 @@ pub(crate) struct AppliedLog {
     pub(crate) name: LogName,
     pub(super) dir: LogDir,
     extent: Mutex<Extent>,
-    /// Shared while the log is used, exclusive while it is opened or closed.
-    pub(super) files: RwLock<Files>,
-    pub(super) last_use: AtomicU64,
+    files: LogFiles,
     is_deleted: AtomicBool,
 }
 
-#[derive(Debug)]
-pub(super) enum Files {
-    Open(Box<Log>),
-    /// All of these segments are durable.
-    Closed(Vec<SegmentInfo>),
-}
-
-impl Files {
-    fn segments(&self) -> Vec<SegmentInfo> {
-        match self {
-            Files::Open(log) => log.segments(),
-            Files::Closed(segments) => segments.clone(),
-        }
-    }
-
-    /// Syncs and closes them.
-    pub(super) fn close(&mut self) -> Result<(), LogError> {
-        let Files::Open(log) = self else { return Ok(()) };
-        let closed = log.close();
-        *self = Files::Closed(log.segments());
-        closed
+impl AsRef<LogFiles> for AppliedLog {
+    fn as_ref(&self) -> &LogFiles {
+        &self.files
     }
 }
 
@@ -55,38 +36,33 @@ impl AppliedLog {
         segments: Vec<SegmentInfo>,
     ) -> Arc<AppliedLog> {
         let extent = Mutex::new(extent);
-        let files = RwLock::new(Files::Closed(segments));
-        let last_use = AtomicU64::new(0);
+        let files = LogFiles::new(id, Files::Closed(segments));
         let is_deleted = AtomicBool::new(false);
-        Arc::new(AppliedLog { id, name, dir, extent, files, last_use, is_deleted })
-    }
-
-    fn locked_extent(&self) -> MutexGuard<'_, Extent> {
-        self.extent.lock()
+        Arc::new(AppliedLog { id, name, dir, extent, files, is_deleted })
     }
 
     pub(super) fn files(&self) -> RwLockReadGuard<'_, Files> {
-        self.files.read()
+        self.files.lock.read()
     }
 
     pub(super) fn exclusive(&self) -> RwLockWriteGuard<'_, Files> {
-        self.files.write()
+        self.files.lock.write()
     }
 
     /// Its applied records. Never blocks.
     pub(crate) fn extent(&self) -> Extent {
-        *self.locked_extent()
+        *self.extent.lock()
     }
 
     /// Readers of an open log have to see the records first.
     pub(super) fn set_extent(&self, extent: Extent) {
-        *self.locked_extent() = extent;
+        *self.extent.lock() = extent;
     }
 
     /// Hides the records below `lowest`.
     pub(super) fn trim(&self, lowest: Offset) {
         let files = self.files();
-        let mut extent = self.locked_extent();
+        let mut extent = self.extent.lock();
         extent.lowest = lowest.clamp(extent.lowest, extent.next);
         if let Files::Open(log) = &*files {
             log.raise_log_start(extent.lowest);
@@ -129,17 +105,11 @@ impl AppliedLog {
     }
 
     pub(super) fn sync(&self) -> Result<(), LogError> {
-        match &*self.files() {
-            Files::Open(log) => log.sync_with_index(),
-            Files::Closed(_) => Ok(()),
-        }
+        self.files().log().map_or(Ok(()), Log::sync_with_index)
     }
 
     /// Syncs the log and ends its writer. It can still be read.
     pub(super) fn stop(&self) -> Result<(), LogError> {
-        match &*self.files() {
-            Files::Open(log) => log.close(),
-            Files::Closed(_) => Ok(()),
-        }
+        self.files().log().map_or(Ok(()), Log::close)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::applied_log::AppliedLog;
-use super::open_logs::open_unsynced;
+use super::log_files::open_unsynced;
 use super::round::Command;
 use super::wal_entry::WalEntry;
 use super::{Replica, State};

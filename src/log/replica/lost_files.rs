@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::Replica;
-use super::applied_log::{AppliedLog, Files};
+use super::applied_log::AppliedLog;
 use crate::log::log::Log;
+use crate::log::open_logs::Files;
 use crate::log::raft::RaftDir;
 use crate::log::types::LogError;
 

@@ -16,6 +16,7 @@ use crate::log::checking::{losses, replica as checks};
 use crate::log::format::item::FileKind;
 use crate::log::format::message::DecodeError;
 use crate::log::member::{Boundary, MemberLog, StoredPayload};
+use crate::log::open_logs::OpenLogs;
 use crate::log::raft::RaftDir;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
@@ -121,14 +122,13 @@ impl Replica {
         let replica = Replica {
             wal,
             folder,
+            open: OpenLogs::new(config.max_open_logs),
             config,
             default,
             ballast: Ballast::of(root),
             checkpointing: Default::default(),
             applier: Default::default(),
             state,
-            open: Default::default(),
-            n_uses: Default::default(),
             failure: Default::default(),
         };
         replica.join_wal()?;

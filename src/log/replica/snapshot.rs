@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::applied_log::{AppliedLog, Files};
-use super::open_logs::open_unsynced;
+use super::applied_log::AppliedLog;
+use super::log_files::open_unsynced;
 use super::rollback::roll_back;
 use super::{Replica, State};
 use crate::log::catalog::{Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
 use crate::log::log::Log;
+use crate::log::open_logs::Files;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::writing::writer::WriteBuffer;

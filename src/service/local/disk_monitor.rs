@@ -41,7 +41,7 @@ impl DiskMonitor {
             Err(_) => {}
         }
         if self.level.borrow().rejection.is_none() {
-            let named = slot.owner.iter().flat_map(|owner| owner.open_slots());
+            let named = slot.owner.iter().flat_map(|owner| owner.open_logs().all());
             [Arc::clone(slot)].into_iter().chain(named).for_each(|slot| self.resume(&slot));
         }
     }

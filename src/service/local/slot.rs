@@ -2,17 +2,15 @@
 //!
 //! Asking the log itself why it rejects appends waits for the write or sync in flight. So every part that may have
 //! changed the state publishes it here.
-//!
-//! Invariant: the files are opened and closed only while nobody uses them. A tailing reader waits on the state alone,
-//! so it keeps no file open.
+//! A tailing reader waits on that state alone, so it keeps no file open.
 
 use std::fmt::Debug;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::watch;
 
-use crate::locks::{Mutex, MutexGuard, RwLock, RwLockWriteGuard};
+use crate::locks::{Mutex, MutexGuard};
+use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::{
     Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, SegmentInfo,
 };
@@ -22,13 +20,9 @@ use crate::service::retention::enforcer::{RetainedLog, timestamps};
 use crate::service::{LogInfo, ServiceError};
 use crate::telemetry::LogFigures;
 
-/// Orders the uses of all logs, to find the least recently used.
-static USES: AtomicU64 = AtomicU64::new(0);
-
 /// What a log needs of the set that it belongs to. All methods block.
 pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
-    /// Opens the log, and closes others if too many are open.
-    fn open(&self, slot: &Arc<Slot>) -> Result<Log, LogError>;
+    fn open(&self, slot: &Slot) -> Result<Log, LogError>;
 
     /// Opens the log for a look, which keeps no file open.
     fn peek(&self, slot: &Slot) -> Result<LogReader, LogError>;
@@ -36,8 +30,7 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     /// Lowers an offset before which segments are to be removed, as far as cursors hold them.
     fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError>;
 
-    /// The named logs that are open.
-    fn open_slots(&self) -> Vec<Arc<Slot>>;
+    fn open_logs(&self) -> &OpenLogs<Slot>;
 }
 
 /// One log of a server.
@@ -47,13 +40,11 @@ pub(in crate::service) struct Slot {
     pub(in crate::service) id: LogId,
     pub(in crate::service) meter: Meter,
     pub(super) owner: Option<Arc<dyn SlotOwner>>,
-    /// Read-locked while the log is used.
-    files: RwLock<Option<Arc<Log>>>,
+    files: LogFiles,
     producers: Mutex<ProducerTable>,
     state: watch::Sender<LogState>,
     /// Makes reading the log and publishing the result one step, so that an old state never replaces a newer one.
     publishing: Mutex<()>,
-    last_use: AtomicU64,
 }
 
 /// The state of a log when it was last published.
@@ -64,16 +55,15 @@ pub(super) struct LogState {
     pub(super) refusal: Option<ServiceError>,
     /// Why no record will follow: the server stops, or the log is deleted.
     pub(super) end: Option<LogError>,
-    extent: Extent,
+    files: Files,
     durability: Durability,
     max_record_bytes: u64,
 }
 
-#[derive(Debug)]
-enum Extent {
-    Open(Arc<Log>),
-    /// All of it is synced.
-    Closed(Vec<SegmentInfo>),
+impl AsRef<LogFiles> for Slot {
+    fn as_ref(&self) -> &LogFiles {
+        &self.files
+    }
 }
 
 impl Slot {
@@ -90,7 +80,7 @@ impl Slot {
             next,
             refusal: None,
             end: None,
-            extent: Extent::Closed(segments),
+            files: Files::Closed(segments.clone()),
             durability: config.sync.durability(),
             max_record_bytes: config.max_record_bytes,
         };
@@ -99,11 +89,10 @@ impl Slot {
             id,
             meter,
             owner,
-            files: RwLock::default(),
+            files: LogFiles::new(id, Files::Closed(segments)),
             producers: Mutex::new(ProducerTable::new(next)),
             state: watch::Sender::new(state),
             publishing: Mutex::default(),
-            last_use: AtomicU64::new(0),
         }
     }
 
@@ -114,7 +103,7 @@ impl Slot {
         owner: Option<Arc<dyn SlotOwner>>,
     ) -> Slot {
         let slot = Slot::new(Default::default(), Vec::new(), log.config(), meter, owner);
-        slot.install(&mut slot.files.write(), log);
+        *slot.files.lock.write() = Files::Open(slot.install(log));
         slot
     }
 
@@ -131,38 +120,28 @@ impl Slot {
         self.producers.lock()
     }
 
-    pub(in crate::service) fn last_use(&self) -> u64 {
-        self.last_use.load(Ordering::Relaxed)
-    }
-
     /// Works with the log, and opens it first if need be. Blocks.
     pub(in crate::service) fn with_log<T>(
         self: &Arc<Self>,
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        self.last_use.store(USES.fetch_add(1, Ordering::Relaxed), Ordering::Relaxed);
-        let mut files = self.files.read();
-        if files.is_none() {
-            drop(files);
-            let mut opened = self.files.write();
-            let has_ended = self.state.borrow().end.is_some();
-            if let Some(owner) = self.owner.as_ref().filter(|_| opened.is_none() && !has_ended) {
-                self.install(&mut opened, Arc::new(owner.open(self)?));
-            }
-            files = RwLockWriteGuard::downgrade(opened);
-        }
-        match &*files {
-            Some(log) => work(log),
-            None => Err(self.state.borrow().end.clone().unwrap_or(LogError::Closed)),
-        }
+        let Some(owner) = &self.owner else {
+            return self.if_open(work).unwrap_or(Err(LogError::Closed));
+        };
+        let open = || {
+            self.state.borrow().end.clone().map_or(Ok(()), Err)?;
+            Ok(self.install(Arc::new(owner.open(self)?)))
+        };
+        owner.open_logs().with_log(self, open, Slot::evict, work)
     }
 
     /// Works with the log if it is open. That doesn't count as a use.
     pub(in crate::service) fn if_open<T>(&self, work: impl FnOnce(&Log) -> T) -> Option<T> {
-        self.files.read().as_deref().map(work)
+        self.files.lock.read().log().map(work)
     }
 
-    fn install(&self, files: &mut Option<Arc<Log>>, log: Arc<Log>) {
+    /// Publishes a log that has just been opened.
+    fn install(&self, log: Arc<Log>) -> Arc<Log> {
         *self.producers() = ProducerTable::new(log.next_offset());
         let refusal = log.refusal().map(ServiceError::from);
         if let (Some(name), Some(refusal)) = (self.label(), &refusal) {
@@ -176,9 +155,9 @@ impl Slot {
         self.state.send_modify(|now| {
             now.next = log.next_offset();
             now.refusal = refusal;
-            now.extent = Extent::Open(Arc::clone(&log));
+            now.files = Files::Open(Arc::clone(&log));
         });
-        *files = Some(log);
+        log
     }
 
     /// Publishes the state of the open log. Waits for the write or sync in flight.
@@ -206,42 +185,38 @@ impl Slot {
     /// Syncs and closes the log: a named one once nobody uses it. The default log stays readable.
     pub(in crate::service) fn close(&self) -> Result<(), LogError> {
         if !self.name.is_default() {
-            return self.close_files(&mut self.files.write());
+            return self.close_files(&mut self.files.lock.write());
         }
         let closed = self.if_open(Log::close).unwrap_or(Ok(()));
         closed.inspect_err(|error| tracing::error!(%error, "closing the log failed"))
     }
 
-    /// Closes the log unless it is in use. One that rejects appends stays open, so that the reason is kept. Returns
-    /// whether it is closed, and then has called `then` before it can be opened again.
-    pub(in crate::service) fn evict(&self, then: impl FnOnce()) -> bool {
-        let Some(mut files) = self.files.try_write() else { return false };
-        if files.is_some() && self.state.borrow().refusal.is_some() {
-            return false;
+    /// Closes an idle log. One that rejects appends stays open, so that the reason is kept.
+    fn evict(&self, files: &mut Files) {
+        if self.state.borrow().refusal.is_none() {
+            // The failure is logged, and the next use recovers the log.
+            let _ = self.close_files(files);
         }
-        // The failure is logged, and the next use recovers the log.
-        let _ = self.close_files(&mut files);
-        then();
-        true
     }
 
     /// Applies new settings. The next use opens the log with them.
     pub(in crate::service) fn reconfigure(&self, config: &LogConfig) -> Result<(), LogError> {
-        let mut files = self.files.write();
+        let mut files = self.files.lock.write();
         self.state.send_modify(|now| now.max_record_bytes = config.max_record_bytes);
         let limits = |config: &LogConfig| (config.segment_bytes, config.max_record_bytes);
-        match &*files {
+        match files.log() {
             Some(log) if limits(log.config()) != limits(config) => self.close_files(&mut files),
             _ => Ok(()),
         }
     }
 
-    fn close_files(&self, files: &mut Option<Arc<Log>>) -> Result<(), LogError> {
-        let Some(log) = files.take() else { return Ok(()) };
-        let closed = log.close();
-        *self.producers() = ProducerTable::new(log.next_offset());
+    fn close_files(&self, files: &mut Files) -> Result<(), LogError> {
+        let Some(next) = files.log().map(Log::next_offset) else { return Ok(()) };
+        let closed = files.close();
+        self.owner.iter().for_each(|owner| owner.open_logs().remove(self.id));
+        *self.producers() = ProducerTable::new(next);
         self.state.send_modify(|now| {
-            now.extent = Extent::Closed(log.segments());
+            now.files = files.clone();
             now.refusal = None;
         });
         closed.inspect_err(
@@ -278,12 +253,12 @@ impl Slot {
     /// The state of the log, apart from its disk.
     pub(in crate::service) fn info(&self) -> LogInfo {
         let now = self.state.borrow();
-        let (lowest, next, committed) = match &now.extent {
-            Extent::Open(log) => {
+        let (lowest, next, committed) = match &now.files {
+            Files::Open(log) => {
                 let committed = log.committed_offset().min(log.durable_offset());
                 (log.lowest_offset(), log.next_offset(), committed)
             }
-            Extent::Closed(segments) => {
+            Files::Closed(segments) => {
                 (segments.first().map_or(now.next, |first| first.base_offset), now.next, now.next)
             }
         };
@@ -294,10 +269,7 @@ impl Slot {
     }
 
     pub(in crate::service) fn segments(&self) -> Vec<SegmentInfo> {
-        match &self.state.borrow().extent {
-            Extent::Open(log) => log.segments(),
-            Extent::Closed(segments) => segments.clone(),
-        }
+        self.state.borrow().files.segments()
     }
 
     pub(in crate::service) fn figures(&self, has_disk_space: bool) -> LogFigures {

@@ -1,6 +1,6 @@
 //! A server's directory: its view of the catalog, changes that share a write, and which named logs are open.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use tokio::sync::oneshot;
@@ -8,6 +8,7 @@ use tokio::task;
 
 use super::config::LocalLogSetConfig;
 use crate::locks::Mutex;
+use crate::log::open_logs::OpenLogs;
 use crate::log::{
     Catalog, Change, Cursor, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
     SyncPolicy,
@@ -32,7 +33,7 @@ pub(super) struct Directory {
     refreshing: Mutex<()>,
     /// The changes that wait for the next write; `None` while nothing is being written.
     changes: Mutex<Option<Vec<Waiting>>>,
-    open: Mutex<Vec<Weak<Slot>>>,
+    open: OpenLogs<Slot>,
 }
 
 impl Directory {
@@ -40,7 +41,7 @@ impl Directory {
         let catalog = ArcSwapOption::empty();
         let refreshing = Mutex::default();
         let changes = Mutex::default();
-        let open = Mutex::default();
+        let open = OpenLogs::new(config.max_open_logs);
         Directory { logs, log_config, config, catalog, refreshing, changes, open }
     }
 
@@ -109,26 +110,12 @@ impl Directory {
             ..config
         }
     }
-
-    /// Counts a log as open, and closes the least recently used ones beyond the limit.
-    fn make_room_for(&self, slot: &Arc<Slot>) {
-        let mut others = self.open_slots();
-        others.retain(|other| !Arc::ptr_eq(other, slot));
-        let n_excess = (others.len() + 1).saturating_sub(self.config.max_open_logs.max(1));
-        others.sort_by_cached_key(|other| other.last_use());
-        let forget =
-            |slot: &Slot| self.open.lock().retain(|open| !std::ptr::eq(open.as_ptr(), slot));
-        others.iter().filter(|other| other.evict(|| forget(other))).take(n_excess).for_each(drop);
-        forget(slot);
-        self.open.lock().push(Arc::downgrade(slot));
-    }
 }
 
 impl SlotOwner for Directory {
-    fn open(&self, slot: &Arc<Slot>) -> Result<Log, LogError> {
+    fn open(&self, slot: &Slot) -> Result<Log, LogError> {
         let catalog = self.catalog()?;
         let entry = catalog.find(&slot.name, Some(slot.id))?;
-        self.make_room_for(slot);
         self.logs.open_entry(entry, self.config_of(&entry.settings, &slot.meter))
     }
 
@@ -141,9 +128,7 @@ impl SlotOwner for Directory {
         Ok(kept_for_hold(&slot.name, &slot.segments(), before, hold, self.config.hold_bytes))
     }
 
-    fn open_slots(&self) -> Vec<Arc<Slot>> {
-        let mut open = self.open.lock();
-        open.retain(|slot| slot.strong_count() > 0);
-        open.iter().filter_map(Weak::upgrade).collect()
+    fn open_logs(&self) -> &OpenLogs<Slot> {
+        &self.open
     }
 }

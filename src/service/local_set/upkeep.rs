@@ -38,13 +38,13 @@ impl SetRetention {
 
 /// Syncs the named logs that are open. After a failure, a log rejects appends.
 pub(super) fn sync_all(slots: &Slots) {
-    for slot in slots.directory.open_slots() {
+    for slot in slots.directory.open_logs().all() {
         slot.if_open(|log| log.sync().inspect_err(|_| slot.publish(log)));
     }
 }
 
 pub(super) fn stats(slots: &Slots, has_disk_space: bool) -> LogSetStats {
-    let n_open = slots.directory.open_slots().len() as u64;
+    let n_open = slots.directory.open_logs().len() as u64;
     let Ok(catalog) = slots.directory.refresh() else {
         return LogSetStats { n_open, is_catalog_damaged: true, ..LogSetStats::default() };
     };

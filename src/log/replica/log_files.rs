@@ -1,11 +1,11 @@
-//! Opens a node's logs at their first use, and closes the least recently used ones.
+//! Opens and closes the logs of a node.
 
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use super::Replica;
-use super::applied_log::{AppliedLog, Files};
+use super::applied_log::AppliedLog;
 use crate::log::log::Log;
+use crate::log::open_logs::Files;
 use crate::log::system::dir::LogDir;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{CommitPolicy, LogConfig, LogError, LogName, Offset, SyncPolicy};
@@ -24,26 +24,16 @@ impl Replica {
         log: &Arc<AppliedLog>,
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        log.last_use.store(self.n_uses.fetch_add(1, Ordering::Relaxed), Ordering::Relaxed);
-        loop {
-            let files = log.files();
-            log.check_exists()?;
-            if let Files::Open(open) = &*files {
-                return work(open).map_err(|error| self.explain_loss(log, error));
-            }
-            drop(files);
-            self.open_log(log).map_err(|error| self.explain_loss(log, error))?;
-        }
+        // The next entry or checkpoint reports a failed close.
+        let evict = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
+        let work = |open: &Log| log.check_exists().and_then(|()| work(open));
+        let done = self.open.with_log(log, || self.open_log(log), evict, work);
+        done.map_err(|error| self.explain_loss(log, error))
     }
 
-    fn open_log(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
-        self.make_room();
-        let mut files = log.exclusive();
-        if let Files::Open(_) = *files {
-            return Ok(());
-        }
-        self.check_working()?;
+    fn open_log(&self, log: &AppliedLog) -> Result<Arc<Log>, LogError> {
         log.check_exists()?;
+        self.check_working()?;
         let extent = log.extent();
         let opened = open_unsynced(&log.dir, self.config_of(&log.name, extent.next))?;
         let next = opened.next_offset();
@@ -55,31 +45,12 @@ impl Replica {
         }
         opened.commit(next);
         opened.raise_log_start(extent.lowest);
-        *files = Files::Open(Box::new(opened));
-        if !log.name.is_default() {
-            self.open.lock().push(Arc::downgrade(log));
-        }
-        Ok(())
+        Ok(Arc::new(opened))
     }
 
     pub(super) fn config_of(&self, name: &LogName, initial_offset: Offset) -> LogConfig {
         let observer = self.config.log.observer.clone().filter(|_| name.is_default());
         LogConfig { initial_offset, observer, ..self.settings(name).apply_to(&self.config.log) }
-    }
-
-    /// Closes the least recently used logs that aren't in use, so that one more may open.
-    fn make_room(&self) {
-        let n_excess = (self.n_open() + 1).saturating_sub(self.config.max_open_logs.max(1));
-        if n_excess == 0 {
-            return;
-        }
-        let mut open = Vec::from_iter(self.open.lock().iter().filter_map(Weak::upgrade));
-        open.sort_by_cached_key(|log| log.last_use.load(Ordering::Relaxed));
-        let idle = open.iter().filter_map(|log| Some((log, log.files.try_write()?)));
-        for (log, mut files) in idle.take(n_excess) {
-            // The next entry or checkpoint reports the failure.
-            let _ = self.close_log(log, &mut files);
-        }
     }
 
     /// The failure is noted while `files` is locked, so that no checkpoint takes them for durable.
@@ -89,14 +60,14 @@ impl Replica {
             Files::Open(open) if open.permanent_rejection().is_none() => open.resume()?,
             _ => {}
         }
-        self.open.lock().retain(|open| !std::ptr::eq(open.as_ptr(), log));
+        self.open.remove(log.id);
         files.close().map_err(|failure| self.fail(failure))
     }
 
     /// Closes a deleted log, whose records no longer matter.
     pub(super) fn discard_log(&self, log: &AppliedLog) {
         let _ = log.exclusive().close();
-        self.open.lock().retain(|open| !std::ptr::eq(open.as_ptr(), log));
+        self.open.remove(log.id);
     }
 
     /// Starts a new segment, so that the active one can be removed.
