@@ -9,12 +9,13 @@ use super::health::{rejection, status};
 use super::member::outcome::no_leader;
 use super::member::request::Request;
 use super::requests::router::{Reply, Submission};
-use super::requests::{change_router, peer_copy, retention};
+use super::requests::{change_router, peer_copy, truncation};
 use crate::log::replica::{AppliedLog, Extent};
-use crate::log::{CommittedLog, Durability, Frames, LogError, LogId, Offset};
+use crate::log::{CommittedLog, Durability, Frames, LogError, LogId, LogName, Offset};
+use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
-    PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError, read_chunk,
+    PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
 
 /// A replicated log, as one node offers it. Appends are forwarded to the leader. Reads are linearizable: they return
@@ -26,9 +27,14 @@ pub struct ClusterLog {
 }
 
 impl ClusterLog {
-    pub(super) fn new(frontend: &Arc<Frontend>, log: Arc<AppliedLog>) -> ClusterLog {
-        let meter = frontend.meters.of(log.id, frontend.member.consensus.replica());
-        ClusterLog { frontend: Arc::clone(frontend), log, meter }
+    pub(super) fn new(
+        frontend: Arc<Frontend>,
+        name: &LogName,
+        id: LogId,
+    ) -> Result<ClusterLog, LogError> {
+        let log = frontend.table.applied(name, id)?;
+        let meter = frontend.table.meter(id);
+        Ok(ClusterLog { frontend, log, meter })
     }
 
     /// The log's id. Once that log is deleted, calls fail with `no_such_log`.
@@ -71,18 +77,6 @@ impl ClusterLog {
         self.frontend.close().await
     }
 
-    /// Reads this node's records on the runtime's blocking pool.
-    async fn blocking<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
-    ) -> Result<T, ServiceError> {
-        self.frontend.member.check_not_diverged()?;
-        let replica = Arc::clone(self.frontend.member.consensus.replica());
-        let log = Arc::clone(&self.log);
-        let read = move || replica.with_log(&log, |log| work(&log.committed()));
-        Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
-    }
-
     /// Reports damage if `error` means that the local copy is unreadable, and returns whether it does.
     fn note_damage(&self, error: &ServiceError) -> bool {
         let damage = &self.frontend.member.links.damage;
@@ -97,22 +91,9 @@ impl ClusterLog {
         true
     }
 
-    /// Fetches the record at `offset` from a peer, if `error` means that the local copy is unreadable.
-    async fn copy_of(&self, offset: Offset, error: &ServiceError) -> Option<Record> {
-        self.note_damage(error).then_some(())?;
-        peer_copy::read_from_peer(&self.frontend.member, self.log.id, offset).await
-    }
-
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
         self.frontend.wait_for_read_index().await?;
         Ok(self.log.check_exists()?)
-    }
-
-    /// Waits for a read index unless this node has the record: "out of range" names the end of the log, which must not
-    /// be stale.
-    async fn wait_unless_local(&self, offset: Offset) -> Result<(), ServiceError> {
-        let Extent { lowest, next, .. } = self.log.extent();
-        if (lowest..next).contains(&offset) { Ok(()) } else { self.wait_for_read_index().await }
     }
 
     async fn submit_by(
@@ -146,6 +127,39 @@ impl Drop for ClusterLog {
     fn drop(&mut self) {}
 }
 
+impl LocalCopy for ClusterLog {
+    const HAS_PEERS: bool = true;
+
+    fn meter(&self) -> &Meter {
+        &self.meter
+    }
+
+    async fn with_records<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        self.frontend.member.check_not_diverged()?;
+        let replica = Arc::clone(self.frontend.member.consensus.replica());
+        let log = Arc::clone(&self.log);
+        let read = move || replica.with_log(&log, |log| work(&log.committed()));
+        Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
+    }
+
+    /// "Out of range" names the end of the log, so only a record that this node has needs no read index.
+    async fn read_barrier(&self, offset: Option<Offset>) -> Result<(), ServiceError> {
+        let Extent { lowest, next, .. } = self.log.extent();
+        if offset.is_some_and(|offset| (lowest..next).contains(&offset)) {
+            return Ok(());
+        }
+        self.wait_for_read_index().await
+    }
+
+    async fn peer_copy(&self, offset: Offset, error: &ServiceError) -> Option<Record> {
+        self.note_damage(error).then_some(())?;
+        peer_copy::read_from_peer(&self.frontend.member, self.log.id, offset).await
+    }
+}
+
 impl CommitLog for ClusterLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
         self.submit_by(batch, None).await
@@ -160,38 +174,19 @@ impl CommitLog for ClusterLog {
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {
-        let started = self.meter.start();
-        self.wait_unless_local(offset).await?;
-        let mut read = self.blocking(move |log| log.read(offset)).await.map(Record::from);
-        if let Err(error) = &read
-            && let Some(copy) = self.copy_of(offset, error).await
-        {
-            read = Ok(copy);
-        }
-        self.meter.read(started, &read);
-        read
+        reads::read(self, offset).await
     }
 
     async fn scan(&self, from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError> {
-        let started = self.meter.start();
-        self.wait_unless_local(from).await?;
-        // A chunk ends before a damaged record, and the next one begins with a copy of it.
-        let strict = ScanLimits { skips_corrupt: false, ..limits };
-        let mut chunk = self.blocking(move |log| read_chunk(log.scan(from)?, &strict)).await;
-        if let Err(error) = &chunk {
-            if let Some(copy) = self.copy_of(from, error).await {
-                chunk = Ok(Chunk { next: from.next(), records: vec![copy], missing: Vec::new() });
-            } else if limits.skips_corrupt {
-                chunk = self.blocking(move |log| read_chunk(log.scan(from)?, &limits)).await;
-            }
-        }
-        self.meter.scanned(started, &chunk);
-        chunk
+        reads::scan(self, from, limits).await
     }
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
-        self.wait_unless_local(range.start).await?;
-        self.blocking(move |log| log.frames(range)).await
+        reads::frames(self, range).await
+    }
+
+    async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
+        reads::offset_at_time(self, timestamp_us).await
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
@@ -212,11 +207,6 @@ impl CommitLog for ClusterLog {
         }
     }
 
-    async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
-        self.wait_for_read_index().await?;
-        self.blocking(move |log| log.offset_at_time(timestamp_us)).await
-    }
-
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         self.wait_for_read_index().await?;
         let Extent { lowest, next, .. } = self.log.extent();
@@ -225,7 +215,7 @@ impl CommitLog for ClusterLog {
             return Err(ServiceError::OutOfRange { offset, lowest, next });
         }
         let leader = member.consensus.leader().ok_or_else(no_leader)?;
-        let lowest = retention::truncate_at(member, leader, &self.log, offset).await?;
+        let lowest = truncation::truncate_at(member, leader, &self.log, offset).await?;
         // The client's next request to this node must see the truncation.
         self.frontend.wait_for_read_index().await?;
         Ok(lowest)
@@ -289,7 +279,7 @@ impl CommitLog for ClusterLog {
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {
         let replica = Arc::clone(self.frontend.member.consensus.replica());
-        self.blocking(move |log| {
+        self.with_records(move |log| {
             Ok(LogDetails::of(log.ends()?, &log.segments(), replica.recovery()))
         })
         .await

@@ -10,16 +10,16 @@ use tokio::time::timeout;
 
 use super::health::monitor::{self, Health};
 use super::health::{metrics, rejection};
+use super::log_table::NodeLogs;
 use super::member::local_member::Member;
 use super::member::node_state::NodeState;
 use super::member::outcome::no_leader;
 use super::requests::read_index::ReadIndex;
-use super::requests::retention::LeaderRetention;
 use super::requests::router::{LEADER_WAIT, Router, Submission};
 use super::runtime::machine::spawn_blocking;
 use crate::log::LogError;
 use crate::service::{
-    Background, LocalLogConfig, Meter, Queue, RETENTION_TICK, Retention, ServiceError,
+    Background, LocalLogConfig, Meter, Queue, Retention, ServiceError, export_logs, start_retention,
 };
 use crate::telemetry::Metrics;
 use crate::wire::peers;
@@ -29,7 +29,7 @@ pub(super) struct Frontend {
     pub(super) member: Member,
     pub(super) queue: Queue<Submission>,
     pub(super) health: watch::Sender<Health>,
-    pub(super) meters: Arc<metrics::Meters>,
+    pub(super) table: Arc<NodeLogs>,
     read_index: ReadIndex,
     /// Ends when the last request has its outcome.
     router: Mutex<Option<JoinHandle<()>>>,
@@ -52,14 +52,15 @@ impl Frontend {
             tokio::spawn(monitor::monitor(Arc::clone(&state), member.clone(), health.clone())),
             tokio::spawn(rejection::probe_free_space(member.consensus.clone())),
         ];
-        let meters = Arc::new(metrics::Meters::new(Meter::new(metrics)));
+        let table =
+            Arc::new(NodeLogs::new(member.clone(), health.subscribe(), Meter::new(metrics)));
         if let Some(metrics) = metrics {
-            metrics::watch_logs(metrics, &member, &meters, &health.subscribe());
+            export_logs(&table, metrics);
             metrics::watch(metrics, &state, health.subscribe());
         }
         let read_index = ReadIndex::new(member.clone());
         let threads = Background::default();
-        Frontend { state, member, queue, health, meters, read_index, router, tasks, threads }
+        Frontend { state, member, queue, health, table, read_index, router, tasks, threads }
     }
 
     pub(super) fn retain(&self, retention: Retention) -> io::Result<()> {
@@ -67,8 +68,7 @@ impl Frontend {
             retention.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         let max_bytes = retention.max_bytes;
         let _ = self.state.retention.set(peers::Retention { max_age_ms, max_bytes });
-        let mut enforcer = LeaderRetention::new(self.member.clone(), retention);
-        self.threads.start("proglog-retain", RETENTION_TICK, move || enforcer.tick())
+        start_retention(Arc::clone(&self.table) as _, retention, &self.threads)
     }
 
     /// Runs disk I/O on the runtime's blocking pool.

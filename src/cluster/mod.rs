@@ -5,22 +5,25 @@
 //!
 //! ```text
 //! node         a node's start
-//! cluster_log_set, cluster_log, frontend   the logs for clients
+//! cluster_log_set, backend, cluster_log    the logs for clients
+//! frontend, log_table                      what those logs share
 //! peer_port, peers_server                  the RPCs for other nodes
 //! health/      gossip, status, readiness, events, metrics
 //! bootstrap/   bootstrapping or joining a cluster, promotion to a voter, offline recovery
-//! requests/    forwarding to the leader, the read index, retention
+//! requests/    forwarding to the leader, the read index
 //! member/      this node's state; as the leader: the sequencer, membership changes
 //! raft/        the adapter for openraft, with its storage/ and network/
 //! peers/       connections, the peer table, fencing
 //! runtime/     threads, files, clocks and sockets, which may be simulated
 //! ```
 
+mod backend;
 mod bootstrap;
 mod cluster_log;
 mod cluster_log_set;
 mod frontend;
 mod health;
+mod log_table;
 mod member;
 mod node;
 mod peer_port;

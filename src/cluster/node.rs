@@ -20,7 +20,7 @@ use super::peer_port;
 use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
-use crate::log::LogError;
+use crate::log::{LogError, LogId, LogName};
 use crate::service::KafkaAddresses;
 use crate::telemetry::Metrics;
 
@@ -96,9 +96,12 @@ impl Node {
         if state.config.wants_vote {
             tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }
-        let default = Arc::clone(member.consensus.replica().default_log());
         let frontend = Arc::new(Frontend::start(state, member, metrics.as_ref()));
-        let log = Arc::new(ClusterLog::new(&frontend, default));
+        let log = Arc::new(ClusterLog::new(
+            Arc::clone(&frontend),
+            &LogName::default(),
+            LogId::default(),
+        )?);
         Ok(Node { log, logs: ClusterLogSet(frontend), _tasks: tasks })
     }
 

@@ -123,22 +123,13 @@ impl LogSet {
     /// # Errors
     /// A [`CatalogError`] such as `LogExists` or `TooManyLogs`, or an I/O error.
     pub fn create(&self, name: &LogName, settings: LogSettings) -> Result<LogId, LogError> {
-        self.create_by(name, settings, |change| self.file().change(change).map(drop))
-    }
-
-    /// Like [`LogSet::create`]. `commit` applies the change to the catalog.
-    pub(crate) fn create_by(
-        &self,
-        name: &LogName,
-        settings: LogSettings,
-        commit: impl FnOnce(Change) -> Result<(), LogError>,
-    ) -> Result<LogId, LogError> {
         let id = LogId::random();
+        let commit = |change| self.file().change(change).map(drop);
         self.create_at((name, id), settings, Offset(0), commit).map(|()| id)
     }
 
-    /// Like [`LogSet::create_by`], with this id and first offset.
-    pub(in crate::log) fn create_at(
+    /// Like [`LogSet::create`], with this id and first offset. `commit` applies the change to the catalog.
+    pub(crate) fn create_at(
         &self,
         (name, id): (&LogName, LogId),
         settings: LogSettings,

@@ -79,7 +79,7 @@ impl Server<LocalLog> {
     #[must_use]
     pub fn for_logs(logs: Arc<LocalLogSet>, config: ServerConfig) -> Server<LocalLog> {
         let registry = LogRegistry::default();
-        registry.open_set(logs);
+        logs.offer(&registry);
         Server::of_registry(Arc::new(registry), config)
     }
 }

@@ -188,6 +188,31 @@ impl fmt::Debug for DiskWatch {
     }
 }
 
+/// Measures the disk of a standalone server or of a node.
+#[derive(Debug)]
+pub(crate) struct DiskCheck {
+    pub(crate) watch: DiskWatch,
+    dir: PathBuf,
+    has_warned: bool,
+}
+
+impl DiskCheck {
+    pub(crate) const fn new(watch: DiskWatch, dir: PathBuf) -> DiskCheck {
+        DiskCheck { watch, dir, has_warned: false }
+    }
+
+    /// The usage of bytes and of inodes. A failure is logged once, and should change nothing: neither rejecting nor
+    /// accepting appends is known to be right.
+    pub(crate) fn measure(&mut self) -> Option<(DiskUse, Option<Usage>)> {
+        let measured = (self.watch.gauge)();
+        if let (Err(error), false) = (&measured, self.has_warned) {
+            tracing::warn!(%error, "can't tell how full the disk is");
+        }
+        self.has_warned = measured.is_err();
+        Some((measured.ok()?, Usage::of_inodes(&self.dir)))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,11 +3,6 @@
 //! Appends wait, within a budget, for a storage thread (`pool`). That passes all waiting batches of a log to it as one
 //! group commit (`group`), so concurrent requests share one write and one sync, and no worker of the runtime blocks in
 //! `fdatasync`. A `slot` is one log, and `storage` what all logs of a server share.
-//!
-//! Reads run by `spawn_blocking`. Most records are in the page cache, and reading one takes less time than the handoff
-//! to another thread. But a read that waits for the disk blocks its thread, and on a runtime with few workers a few
-//! such reads would stall all other requests. `block_in_place` is no way out: it moves the worker's whole queue at each
-//! call, and panics on a single-threaded runtime.
 
 mod disk_monitor;
 mod group;
@@ -22,15 +17,16 @@ use std::sync::Arc;
 use self::disk_monitor::DiskMonitor;
 use self::slot::Slot;
 use self::storage::{DEFAULT_DEDUP_BYTES, Storage, blocking};
+use super::logs::reads::{self, LocalCopy};
+use super::logs::stats::figures;
 use super::meter::Meter;
 use super::producer::Content;
 use super::retention::enforcer::{RetentionEnforcer, TICK};
-use super::types::chunk;
 use super::{
-    Batch, Chunk, CommitLog, DiskWatch, LocalLogConfig, LogDetails, LogInfo, PendingAppend,
-    Producer, Record, Retention, ScanLimits, ServiceError,
+    Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
+    PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
-use crate::log::{Frames, Log, LogError, Offset};
+use crate::log::{CommittedLog, Frames, Log, LogError, Offset};
 use crate::telemetry::Metrics;
 
 /// A [`Log`] and its storage thread. Dropping it closes the log, but ignores errors; [`close`](LocalLog::close)
@@ -61,20 +57,16 @@ impl LocalLog {
         metrics: &Arc<Metrics>,
     ) -> io::Result<LocalLog> {
         let local = LocalLog::start_with(log, config, Meter::new(Some(metrics)))?;
-        local.export(metrics);
+        let slot = Arc::downgrade(&local.slot);
+        let disk = local.storage.disk.subscribe();
+        metrics
+            .watch_log(move || Some(figures(&slot.upgrade()?, disk.borrow().rejection.is_none())));
         Ok(local)
     }
 
     fn start_with(log: Log, config: &LocalLogConfig, meter: Meter) -> io::Result<LocalLog> {
         let slot = Arc::new(Slot::of_default(Arc::new(log), meter, None));
         Ok(LocalLog { slot, storage: Arc::new(Storage::start(config, DEFAULT_DEDUP_BYTES)?) })
-    }
-
-    /// Exports the log's offsets and size as metrics, until the log is dropped.
-    pub(super) fn export(&self, metrics: &Metrics) {
-        let slot = Arc::downgrade(&self.slot);
-        let disk = self.storage.disk.subscribe();
-        metrics.watch_log(move || Some(slot.upgrade()?.figures(disk.borrow().rejection.is_none())));
     }
 
     /// Monitors the disk from now on. Appends are rejected while it is nearly full. After an append met a full disk,
@@ -85,7 +77,8 @@ impl LocalLog {
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
         let pause = watch.pause;
         let slot = Arc::clone(&self.slot);
-        let mut monitor = DiskMonitor::new(watch, self.storage.disk.clone());
+        let dir = slot.if_open(|log| log.path().to_owned()).unwrap_or_default();
+        let mut monitor = DiskMonitor::new(DiskCheck::new(watch, dir), self.storage.disk.clone());
         // The first check is made here, so that it comes before the first request.
         monitor.check(&slot);
         self.storage.background.start("proglog-disk", pause, move || monitor.check(&slot))
@@ -152,6 +145,19 @@ impl LocalLog {
     }
 }
 
+impl LocalCopy for LocalLog {
+    fn meter(&self) -> &Meter {
+        &self.slot.meter
+    }
+
+    async fn with_records<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        self.with_log(move |log| work(&log.appended())).await
+    }
+}
+
 impl CommitLog for LocalLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
         self.push(batch, None).await
@@ -166,21 +172,19 @@ impl CommitLog for LocalLog {
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {
-        let started = self.slot.meter.start();
-        let read = self.with_log(move |log| log.read(offset)).await.map(Record::from);
-        self.slot.meter.read(started, &read);
-        read
+        reads::read(self, offset).await
     }
 
     async fn scan(&self, from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError> {
-        let started = self.slot.meter.start();
-        let chunk = self.with_log(move |log| chunk::read(log.scan(from)?, &limits)).await;
-        self.slot.meter.scanned(started, &chunk);
-        chunk
+        reads::scan(self, from, limits).await
     }
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
-        self.with_log(move |log| log.committed().frames(range)).await
+        reads::frames(self, range).await
+    }
+
+    async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
+        reads::offset_at_time(self, timestamp_us).await
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
@@ -190,10 +194,6 @@ impl CommitLog for LocalLog {
             Ok(now) => Err(now.end.clone().unwrap_or(LogError::Closed).into()),
             Err(_) => Err(ServiceError::Closed),
         }
-    }
-
-    async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
-        self.with_log(move |log| log.offset_at_time(timestamp_us)).await
     }
 
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {

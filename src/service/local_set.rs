@@ -4,44 +4,35 @@
 //! and no file descriptor.
 
 mod config;
+mod direct;
 mod directory;
-mod leader;
 mod slots;
-mod upkeep;
 
 use std::io;
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
-
 pub use self::config::LocalLogSetConfig;
+use self::direct::Direct;
 use self::directory::Directory;
 use self::slots::Slots;
-use self::upkeep::SetRetention;
 use super::local::slot::Slot;
-use super::local::storage::{Storage, blocking};
+use super::local::storage::Storage;
 use super::meter::Meter;
-use super::retention::enforcer::TICK;
 use super::{
-    CommitLog, DiskWatch, LocalLog, LogHandle, ServiceError, any_log_set, check_record_limit,
+    CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs, start_retention,
 };
 use crate::log::{
-    Change, Cursor, CursorStatus, CursorUpdate, Expected, Log, LogEntry, LogError, LogId, LogName,
-    LogSet, LogSettings, LogSummary, SettingsChange, SyncPolicy,
+    CursorStatus, CursorUpdate, Expected, Log, LogId, LogName, LogSet, LogSettings, LogSummary,
+    SyncPolicy,
 };
 use crate::telemetry::Metrics;
-
-/// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.
-const MAX_BLOCKING: usize = 64;
 
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
 ///
 /// Methods that take an id reject a log of the same name that has another one, with `log_replaced`.
 #[derive(Debug)]
 pub struct LocalLogSet {
-    slots: Arc<Slots>,
-    storage: Arc<Storage>,
-    blocking: Arc<Semaphore>,
+    direct: Arc<Direct>,
 }
 
 impl LocalLogSet {
@@ -59,33 +50,21 @@ impl LocalLogSet {
         let log = Arc::new(log);
         let logs = LogSet::beside(&log).map_err(io::Error::other)?.with_max_logs(config.max_logs);
         let storage = Arc::new(Storage::start(&config.queue, config.dedup_bytes)?);
+        let sync = log_config.sync;
+        let retention = config.retention;
         let directory = Arc::new(Directory::new(logs, log_config, config));
         report(&directory);
         let default = Slot::of_default(log, Meter::new(metrics), Some(Arc::clone(&directory) as _));
-        let slots = Arc::new(Slots::new(directory, Arc::new(default)));
-        let set = LocalLogSet { slots, storage, blocking: Arc::new(Semaphore::new(MAX_BLOCKING)) };
-        set.start_upkeep()?;
-        if let Some(metrics) = metrics {
-            set.default_log().export(metrics);
-            let slots = Arc::downgrade(&set.slots);
-            let disk = set.storage.disk.subscribe();
-            metrics.watch_log_set(move || {
-                let has_disk_space = disk.borrow().rejection.is_none();
-                Some(upkeep::stats(&*slots.upgrade()?, has_disk_space))
-            });
+        let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
+        start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
+        if let SyncPolicy::Interval(pause) = sync {
+            let slots = Arc::clone(&slots);
+            storage.background.start("proglog-sync", pause, move || slots.sync_all())?;
         }
-        Ok(set)
-    }
-
-    fn start_upkeep(&self) -> io::Result<()> {
-        let slots = Arc::clone(&self.slots);
-        let mut retention = SetRetention::default();
-        self.storage.background.start("proglog-retain", TICK, move || retention.tick(&slots))?;
-        let SyncPolicy::Interval(pause) = self.slots.directory.log_config.sync else {
-            return Ok(());
-        };
-        let slots = Arc::clone(&self.slots);
-        self.storage.background.start("proglog-sync", pause, move || upkeep::sync_all(&slots))
+        if let Some(metrics) = metrics {
+            export_logs(&slots, metrics);
+        }
+        Ok(LocalLogSet { direct: Arc::new(Direct::new(slots, storage)) })
     }
 
     /// Monitors the disk from now on, for all logs; see [`LocalLog::watch_disk`].
@@ -96,8 +75,17 @@ impl LocalLogSet {
         self.default_log().watch_disk(watch)
     }
 
-    pub(super) fn default_log(&self) -> LocalLog {
-        LocalLog { slot: Arc::clone(&self.slots.default), storage: Arc::clone(&self.storage) }
+    fn default_log(&self) -> LocalLog {
+        self.direct.local_log(Arc::clone(&self.direct.slots.default))
+    }
+
+    fn service(&self) -> Logs {
+        Logs { backend: Arc::clone(&self.direct) as _ }
+    }
+
+    /// Lets a server serve these logs.
+    pub(crate) fn offer(&self, registry: &LogRegistry) {
+        registry.open_all(Arc::new(self.default_log()), self.service());
     }
 
     /// Returns a log. It stays bound to that id: once the log is deleted, its calls fail with `no_such_log`.
@@ -109,60 +97,8 @@ impl LocalLogSet {
         name: &LogName,
         id: Option<LogId>,
     ) -> Result<impl CommitLog + use<>, ServiceError> {
-        self.local_log(name, id).await
-    }
-
-    async fn handle(&self, name: &LogName, id: Option<LogId>) -> Result<LogHandle, ServiceError> {
-        self.local_log(name, id).await.map(|log| LogHandle::new(log.slot.id, Arc::new(log)))
-    }
-
-    async fn local_log(&self, name: &LogName, id: Option<LogId>) -> Result<LocalLog, ServiceError> {
-        Ok(LocalLog { slot: self.slot(name, id).await?, storage: Arc::clone(&self.storage) })
-    }
-
-    async fn slot(&self, name: &LogName, id: Option<LogId>) -> Result<Arc<Slot>, ServiceError> {
-        if name.is_default() && id.unwrap_or_default() == LogId::default() {
-            return Ok(Arc::clone(&self.slots.default));
-        }
-        if let Some(catalog) = self.slots.directory.cached()
-            && let Some(slot) = self.slots.existing(catalog.find(name, id).map_err(LogError::from)?)
-        {
-            return Ok(slot);
-        }
-        Box::pin(self.with_entry(name, id, |slots, entry| slots.get(entry))).await
-    }
-
-    /// Does blocking work. It is finished even if the caller goes away.
-    async fn with_slots<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Slots) -> Result<T, LogError> + Send + 'static,
-    ) -> Result<T, ServiceError> {
-        let permit = Arc::clone(&self.blocking).acquire_owned().await;
-        let permit = permit.map_err(|_| ServiceError::Closed)?;
-        let slots = Arc::clone(&self.slots);
-        blocking(move || (work(&slots), permit).0).await
-    }
-
-    async fn with_entry<T: Send + 'static>(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-        work: impl FnOnce(&Slots, &LogEntry) -> Result<T, LogError> + Send + 'static,
-    ) -> Result<T, ServiceError> {
-        let name = name.clone();
-        self.with_slots(move |slots| work(slots, slots.directory.catalog()?.find(&name, id)?)).await
-    }
-
-    /// Describes a log. The default log needs no catalog for that.
-    pub(crate) async fn describe(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-    ) -> Result<LogSummary, ServiceError> {
-        if name.is_default() && id.unwrap_or_default() == LogId::default() {
-            return Ok(summary(&self.slots, &LogEntry::default()));
-        }
-        self.with_entry(name, id, |slots, entry| Ok(summary(slots, entry))).await
+        let id = self.service().resolve(name, id).await?;
+        Ok(self.direct.local_log(self.direct.slot(name, id).await?))
     }
 
     /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
@@ -175,13 +111,7 @@ impl LocalLogSet {
         limit: usize,
         is_visible: impl Fn(&LogName) -> bool + Send + 'static,
     ) -> Result<Vec<LogSummary>, ServiceError> {
-        self.with_slots(move |slots| {
-            let catalog = slots.directory.refresh()?;
-            let visible =
-                catalog.logs_after(after.as_ref()).filter(|entry| is_visible(&entry.name));
-            Ok(visible.take(limit).map(|entry| summary(slots, entry)).collect())
-        })
-        .await
+        self.service().list(after, limit, is_visible).await
     }
 
     /// Creates an empty log durably.
@@ -193,33 +123,7 @@ impl LocalLogSet {
         name: &LogName,
         settings: LogSettings,
     ) -> Result<LogSummary, ServiceError> {
-        check_record_limit(&settings, &self.slots.directory.log_config)?;
-        if let Some(rejection) = &self.storage.disk.borrow().rejection {
-            return Err(rejection.clone());
-        }
-        let name = name.clone();
-        self.with_slots(move |slots| {
-            let commit = |change| slots.directory.commit_blocking(change);
-            let id = slots.directory.logs.create_by(&name, settings, commit)?;
-            tracing::info!(log = name.as_str(), %id, "a log was created");
-            Ok(LogSummary::of_new(name, id, settings))
-        })
-        .await
-    }
-
-    /// Changes settings of a named log, durably and at once.
-    pub(crate) async fn configure(
-        &self,
-        name: &LogName,
-        id: Option<LogId>,
-        change: SettingsChange,
-    ) -> Result<LogSummary, ServiceError> {
-        check_record_limit(&change.settings(), &self.slots.directory.log_config)?;
-        self.with_entry(name, id, move |slots, entry| {
-            slots.configure((entry.name.clone(), entry.id), change)?;
-            Ok(summary(slots, slots.directory.catalog()?.find(&entry.name, Some(entry.id))?))
-        })
-        .await
+        self.service().create(name, settings).await
     }
 
     /// Deletes a log with its records and cursors, durably.
@@ -227,12 +131,7 @@ impl LocalLogSet {
     /// # Errors
     /// `no_such_log`, `log_replaced`, or an I/O error, after which it may be deleted.
     pub async fn delete(&self, name: &LogName, id: Option<LogId>) -> Result<(), ServiceError> {
-        self.with_entry(name, id, |slots, entry| {
-            slots.delete((entry.name.clone(), entry.id))?;
-            tracing::info!(log = entry.name.as_str(), id = %entry.id, "a log was deleted");
-            Ok(())
-        })
-        .await
+        self.service().delete(name, id).await
     }
 
     /// The cursors of a log, sorted by name; with `only`, just that one.
@@ -245,13 +144,7 @@ impl LocalLogSet {
         id: Option<LogId>,
         only: Option<String>,
     ) -> Result<Vec<CursorStatus>, ServiceError> {
-        let name = name.clone();
-        self.with_slots(move |slots| {
-            let catalog = slots.directory.refresh()?;
-            let entry = catalog.find(&name, id)?;
-            Ok(CursorStatus::list(entry, only.as_deref(), slots.get(entry)?.info().next)?)
-        })
-        .await
+        self.service().cursors(name, id, only).await
     }
 
     /// Sets cursors of any logs, all or none, durably. The records before them are synced first, so that no power cut
@@ -264,30 +157,7 @@ impl LocalLogSet {
         &self,
         updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
     ) -> Result<Vec<CursorStatus>, ServiceError> {
-        let mut bound = Vec::new();
-        let mut ends = Vec::new();
-        for (name, id, update) in updates {
-            let slot = self.slot(&name, id).await?;
-            let offset = update.offset;
-            let info = slot.info();
-            if offset > info.next {
-                return Err(ServiceError::OutOfRange {
-                    offset,
-                    lowest: info.lowest,
-                    next: info.next,
-                });
-            }
-            ends.push(info.next);
-            bound.push((name, slot.id, update));
-            if offset > info.committed {
-                blocking(move || slot.changing(Log::sync)).await?;
-            }
-        }
-        if bound.is_empty() {
-            return Ok(Vec::new());
-        }
-        let cursors = self.commit(Change::SetCursors(bound)).await?.into_iter();
-        Ok(cursors.zip(ends).map(|(cursor, next)| CursorStatus::of(cursor, next)).collect())
+        self.service().set_cursors(updates).await
     }
 
     /// Deletes a cursor, durably.
@@ -301,17 +171,7 @@ impl LocalLogSet {
         cursor: String,
         expected: Expected,
     ) -> Result<(), ServiceError> {
-        let id = self.with_entry(name, id, |_, entry| Ok(entry.id)).await?;
-        self.commit(Change::DeleteCursor { name: name.clone(), id, cursor, expected })
-            .await
-            .map(drop)
-    }
-
-    async fn commit(&self, change: Change) -> Result<Vec<Cursor>, ServiceError> {
-        if self.blocking.is_closed() {
-            return Err(ServiceError::Closed);
-        }
-        Ok(self.slots.directory.commit(change).await.unwrap_or(Err(LogError::Closed))?)
+        self.service().delete_cursor(name, id, cursor, expected).await
     }
 
     /// Rejects further requests, finishes the appends that wait, then syncs and closes all logs.
@@ -319,14 +179,9 @@ impl LocalLogSet {
     /// # Errors
     /// The first error of closing a log.
     pub async fn close(&self) -> Result<(), ServiceError> {
-        self.blocking.close();
-        self.slots.default.end(LogError::Closed);
-        let slots = Arc::clone(&self.slots);
-        self.storage.close(move || slots.close()).await
+        self.direct.close().await
     }
 }
-
-any_log_set!(LocalLogSet);
 
 /// Logs what an operator has to know about the catalog at the start.
 fn report(directory: &Directory) {
@@ -344,14 +199,5 @@ fn report(directory: &Directory) {
                 error.hint()
             );
         }
-    }
-}
-
-fn summary(slots: &Slots, entry: &LogEntry) -> LogSummary {
-    match slots.get(entry) {
-        Ok(slot) => {
-            LogSummary::of(entry, &slot.segments(), slot.info().refusal.map(|why| why.to_string()))
-        }
-        Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
     }
 }

@@ -1,14 +1,11 @@
 //! The metrics of a log: an observer counts what the log does by itself, a [`Meter`] the calls of async code.
 
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::{Chunk, ProgressNote, Record, ServiceError};
-use crate::log::{
-    Commit, Observer, ObserverHandle, Offset, Recovery, RecoveryProgress, SegmentInfo,
-};
-use crate::telemetry::{Appends, LogFigures, LogMetrics, Metrics};
+use crate::log::{Commit, Observer, ObserverHandle, Recovery, RecoveryProgress};
+use crate::telemetry::{Appends, LogMetrics, Metrics};
 
 /// Creates an observer for [`LogConfig::observer`](crate::log::LogConfig::observer). It counts what a log does by
 /// itself, such as syncs, and keeps `progress` up to date while the log is recovered.
@@ -135,21 +132,6 @@ impl Meter {
         if let (Some(metrics), ServiceError::Corrupt(_)) = (self.metrics(), error) {
             metrics.corrupt(1);
         }
-    }
-}
-
-/// The offsets and the size of a log, as metrics.
-pub(crate) fn figures(
-    offsets: Range<Offset>,
-    segments: &[SegmentInfo],
-    is_writable: bool,
-) -> LogFigures {
-    LogFigures {
-        lowest_offset: offsets.start.0,
-        next_offset: offsets.end.0,
-        n_segments: segments.len() as u64,
-        store_bytes: segments.iter().map(|segment| segment.store_bytes).sum(),
-        is_writable,
     }
 }
 

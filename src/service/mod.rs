@@ -1,7 +1,8 @@
 //! A commit log with an async interface. The servers call it, and know nothing of files.
 //!
 //! [`CommitLog`] is the interface, which a replicated log can have, too. [`LocalLog`] is a log of this machine, and
-//! [`LocalLogSet`] all logs of a directory, with their cursors.
+//! [`LocalLogSet`] all logs of a directory, with their cursors. Those and a cluster's logs are one private service,
+//! `Logs`, over two backends.
 //!
 //! Invariants
 //! - An acknowledgement means that the batch has the durability that it names. An error before the batch reaches the
@@ -26,37 +27,36 @@ mod producer;
 mod retention;
 mod types;
 
-pub(crate) use self::retention::enforcer::{
-    RetainedLog, RetentionEnforcer, TICK as RETENTION_TICK, timestamps,
-};
 pub(crate) use appends::append_span::AppendSpan;
 pub use appends::queue::LocalLogConfig;
 pub(crate) use appends::queue::{Job, Queue};
-pub(crate) use disk::{DiskLevel, Usage, disk_figures};
+pub(crate) use disk::{DiskCheck, DiskLevel, Usage, disk_figures};
 pub use disk::{DiskUse, DiskWatch, WatermarkError, Watermarks};
 pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
 pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
+pub(crate) use logs::backend::{Backend, Limits, LogTable, Reply, ServedLog};
 pub use logs::commit_log::CommitLog;
 pub(crate) use logs::handle::LogHandle;
-pub(crate) use logs::leader::{BrokerInfo, KafkaAddresses, Leadership, SetReply};
-pub(crate) use logs::log_set::{
-    AnyLogSet, IsVisible, any_log_set, check_record_limit, kept_for_hold, log_set_stats,
-};
+pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;
+pub(crate) use logs::retention::{kept_for_hold, start_retention};
 pub(crate) use logs::search::{SEARCH_STEP_BYTES, search};
+pub(crate) use logs::service::Logs;
 pub use logs::starting::StartingLog;
+pub(crate) use logs::stats::export as export_logs;
 pub use meter::observer;
-pub(crate) use meter::{AppendStats, Meter, figures};
+pub(crate) use meter::{AppendStats, Meter};
 pub(crate) use periodic::Background;
 pub use producer::Producer;
 pub(crate) use producer::rebuild::rebuild as rebuild_producers;
 pub(crate) use producer::table::{Decision, ProducerTable};
 pub(crate) use producer::{Content, SEQUENCE_MODULUS};
 pub use retention::Retention;
-pub(crate) use types::chunk::read as read_chunk;
+pub(crate) use retention::enforcer::{RetainedLog, timestamps};
 pub use types::chunk::{Chunk, Missing, ScanLimits};
+pub(crate) use types::cluster::{BrokerInfo, KafkaAddresses};
 pub use types::cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 pub use types::info::{LogDetails, LogInfo};
 pub use types::pending::{AppendAnswer, PendingAppend, Receipt};

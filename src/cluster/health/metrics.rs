@@ -1,6 +1,5 @@
-//! Exports the state of Raft and of the logs as metrics.
+//! Exports the state of Raft as metrics.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -10,10 +9,6 @@ use super::monitor::Health;
 use super::voters::count_voters;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::locks::Mutex;
-use crate::log::replica::{AppliedLog, Replica};
-use crate::log::{LogEntry, LogId};
-use crate::service::{Meter, figures, log_set_stats};
 use crate::telemetry::{LagFigures, Metrics, PeerFigures, RaftFigures};
 use crate::wire::peers;
 
@@ -27,60 +22,6 @@ pub(crate) fn watch(metrics: &Metrics, state: &Arc<NodeState>, health: watch::Re
         let state = state.upgrade()?;
         let n_leader_changes = health.borrow().n_leader_changes;
         Some(RaftFigures { n_leader_changes, ..raft_metrics(state.member()?, started) })
-    });
-}
-
-/// The meters of the default log, and of the named logs that have been used.
-pub(crate) struct Meters {
-    default: Meter,
-    named: Mutex<BTreeMap<LogId, Meter>>,
-}
-
-impl Meters {
-    pub(crate) fn new(default: Meter) -> Meters {
-        Meters { default, named: Mutex::default() }
-    }
-
-    pub(crate) fn of(&self, id: LogId, replica: &Replica) -> Meter {
-        if id == LogId::default() {
-            return self.default.clone();
-        }
-        let mut named = self.named.lock();
-        if !named.contains_key(&id) && named.len() as u64 > 2 * replica.catalog().n_named() {
-            named.retain(|id, _| replica.log(*id).is_some());
-        }
-        named.entry(id).or_insert_with(|| self.default.for_named_log()).clone()
-    }
-}
-
-/// Registers the offsets and sizes of the logs, and their cursors.
-pub(crate) fn watch_logs(
-    metrics: &Metrics,
-    member: &Member,
-    meters: &Arc<Meters>,
-    health: &watch::Receiver<Health>,
-) {
-    let health = health.clone();
-    let figures_of = move |log: &AppliedLog| {
-        let extent = log.extent();
-        let is_writable = health.borrow().rejection.is_none();
-        figures(extent.lowest..extent.next, &log.segments(), is_writable)
-    };
-    let replica = Arc::downgrade(member.consensus.replica());
-    let meters = Arc::clone(meters);
-    let of_default = figures_of.clone();
-    let same_replica = replica.clone();
-    metrics.watch_log(move || Some(of_default(same_replica.upgrade()?.default_log())));
-    metrics.watch_log_set(move || {
-        let replica = replica.upgrade()?;
-        let of_log = |entry: &LogEntry| {
-            Some((
-                figures_of(&*replica.log(entry.id)?),
-                meters.of(entry.id, &replica).metrics().cloned(),
-            ))
-        };
-        let next_of = |entry: &LogEntry| Some(replica.log(entry.id)?.extent().next);
-        Some(log_set_stats(&replica.catalog(), replica.n_open() as u64, of_log, next_of))
     });
 }
 

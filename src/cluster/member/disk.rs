@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
 use crate::log::replica::Growth;
-use crate::service::{DiskLevel, DiskUse, DiskWatch, ServiceError, Usage, Watermarks};
+use crate::service::{DiskCheck, DiskLevel, DiskUse, DiskWatch, ServiceError, Usage, Watermarks};
 
 /// The largest ballast.
 const MAX_BALLAST_BYTES: u64 = 16 << 20;
@@ -77,7 +77,7 @@ pub(crate) enum Claimant {
 pub(crate) struct Disk {
     dir: PathBuf,
     /// Held during a measurement, which may block.
-    watch: Mutex<Option<DiskWatch>>,
+    check: Mutex<Option<DiskCheck>>,
     state: Arc<Mutex<DiskState>>,
     /// The reservations of replicated entries that aren't applied yet, by index.
     entries: Mutex<BTreeMap<u64, Reservation>>,
@@ -137,12 +137,13 @@ impl DiskState {
 
 impl Disk {
     pub(crate) fn new(dir: PathBuf, watermarks: Option<Watermarks>) -> Disk {
-        let watch = Mutex::new(Some(DiskWatch::of_dir(dir.clone(), watermarks)));
-        Disk { dir, watch, ..Disk::default() }
+        let disk = Disk { dir, ..Disk::default() };
+        disk.set_watch(DiskWatch::of_dir(disk.dir.clone(), watermarks));
+        disk
     }
 
     pub(crate) fn set_watch(&self, watch: DiskWatch) {
-        *self.watch.lock() = Some(watch);
+        *self.check.lock() = Some(DiskCheck::new(watch, self.dir.clone()));
     }
 
     pub(crate) fn usage(&self) -> Option<DiskUse> {
@@ -247,18 +248,16 @@ impl Disk {
 
     /// Measures the disk once, and returns the time until the next measurement. Blocks.
     pub(crate) fn measure(&self) -> Option<Duration> {
-        let watch = self.watch.lock();
-        let watch = watch.as_ref()?;
+        let mut check = self.check.lock();
+        let check = check.as_mut()?;
         let written = self.state.lock().written;
-        // Without a measurement nothing changes.
-        if let Ok(usage) = (watch.gauge)() {
-            let inodes = Usage::of_inodes(&self.dir);
+        if let Some((usage, inodes)) = check.measure() {
             let mut state = self.state.lock();
-            state.level.note(usage, inodes, watch.watermarks);
-            state.watermarks = watch.watermarks;
+            state.level.note(usage, inodes, check.watch.watermarks);
+            state.watermarks = check.watch.watermarks;
             state.written = state.written - written;
         }
-        Some(watch.pause)
+        Some(check.watch.pause)
     }
 }
 

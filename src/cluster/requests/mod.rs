@@ -5,7 +5,7 @@
 //! - `change_router`: forwards membership changes and leadership transfers
 //! - `read_index`: linearizable reads
 //! - `peer_copy`: reads a damaged record from a peer
-//! - `retention`: retention and truncation, which the leader decides
+//! - `truncation`: forwards a truncation to the leader
 
 pub(super) mod change_router;
 pub(super) mod forward;
@@ -13,5 +13,5 @@ pub(super) mod forwarded;
 pub(super) mod in_flight;
 pub(super) mod peer_copy;
 pub(super) mod read_index;
-pub(super) mod retention;
 pub(super) mod router;
+pub(super) mod truncation;

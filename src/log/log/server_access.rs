@@ -1,13 +1,19 @@
 //! What only a server needs of a log: groups that it decides batch by batch, and its newest producers.
 
 use std::mem;
+use std::sync::Arc;
 
-use crate::log::log::Log;
+use crate::log::log::{CommittedLog, Log};
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::group::Group;
 use crate::log::writing::writer::{Appended, WriteBuffer};
 
 impl Log {
+    /// All records, committed or not. A standalone server has no consensus layer that would commit them.
+    pub(crate) fn appended(&self) -> CommittedLog {
+        CommittedLog::new(Arc::clone(&self.view), Arc::clone(&self.tailing_readers))
+    }
+
     /// Like [`Log::append_group`], for the batches that `fill` adds. They are encoded in `buffer`, so that a thousand
     /// open logs don't keep one each.
     pub(crate) fn append_with(

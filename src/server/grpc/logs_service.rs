@@ -12,7 +12,7 @@ use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, LogSettings, Offset, SettingsChange,
 };
 use crate::server::admission::Action;
-use crate::service::{AnyLogSet, ServiceError};
+use crate::service::{self, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self as v1, cursor_update};
 
@@ -23,7 +23,7 @@ fn respond<T, M>(result: Result<T, ServiceError>, message: impl FnOnce(T) -> M) 
 }
 
 impl LogService {
-    fn set(&self) -> Result<&dyn AnyLogSet, Status> {
+    fn set(&self) -> Result<&service::Logs, Status> {
         self.logs.set().map_err(|error| status(&error))
     }
 

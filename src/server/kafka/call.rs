@@ -8,7 +8,7 @@ use super::groups::coordinator::GENERATION_FLOOR;
 use super::protocol::error_code::{self as code, Failure};
 use crate::log::{Catalog, Cursor, LogEntry, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
-use crate::service::{AnyLogSet, LogHandle};
+use crate::service::{LogHandle, Logs};
 
 /// What a connection tells about its client.
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(in crate::server) struct Client {
 /// What a handler works with.
 pub(super) struct Call<'a> {
     pub(super) broker: &'a Broker,
-    pub(super) set: &'a dyn AnyLogSet,
+    pub(super) set: &'a Logs,
     pub(super) client: &'a Client,
     pub(super) caller: &'a Caller,
     pub(super) client_id: &'a str,
@@ -68,7 +68,11 @@ impl Call<'_> {
     /// Like [`Call::existing_topic`], if this server leads the partitions.
     pub(super) fn led_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
         let name = self.existing_topic(topic, action)?;
-        self.set.leading_term().map(|_| name).ok_or_else(|| code::NOT_LEADER_OR_FOLLOWER.into())
+        self.set
+            .backend
+            .leading_term()
+            .map(|_| name)
+            .ok_or_else(|| code::NOT_LEADER_OR_FOLLOWER.into())
     }
 
     /// The log of a partition. One that this server knows needs no quorum.
@@ -79,7 +83,8 @@ impl Call<'_> {
     ) -> Result<LogHandle, Failure> {
         let name = topic.as_ref().map_err(Failure::clone)?.partition(index);
         let name = name.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
-        let id = self.set.cached_catalog().and_then(|catalog| Some(catalog.get(&name).ok()?.id));
+        let id =
+            self.set.backend.cached_catalog().and_then(|catalog| Some(catalog.get(&name).ok()?.id));
         Ok(self.set.handle(&name, id).await?)
     }
 

@@ -35,7 +35,7 @@ impl LargeLogs {
         let set = LocalLogSet::start(log, LocalLogSetConfig::default(), None).expect("threads");
         let set = Arc::new(set);
         let registry = Arc::new(LogRegistry::default());
-        registry.open_set(Arc::clone(&set));
+        set.offer(&registry);
         let name = LogName::new(LOG).expect("a name");
         set.create(&name, LogSettings::default()).await.expect("a new log");
         for name in [&LogName::default(), &name] {

@@ -6,39 +6,27 @@ use tokio::sync::watch;
 
 use super::slot::Slot;
 use crate::log::LogError;
-use crate::service::disk::{DiskLevel, Usage};
-use crate::service::{DiskWatch, ServiceError};
+use crate::service::ServiceError;
+use crate::service::disk::{DiskCheck, DiskLevel};
 
 #[derive(Debug)]
 pub(super) struct DiskMonitor {
-    watch: DiskWatch,
+    disk: DiskCheck,
     level: watch::Sender<DiskLevel>,
-    /// Whether there was a warning that the disk can't be measured. It is given once, not at each check.
-    has_warned_of_gauge: bool,
     /// Whether it was reported that appends stay rejected until a restart.
     has_reported_failure: bool,
 }
 
 impl DiskMonitor {
-    pub(super) const fn new(watch: DiskWatch, level: watch::Sender<DiskLevel>) -> DiskMonitor {
-        DiskMonitor { watch, level, has_warned_of_gauge: false, has_reported_failure: false }
+    pub(super) const fn new(disk: DiskCheck, level: watch::Sender<DiskLevel>) -> DiskMonitor {
+        DiskMonitor { disk, level, has_reported_failure: false }
     }
 
     /// Measures the disk once, and acts on the result.
     pub(super) fn check(&mut self, slot: &Arc<Slot>) {
-        match (self.watch.gauge)() {
-            Ok(disk) => {
-                self.has_warned_of_gauge = false;
-                let inodes = slot.if_open(|log| Usage::of_inodes(log.path())).flatten();
-                self.level
-                    .send_if_modified(|level| level.note(disk, inodes, self.watch.watermarks));
-            }
-            // Without a measurement nothing changes: neither rejecting nor accepting appends is known to be right.
-            Err(error) if !self.has_warned_of_gauge => {
-                self.has_warned_of_gauge = true;
-                tracing::warn!(%error, "can't tell how full the disk is");
-            }
-            Err(_) => {}
+        if let Some((usage, inodes)) = self.disk.measure() {
+            let watermarks = self.disk.watch.watermarks;
+            self.level.send_if_modified(|level| level.note(usage, inodes, watermarks));
         }
         if self.level.borrow().rejection.is_none() {
             let named = slot.owner.iter().flat_map(|owner| owner.open_logs().all());

@@ -5,6 +5,7 @@
 //! A tailing reader waits on that state alone, so it keeps no file open.
 
 use std::fmt::Debug;
+use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -14,11 +15,10 @@ use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::{
     Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, SegmentInfo,
 };
-use crate::service::meter::{Meter, figures};
+use crate::service::meter::Meter;
 use crate::service::producer::table::ProducerTable;
 use crate::service::retention::enforcer::{RetainedLog, timestamps};
-use crate::service::{LogInfo, ServiceError};
-use crate::telemetry::LogFigures;
+use crate::service::{LogInfo, ServedLog, ServiceError};
 
 /// What a log needs of the set that it belongs to. All methods block.
 pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
@@ -271,10 +271,20 @@ impl Slot {
     pub(in crate::service) fn segments(&self) -> Vec<SegmentInfo> {
         self.state.borrow().files.segments()
     }
+}
 
-    pub(in crate::service) fn figures(&self, has_disk_space: bool) -> LogFigures {
-        let LogInfo { lowest, next, refusal, .. } = self.info();
-        figures(lowest..next, &self.segments(), has_disk_space && refusal.is_none())
+impl ServedLog for Arc<Slot> {
+    fn offsets(&self) -> Range<Offset> {
+        let info = self.info();
+        info.lowest..info.next
+    }
+
+    fn meter(&self) -> Meter {
+        self.meter.clone()
+    }
+
+    fn problem(&self) -> Option<ServiceError> {
+        self.info().refusal
     }
 }
 

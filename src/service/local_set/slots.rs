@@ -5,16 +5,23 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use tokio::sync::watch;
+
 use super::directory::Directory;
 use crate::locks::Mutex;
-use crate::log::{CatalogError, Change, LogEntry, LogError, LogId, LogName, SettingsChange};
-use crate::service::local::slot::Slot;
+use crate::log::{
+    Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    SettingsChange,
+};
+use crate::service::local::slot::{Slot, SlotOwner};
+use crate::service::{DiskLevel, LogTable, ServedLog};
 
 /// The slots of the default log, and of the named logs that have been used.
 #[derive(Debug)]
 pub(super) struct Slots {
     pub(super) directory: Arc<Directory>,
     pub(super) default: Arc<Slot>,
+    disk: watch::Receiver<DiskLevel>,
     /// `None` once the server has closed its logs.
     named: Mutex<Option<HashMap<LogId, Arc<Slot>>>>,
     /// Held from the change of a log's entry until its slot agrees.
@@ -22,26 +29,31 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    pub(super) fn new(directory: Arc<Directory>, default: Arc<Slot>) -> Slots {
+    pub(super) fn new(
+        directory: Arc<Directory>,
+        default: Arc<Slot>,
+        disk: watch::Receiver<DiskLevel>,
+    ) -> Slots {
         Slots {
             directory,
             default,
+            disk,
             named: Mutex::new(Some(HashMap::new())),
             altering: Mutex::default(),
         }
     }
 
     /// The slot of a log, if it has one. Never blocks.
-    pub(super) fn existing(&self, entry: &LogEntry) -> Option<Arc<Slot>> {
-        match entry.name.is_default() {
-            true => Some(Arc::clone(&self.default)),
-            false => self.named.lock().as_ref()?.get(&entry.id).cloned(),
+    pub(super) fn existing(&self, id: LogId) -> Option<Arc<Slot>> {
+        if id == LogId::default() {
+            return Some(Arc::clone(&self.default));
         }
+        self.named.lock().as_ref()?.get(&id).cloned()
     }
 
     /// The slot of a log. The first call looks at its files, but opens it only if it needs recovery.
     pub(super) fn get(&self, entry: &LogEntry) -> Result<Arc<Slot>, LogError> {
-        if let Some(slot) = self.existing(entry) {
+        if let Some(slot) = self.existing(entry.id) {
             return Ok(slot);
         }
         let directory = &self.directory;
@@ -71,6 +83,15 @@ impl Slots {
         Ok(slot)
     }
 
+    pub(super) fn create(
+        &self,
+        (name, id): (LogName, LogId),
+        settings: LogSettings,
+    ) -> Result<(), LogError> {
+        let commit = |change| self.directory.commit_blocking(change);
+        self.directory.logs.create_at((&name, id), settings, Offset(0), commit)
+    }
+
     pub(super) fn configure(
         &self,
         (name, id): (LogName, LogId),
@@ -80,7 +101,7 @@ impl Slots {
         self.directory.commit_blocking(Change::Configure { name: name.clone(), id, change })?;
         let catalog = self.directory.catalog()?;
         let entry = catalog.find(&name, Some(id))?;
-        let Some(slot) = self.existing(entry) else { return Ok(()) };
+        let Some(slot) = self.existing(entry.id) else { return Ok(()) };
         slot.reconfigure(&self.directory.config_of(&entry.settings, &slot.meter))
     }
 
@@ -99,8 +120,11 @@ impl Slots {
         Ok(())
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.named.lock().is_none()
+    /// Syncs the named logs that are open. After a failure, a log rejects appends.
+    pub(super) fn sync_all(&self) {
+        for slot in self.directory.open_logs().all() {
+            slot.if_open(|log| log.sync().inspect_err(|_| slot.publish(log)));
+        }
     }
 
     /// Closes all logs, and returns the first error.
@@ -111,5 +135,31 @@ impl Slots {
             slot.close()
         };
         [&self.default].into_iter().chain(named.values()).map(close).fold(Ok(()), Result::and)
+    }
+}
+
+impl LogTable for Slots {
+    fn catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        self.directory.catalog()
+    }
+
+    fn refresh_catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        self.directory.refresh()
+    }
+
+    fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {
+        Ok(Box::new(self.get(entry)?))
+    }
+
+    fn n_open(&self) -> usize {
+        self.directory.open_logs().len()
+    }
+
+    fn accepts_appends(&self) -> bool {
+        self.disk.borrow().rejection.is_none()
+    }
+
+    fn enforces_retention(&self) -> bool {
+        self.named.lock().is_some()
     }
 }

@@ -1,9 +1,17 @@
-//! The logs of a server, as its protocols see them.
+//! The logs of a server, as its protocols see them: one service over two ways to commit.
+//!
+//! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
+//! - `backend`: what these need of a standalone server or of a node
+//! - `commit_log`, `handle`, `search`: one log
+//! - `registry`, `starting`: the logs while they are still being opened
 
+pub(super) mod backend;
 pub(super) mod commit_log;
 pub(super) mod handle;
-pub(super) mod leader;
-pub(super) mod log_set;
+pub(crate) mod reads;
 pub(super) mod registry;
+pub(super) mod retention;
 pub(super) mod search;
+pub(super) mod service;
 pub(super) mod starting;
+pub(super) mod stats;

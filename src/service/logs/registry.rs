@@ -6,9 +6,7 @@ use std::sync::Arc;
 use tokio::sync::SetOnce;
 
 use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
-use crate::service::{
-    AnyLogSet, ClusterInfo, CommitLog, LocalLogSet, LogHandle, ProgressNote, ServiceError,
-};
+use crate::service::{ClusterInfo, CommitLog, LogHandle, Logs, ProgressNote, ServiceError};
 
 /// The default and the largest number of logs in a page.
 const MAX_PAGE_LOGS: u64 = 1000;
@@ -24,7 +22,7 @@ pub(crate) struct LogRegistry {
 struct Opened {
     default: LogHandle,
     /// `None` if there is only the default log.
-    set: Option<Arc<dyn AnyLogSet>>,
+    set: Option<Logs>,
 }
 
 impl fmt::Debug for Opened {
@@ -39,19 +37,14 @@ impl LogRegistry {
         LogRegistry { opened: SetOnce::new(), progress, is_replicated }
     }
 
-    /// Offers one log. Only the first call of this or of [`LogRegistry::open_set`] counts.
+    /// Offers one log. Only the first call of this or of [`LogRegistry::open_all`] counts.
     pub(crate) fn open_log(&self, log: Arc<impl CommitLog>) {
         let _ =
             self.opened.set(Opened { default: LogHandle::new(LogId::default(), log), set: None });
     }
 
-    /// Offers all logs of a directory.
-    pub(crate) fn open_set(&self, set: Arc<LocalLogSet>) {
-        self.open_all(Arc::new(set.default_log()), set);
-    }
-
     /// Offers a default log, and the named logs beside it.
-    pub(crate) fn open_all(&self, default: Arc<impl CommitLog>, set: Arc<dyn AnyLogSet>) {
+    pub(crate) fn open_all(&self, default: Arc<impl CommitLog>, set: Logs) {
         let default = LogHandle::new(LogId::default(), default);
         let _ = self.opened.set(Opened { default, set: Some(set) });
     }
@@ -66,8 +59,8 @@ impl LogRegistry {
     }
 
     /// Named logs and cursors, if the server has them.
-    pub(crate) fn set(&self) -> Result<&dyn AnyLogSet, ServiceError> {
-        Ok(self.now()?.set.as_deref().ok_or(LogError::UpgradeNeeded)?)
+    pub(crate) fn set(&self) -> Result<&Logs, ServiceError> {
+        Ok(self.now()?.set.as_ref().ok_or(LogError::UpgradeNeeded)?)
     }
 
     /// The log of this name, which has to have `id` if one is given.
@@ -93,7 +86,7 @@ impl LogRegistry {
         is_visible: impl Fn(&LogName) -> bool + Send + 'static,
     ) -> Result<(Vec<LogSummary>, Option<LogName>), ServiceError> {
         let limit = limit.unwrap_or(MAX_PAGE_LOGS).min(MAX_PAGE_LOGS) as usize;
-        let mut logs = self.set()?.list(after, limit + 1, Box::new(is_visible)).await?;
+        let mut logs = self.set()?.list(after, limit + 1, is_visible).await?;
         let has_more = logs.len() > limit;
         logs.truncate(limit);
         let next_after = logs.last().filter(|_| has_more).map(|last| last.name.clone());

@@ -1,9 +1,8 @@
 //! A stand-in for a log that is still being opened, so that a server can listen while its log is recovered.
 
 use std::ops::Range;
-use std::sync::OnceLock;
 
-use tokio::sync::watch;
+use tokio::sync::SetOnce;
 
 use crate::log::{Durability, Frames, LogConfig, Offset};
 use crate::service::{
@@ -15,8 +14,7 @@ use crate::service::{
 /// installs the log, which gets all calls from then on.
 #[derive(Debug)]
 pub struct StartingLog<L> {
-    log: OnceLock<L>,
-    is_open: watch::Sender<bool>,
+    log: SetOnce<L>,
     progress: ProgressNote,
     durability: Durability,
     max_record_bytes: u64,
@@ -29,8 +27,7 @@ impl<L: CommitLog> StartingLog<L> {
     #[must_use]
     pub fn new(config: &LogConfig, progress: ProgressNote) -> StartingLog<L> {
         StartingLog {
-            log: OnceLock::new(),
-            is_open: watch::Sender::new(false),
+            log: SetOnce::new(),
             progress,
             durability: config.sync.durability(),
             max_record_bytes: config.max_record_bytes,
@@ -49,9 +46,7 @@ impl<L: CommitLog> StartingLog<L> {
     /// # Errors
     /// A log is installed already. The error holds `log`.
     pub fn open(&self, log: L) -> Result<(), L> {
-        self.log.set(log)?;
-        self.is_open.send_replace(true);
-        Ok(())
+        self.log.set(log).map_err(|error| error.0)
     }
 
     /// Returns the log, once it is open.
@@ -62,53 +57,30 @@ impl<L: CommitLog> StartingLog<L> {
     fn log(&self) -> Result<&L, ServiceError> {
         self.log.get().ok_or_else(|| self.progress.refusal())
     }
+}
 
-    async fn wait_for_log(&self) -> &L {
-        loop {
-            if let Some(log) = self.log.get() {
-                return log;
-            }
-            // This fails only if the sender is dropped, which `self` keeps.
-            let _ = self.is_open.subscribe().wait_for(|is_open| *is_open).await;
-        }
-    }
+/// Forwards calls that fail until the log is open.
+macro_rules! forward {
+    ($($call:ident($($argument:ident: $kind:ty),*) -> $output:ty;)*) => {
+        $(async fn $call(&self, $($argument: $kind),*) -> Result<$output, ServiceError> {
+            self.log()?.$call($($argument),*).await
+        })*
+    };
 }
 
 impl<L: CommitLog> CommitLog for StartingLog<L> {
-    async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.log()?.submit(batch).await
-    }
-
-    async fn submit_as(
-        &self,
-        batch: Batch,
-        producer: Producer,
-    ) -> Result<PendingAppend, ServiceError> {
-        self.log()?.submit_as(batch, producer).await
-    }
-
-    async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {
-        self.log()?.read(offset).await
-    }
-
-    async fn scan(&self, from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError> {
-        self.log()?.scan(from, limits).await
-    }
-
-    async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
-        self.log()?.frames(range).await
-    }
-
-    async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
-        self.log()?.wait_for(offset).await
-    }
-
-    async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
-        self.log()?.offset_at_time(timestamp_us).await
-    }
-
-    async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
-        self.log()?.truncate_before(offset).await
+    forward! {
+        submit(batch: Batch) -> PendingAppend;
+        submit_as(batch: Batch, producer: Producer) -> PendingAppend;
+        read(offset: Offset) -> Record;
+        scan(from: Offset, limits: ScanLimits) -> Chunk;
+        frames(range: Range<Offset>) -> Frames;
+        wait_for(offset: Offset) -> ();
+        offset_at_time(timestamp_us: u64) -> Offset;
+        truncate_before(offset: Offset) -> Offset;
+        latest_info() -> LogInfo;
+        info_or_refusal() -> LogInfo;
+        details() -> LogDetails;
     }
 
     fn unready(&self) -> Option<ServiceError> {
@@ -123,23 +95,15 @@ impl<L: CommitLog> CommitLog for StartingLog<L> {
     }
 
     async fn ready(&self) {
-        self.wait_for_log().await.ready().await;
+        self.log.wait().await.ready().await;
     }
 
     async fn opened(&self) {
-        self.wait_for_log().await.opened().await;
+        self.log.wait().await.opened().await;
     }
 
     fn starting(&self) -> Option<ServiceError> {
         self.log().err()
-    }
-
-    async fn latest_info(&self) -> Result<LogInfo, ServiceError> {
-        self.log()?.latest_info().await
-    }
-
-    async fn info_or_refusal(&self) -> Result<LogInfo, ServiceError> {
-        self.log()?.info_or_refusal().await
     }
 
     fn cluster(&self) -> Option<ClusterInfo> {
@@ -167,10 +131,6 @@ impl<L: CommitLog> CommitLog for StartingLog<L> {
             },
             CommitLog::info,
         )
-    }
-
-    async fn details(&self) -> Result<LogDetails, ServiceError> {
-        self.log()?.details().await
     }
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::*;
-use crate::log::{Log, LogConfig};
+use crate::log::{Log, LogConfig, Offset};
 use crate::service::{Batch, CommitLog, LocalLog, LocalLogConfig, NewRecord, ScanLimits};
 use crate::telemetry::ExpositionFormat;
 

@@ -13,7 +13,7 @@ pub(crate) const TICK: Duration = Duration::from_secs(1);
 
 /// A log whose old segments may be removed.
 pub(crate) trait RetainedLog {
-    /// The segments that are still kept. Empty on a node that isn't the leader, which decides about them.
+    /// The segments that are still kept.
     fn segments(&self) -> Vec<SegmentInfo>;
 
     /// The times of these records; see [`timestamps`].
@@ -60,7 +60,7 @@ impl Default for RetentionEnforcer {
 
 impl RetentionEnforcer {
     /// Checks the log if the pause is over, or if it has new limits or a new segment since the last check.
-    pub(crate) fn tick(&mut self, log: &impl RetainedLog, retention: Retention) {
+    pub(crate) fn tick(&mut self, log: &dyn RetainedLog, retention: Retention) {
         let active = || log.segments().last().map(|segment| segment.base_offset);
         let is_recent = |(at, limits, base): (Instant, _, _)| {
             at.elapsed() < retention.pause() && limits == retention && base == active()
@@ -90,7 +90,7 @@ impl RetentionEnforcer {
     /// Returns whether it has sealed a segment.
     fn check(
         &mut self,
-        log: &impl RetainedLog,
+        log: &dyn RetainedLog,
         retention: Retention,
         reading: ClockReading,
     ) -> Result<bool, LogError> {
@@ -137,7 +137,7 @@ impl RetentionEnforcer {
 
     fn look_up_times(
         &mut self,
-        log: &impl RetainedLog,
+        log: &dyn RetainedLog,
         segments: &[SegmentInfo],
     ) -> Result<(), LogError> {
         let has_records = |segment: &&SegmentInfo| segment.next_offset > segment.base_offset;

@@ -109,3 +109,21 @@ pub enum ClusterChange {
     /// Transfers leadership to this node, or to any other voter.
     Lead(Option<String>),
 }
+
+/// Where Kafka's clients reach a server, as `HOST:PORT`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct KafkaAddresses {
+    pub(crate) internal: Option<String>,
+    pub(crate) external: Option<String>,
+}
+
+/// A node of a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct BrokerInfo {
+    pub(crate) name: String,
+    pub(crate) addresses: KafkaAddresses,
+    pub(crate) is_leader: bool,
+    pub(crate) is_voter: bool,
+    /// Whether it has responded lately.
+    pub(crate) is_available: bool,
+}

@@ -41,8 +41,8 @@ pub(super) enum Opened {
 impl Opened {
     pub(super) fn offer(&self, logs: &LogRegistry) {
         match self {
-            Opened::Local(set) => logs.open_set(Arc::clone(set)),
-            Opened::Cluster(node) => logs.open_all(node.log(), Arc::new(node.logs())),
+            Opened::Local(set) => set.offer(logs),
+            Opened::Cluster(node) => logs.open_all(node.log(), node.logs().service()),
         }
     }
 

@@ -88,7 +88,7 @@ pub(super) async fn describe(
     resources: Vec<(i8, String, Vec<String>)>,
     out: &mut Writer,
 ) {
-    let catalog = call.set.latest_catalog().await.map_err(of_controller);
+    let catalog = call.set.backend.read_barrier().await.map_err(of_controller);
     let nodes = Nodes::of(call);
     let resources = BTreeMap::from_iter(
         resources.into_iter().map(|(kind, name, wanted)| ((kind, name), wanted)),

@@ -78,7 +78,7 @@ pub(super) async fn list(call: &Call<'_>, out: &mut Writer) {
             Err(failure) if failure.code == code::NOT_COORDINATOR => return Ok(BTreeMap::new()),
             groups => groups?,
         };
-        let catalog = call.set.latest_catalog().await.map_err(of_coordinator)?;
+        let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
         for cursor in catalog.logs().flat_map(LogEntry::cursors) {
             groups.entry(cursor.name.clone()).or_insert_with(|| CONSUMER.to_owned());
         }

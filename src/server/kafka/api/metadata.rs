@@ -21,7 +21,7 @@ pub(super) async fn describe(
     may_create: bool,
     out: &mut Writer,
 ) -> Option<()> {
-    let catalog = call.set.latest_catalog().await.ok()?;
+    let catalog = call.set.backend.read_barrier().await.ok()?;
     let mut described = Vec::new();
     match names {
         Some(names) => {

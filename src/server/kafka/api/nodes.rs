@@ -23,7 +23,7 @@ pub(super) struct Nodes {
 impl Nodes {
     pub(super) fn of(call: &Call<'_>) -> Nodes {
         let endpoint = &call.client.endpoint;
-        let Some((cluster_id, brokers)) = call.set.brokers() else {
+        let Some((cluster_id, brokers)) = call.set.backend.brokers() else {
             return Nodes {
                 cluster_id: "proglog".to_owned(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),

@@ -16,7 +16,7 @@ use crate::server::kafka::protocol::writer::Writer;
 pub(super) async fn catalog_for(call: &Call<'_>, group: &str) -> Result<Arc<Catalog>, Failure> {
     call.check_group(group)?;
     call.broker.groups.term().await?;
-    call.set.latest_catalog().await.map_err(of_coordinator)
+    call.set.backend.read_barrier().await.map_err(of_coordinator)
 }
 
 /// A cursor's new state; `None` drops it.
@@ -57,7 +57,7 @@ async fn changes_for(
     topics: &Topics<Commit>,
     checked: &mut Vec<Result<(), Failure>>,
 ) -> Result<Vec<Change>, Failure> {
-    let catalog = call.set.latest_catalog().await.map_err(of_coordinator)?;
+    let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
     let mut updates = BTreeMap::new();
     for (name, commits) in topics {
         let topic = call.existing_topic(name, Action::Consume);
@@ -78,6 +78,7 @@ async fn changes_for(
                 }
                 if let Some(update) = &update {
                     call.set
+                        .backend
                         .sync_before(&log.name, log.id, update.offset)
                         .await
                         .map_err(of_committed_log)?;

@@ -55,7 +55,7 @@ async fn respond_to_each<'a, F: Future<Output = Result<(), Failure>>>(
 
 async fn create_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
     let topic = call.topic(&new.name, Action::Admin)?;
-    let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
+    let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
     // Checked first, as in Kafka: programs that create their topics at each start ignore only this error.
     if catalog.get(&topic).is_ok() {
         return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
@@ -97,7 +97,7 @@ pub(super) async fn grow(
 
 async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
     let topic = call.existing_topic(&new.name, Action::Admin)?;
-    let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
+    let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
     let logs = partitions(&catalog, &topic);
     let settings = logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?.settings;
     check_partitions(new, new.n_partitions, logs.len() as i32)?;
@@ -165,7 +165,7 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
     for name in names {
         let deleted = async {
             call.existing_topic(&name, Action::Admin)?;
-            let catalog = call.set.latest_catalog().await.map_err(of_controller)?;
+            let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
             let mut logs = Vec::from_iter(catalog.logs().filter(|log| log.name.topic() == name));
             logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
             // By index: the catalog has `~10` before `~2`.

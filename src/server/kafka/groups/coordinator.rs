@@ -104,16 +104,16 @@ impl Coordinator {
     /// The term in which this server coordinates. The first call in a term loads the groups.
     pub(in crate::server::kafka) async fn term(self: &Arc<Self>) -> Result<u64, Failure> {
         let set = self.logs.set().map_err(of_coordinator)?;
-        let Some(term) = set.leading_term() else {
+        let Some(term) = set.backend.leading_term() else {
             *self.state() = State::default();
             return Err(code::NOT_COORDINATOR.into());
         };
         if self.state().term == Some(term) {
             return Ok(term);
         }
-        let catalog = set.latest_catalog().await.map_err(of_coordinator)?;
+        let catalog = set.backend.read_barrier().await.map_err(of_coordinator)?;
         let mut state = self.state();
-        if set.leading_term() != Some(term) {
+        if set.backend.leading_term() != Some(term) {
             return Err(code::NOT_COORDINATOR.into());
         }
         if state.term != Some(term) {
@@ -218,7 +218,7 @@ impl Coordinator {
 
     async fn store(&self, term: u64, change: Change) -> Result<(), Failure> {
         let set = self.logs.set().map_err(of_coordinator)?;
-        match set.change_as_leader(term, change).await {
+        match set.backend.commit_as_leader(term, change).await {
             // Another request has dropped the cursor meanwhile.
             Err(ServiceError::Failed(LogError::Catalog(CatalogError::NoSuchCursor { .. }))) => {
                 Ok(())

@@ -1,0 +1,117 @@
+//! The backend of a node, which commits through Raft. The Raft leader also leads all of Kafka's partitions and groups.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::cluster_log::ClusterLog;
+use super::frontend::Frontend;
+use super::health::rejection;
+use super::member::outcome::Outcome;
+use super::member::request::Request;
+use super::peers::peer_table::GOSSIP_MAX_AGE;
+use super::requests::router::{self, LEADER_WAIT, Submission};
+use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset};
+use crate::service::{Backend, BrokerInfo, KafkaAddresses, Limits, LogHandle, LogTable, Reply};
+use crate::wire::peers;
+
+impl Backend for Frontend {
+    fn table(&self) -> Arc<dyn LogTable> {
+        Arc::clone(&self.table) as _
+    }
+
+    fn limits(&self) -> Limits {
+        let max_record_bytes = self.state.config.log.max_record_bytes;
+        Limits { max_record_bytes, max_logs: self.state.limits.max_logs }
+    }
+
+    fn is_replicated(&self) -> bool {
+        true
+    }
+
+    fn cached_catalog(&self) -> Option<Arc<Catalog>> {
+        Some(self.member.consensus.replica().catalog())
+    }
+
+    fn read_barrier(&self) -> Reply<'_, Arc<Catalog>> {
+        Box::pin(async {
+            self.wait_for_read_index().await?;
+            let consensus = &self.member.consensus;
+            if consensus.leadership().is_some_and(|it| !self.member.is_upgraded(it.leader)) {
+                return Err(LogError::UpgradeNeeded.into());
+            }
+            Ok(consensus.replica().catalog())
+        })
+    }
+
+    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
+        Box::pin(async move { Ok(LogHandle::new(id, Arc::new(ClusterLog::new(self, name, id)?))) })
+    }
+
+    fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
+        Box::pin(async move {
+            let rejection = self.health.borrow().rejection.clone();
+            rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
+            let (reply, outcome) = oneshot::channel();
+            self.queue.send(Submission {
+                request: Arc::new(Request::Change(change)),
+                deadline: Submission::deadline(),
+                reply: router::Reply::Change(reply),
+            })?;
+            match outcome.await.unwrap_or(Outcome::Unknown) {
+                Outcome::Changed(cursors) => Ok(cursors),
+                other => Err(other.into_error()),
+            }
+        })
+    }
+
+    fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
+        Box::pin(async move {
+            let decided =
+                self.member.sequencer.submit(Arc::new(Request::AsLeader { term, change }));
+            match timeout(LEADER_WAIT, decided).await.unwrap_or(Outcome::Unknown) {
+                Outcome::Changed(_) => Ok(()),
+                other => Err(other.into_error()),
+            }
+        })
+    }
+
+    /// In a cluster, all records that can be read are durable.
+    fn sync_before<'a>(&'a self, _: &'a LogName, _: LogId, _: Offset) -> Reply<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()> {
+        Box::pin(Frontend::blocking(move || {
+            work();
+            Ok(())
+        }))
+    }
+
+    fn leading_term(&self) -> Option<u64> {
+        let consensus = &self.member.consensus;
+        consensus.settled_term().filter(|_| consensus.leader() == Some(consensus.id()))
+    }
+
+    fn brokers(&self) -> Option<(u64, Vec<BrokerInfo>)> {
+        let Frontend { state, member, .. } = self;
+        let status = member.consensus.status();
+        let gossiped = |id| {
+            let (info, _) = state.peer_table.get(id)?.gossip?;
+            let [internal, external] = [info.kafka_address, info.external_kafka_address]
+                .map(|address| (!address.is_empty()).then_some(address));
+            Some(KafkaAddresses { internal, external })
+        };
+        let broker = |peers::Member { id, name, is_voter, .. }| {
+            let is_own = id == member.id();
+            let is_leader = status.leader == Some(id);
+            let addresses = if is_own { Some(state.kafka.clone()) } else { gossiped(id) };
+            let addresses = addresses.unwrap_or_default();
+            let is_available =
+                is_own || is_leader || state.peer_table.is_available(id, GOSSIP_MAX_AGE);
+            BrokerInfo { name, addresses, is_leader, is_voter, is_available }
+        };
+        Some((member.links.cluster, status.members.iter().cloned().map(broker).collect()))
+    }
+}

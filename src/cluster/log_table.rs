@@ -1,0 +1,124 @@
+//! A node's copies of the logs, for lists, metrics and retention. The leader chooses the segments to remove by its own,
+//! and replicates the new lowest offset.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use super::health::monitor::Health;
+use super::member::local_member::Member;
+use crate::locks::Mutex;
+use crate::log::replica::{AppliedLog, Replica};
+use crate::log::{
+    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, Offset, SegmentInfo,
+};
+use crate::service::{LogTable, Meter, RetainedLog, ServedLog, ServiceError, timestamps};
+
+pub(super) struct NodeLogs {
+    member: Member,
+    health: watch::Receiver<Health>,
+    runtime: Handle,
+    default_meter: Meter,
+    /// The meters of the named logs that have been used.
+    meters: Mutex<BTreeMap<LogId, Meter>>,
+}
+
+impl NodeLogs {
+    pub(super) fn new(member: Member, health: watch::Receiver<Health>, meter: Meter) -> NodeLogs {
+        let runtime = Handle::current();
+        NodeLogs { member, health, runtime, default_meter: meter, meters: Mutex::default() }
+    }
+
+    fn replica(&self) -> &Replica {
+        self.member.consensus.replica()
+    }
+
+    pub(super) fn applied(&self, name: &LogName, id: LogId) -> Result<Arc<AppliedLog>, LogError> {
+        Ok(self
+            .replica()
+            .log(id)
+            .ok_or_else(|| CatalogError::NoSuchLog { name: name.to_string() })?)
+    }
+
+    pub(super) fn meter(&self, id: LogId) -> Meter {
+        if id == LogId::default() {
+            return self.default_meter.clone();
+        }
+        let mut meters = self.meters.lock();
+        if !meters.contains_key(&id) && meters.len() as u64 > 2 * self.replica().catalog().n_named()
+        {
+            meters.retain(|id, _| self.replica().log(*id).is_some());
+        }
+        meters.entry(id).or_insert_with(|| self.default_meter.for_named_log()).clone()
+    }
+}
+
+impl LogTable for NodeLogs {
+    fn catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        Ok(self.replica().catalog())
+    }
+
+    fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {
+        Ok(Box::new(NodeLog { table: self, log: self.applied(&entry.name, entry.id)? }))
+    }
+
+    fn n_open(&self) -> usize {
+        self.replica().n_open()
+    }
+
+    fn accepts_appends(&self) -> bool {
+        self.health.borrow().rejection.is_none()
+    }
+
+    fn enforces_retention(&self) -> bool {
+        self.member.consensus.leader() == Some(self.member.id())
+    }
+}
+
+struct NodeLog<'a> {
+    table: &'a NodeLogs,
+    log: Arc<AppliedLog>,
+}
+
+impl ServedLog for NodeLog<'_> {
+    fn offsets(&self) -> Range<Offset> {
+        let extent = self.log.extent();
+        extent.lowest..extent.next
+    }
+
+    fn meter(&self) -> Meter {
+        self.table.meter(self.log.id)
+    }
+
+    /// A node fails as a whole, never in one log.
+    fn problem(&self) -> Option<ServiceError> {
+        None
+    }
+}
+
+impl RetainedLog for NodeLog<'_> {
+    fn segments(&self) -> Vec<SegmentInfo> {
+        self.log.segments()
+    }
+
+    fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
+        let read = |log: &Log| timestamps(offsets, |offset| log.read(offset));
+        self.table.replica().with_log(&self.log, read)
+    }
+
+    fn seal(&self) -> Result<(), LogError> {
+        self.table.replica().seal(&self.log)
+    }
+
+    fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
+        let log = (self.log.name.clone(), self.log.id);
+        match self.table.runtime.block_on(self.table.member.truncate_before(log, offset)) {
+            Ok(lowest) => Ok(lowest),
+            Err(ServiceError::Failed(error)) => Err(error),
+            Err(_) => Err(LogError::NoLeader),
+        }
+    }
+}

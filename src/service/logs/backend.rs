@@ -1,0 +1,97 @@
+//! What the `Logs` service needs of a standalone server or of a cluster node.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+
+use super::handle::LogHandle;
+use crate::log::{Catalog, Change, CursorStatus, LogEntry, LogError, LogId, LogName, Offset};
+use crate::service::{BrokerInfo, Meter, RetainedLog, ServiceError};
+
+pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
+
+/// A way to commit: directly to a directory, or through Raft. The defaults are those of a standalone server.
+pub(crate) trait Backend: Send + Sync {
+    fn table(&self) -> Arc<dyn LogTable>;
+
+    fn limits(&self) -> Limits;
+
+    /// Whether other servers create and delete logs, too, so that the cached catalog may name the wrong ones.
+    fn is_replicated(&self) -> bool {
+        false
+    }
+
+    /// The catalog in memory, whose cursors may be stale; `None` if it is damaged. Never waits.
+    fn cached_catalog(&self) -> Option<Arc<Catalog>>;
+
+    /// Waits until this server knows all that was acknowledged before the call, and returns the catalog.
+    fn read_barrier(&self) -> Reply<'_, Arc<Catalog>>;
+
+    /// A log of the catalog, which submits batches and trims in this backend's way.
+    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle>;
+
+    /// Applies a change durably, and returns the cursors that it has set. None may point beyond the end of its log.
+    fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>>;
+
+    /// Stores a group, or cursors, which may point beyond their logs. Fails with `no_leader` unless this server still
+    /// leads in `term`, so a deposed coordinator never overwrites what its successor has stored.
+    fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()>;
+
+    /// Makes the records before `offset` durable, so that no power cut leaves a cursor there beyond the end of its log.
+    fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()>;
+
+    /// Runs disk I/O on a thread that may block.
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()>;
+
+    /// The term in which this server leads, as far as it knows. Never waits.
+    fn leading_term(&self) -> Option<u64> {
+        Some(0)
+    }
+
+    /// The id and the nodes of the cluster.
+    fn brokers(&self) -> Option<(u64, Vec<BrokerInfo>)> {
+        None
+    }
+}
+
+/// The limits of a server that requests are checked against.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    pub(crate) max_record_bytes: u64,
+    pub(crate) max_logs: u64,
+}
+
+/// This server's copies of the logs. Its methods may block. Unlike a [`Backend`] it owns no thread, so background
+/// threads can hold it.
+pub(crate) trait LogTable: Send + Sync {
+    /// The catalog with all logs of this server, but maybe with old cursors.
+    fn catalog(&self) -> Result<Arc<Catalog>, LogError>;
+
+    /// The catalog with the cursors that other processes have set, too.
+    fn refresh_catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        self.catalog()
+    }
+
+    /// Fails with `no_such_log` if the log has just been deleted.
+    fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError>;
+
+    /// The number of named logs whose files are open.
+    fn n_open(&self) -> usize;
+
+    /// Whether appends are accepted, unless their log has a problem of its own.
+    fn accepts_appends(&self) -> bool;
+
+    /// Whether this server decides now which segments are removed.
+    fn enforces_retention(&self) -> bool;
+}
+
+/// This server's copy of one log, open or not.
+pub(crate) trait ServedLog: RetainedLog {
+    fn offsets(&self) -> Range<Offset>;
+
+    fn meter(&self) -> Meter;
+
+    /// Why this log rejects appends while others accept them.
+    fn problem(&self) -> Option<ServiceError>;
+}

@@ -1,0 +1,229 @@
+//! `Logs`: the calls about a server's logs and cursors, written once for both backends.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use super::backend::{Backend, LogTable};
+use super::handle::LogHandle;
+use crate::log::{
+    Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
+    LogError, LogId, LogName, LogSettings, LogSummary, SettingsChange,
+};
+use crate::service::{NO_LEADER, ServiceError};
+
+/// All logs of a server, with their cursors. Every call is linearizable, and every change durable when it returns.
+///
+/// A method that takes an id rejects a log of the same name that has another one, with `log_replaced`.
+pub(crate) struct Logs {
+    pub(crate) backend: Arc<dyn Backend>,
+}
+
+impl Logs {
+    /// A catalog in which these names are current. A name may stand for another log by now, but an id never does.
+    async fn catalog_for<'a>(
+        &self,
+        mut logs: impl Iterator<Item = (&'a LogName, Option<LogId>)> + Send,
+    ) -> Result<Arc<Catalog>, ServiceError> {
+        let is_current = |catalog: &Arc<Catalog>| {
+            !self.backend.is_replicated()
+                || logs.all(|(name, id)| {
+                    (id.is_some() || name.is_default()) && catalog.find(name, id).is_ok()
+                })
+        };
+        match self.backend.cached_catalog().filter(is_current) {
+            Some(catalog) => Ok(catalog),
+            None => self.backend.read_barrier().await,
+        }
+    }
+
+    /// The id of a log. The default log needs no catalog, so it is served despite a damaged one.
+    pub(crate) async fn resolve(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<LogId, ServiceError> {
+        if is_default(name, id) {
+            return Ok(LogId::default());
+        }
+        let catalog = self.catalog_for([(name, id)].into_iter()).await?;
+        Ok(find(&catalog, name, id)?.id)
+    }
+
+    /// Returns a log. It stays bound to its id: once the log is deleted, its calls fail with `no_such_log`.
+    pub(crate) async fn handle(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<LogHandle, ServiceError> {
+        let id = self.resolve(name, id).await?;
+        Arc::clone(&self.backend).log(name, id).await
+    }
+
+    pub(crate) async fn describe(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<LogSummary, ServiceError> {
+        let needs_catalog = self.backend.is_replicated() || !is_default(name, id);
+        let catalog =
+            if needs_catalog { self.backend.read_barrier().await? } else { Arc::default() };
+        let name = name.clone();
+        self.with_table(move |table| {
+            let found = summary(table, catalog.find(&name, id)?);
+            Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
+        })
+        .await
+    }
+
+    /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
+    pub(crate) async fn list(
+        &self,
+        after: Option<LogName>,
+        limit: usize,
+        is_visible: impl Fn(&LogName) -> bool + Send + 'static,
+    ) -> Result<Vec<LogSummary>, ServiceError> {
+        let catalog = self.backend.read_barrier().await?;
+        self.with_table(move |table| {
+            let visible =
+                catalog.logs_after(after.as_ref()).filter(|entry| is_visible(&entry.name));
+            Ok(visible.filter_map(|entry| summary(table, entry)).take(limit).collect())
+        })
+        .await
+    }
+
+    pub(crate) async fn create(
+        &self,
+        name: &LogName,
+        settings: LogSettings,
+    ) -> Result<LogSummary, ServiceError> {
+        self.check_record_limit(&settings)?;
+        let id = LogId::random();
+        let max_logs = self.backend.limits().max_logs;
+        self.commit(Change::Create { name: name.clone(), id, settings, max_logs }).await?;
+        tracing::info!(log = name.as_str(), %id, "a log was created");
+        Ok(LogSummary::of_new(name.clone(), id, settings))
+    }
+
+    pub(crate) async fn configure(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+        change: SettingsChange,
+    ) -> Result<LogSummary, ServiceError> {
+        self.check_record_limit(&change.settings())?;
+        let id = self.resolve(name, id).await?;
+        self.commit(Change::Configure { name: name.clone(), id, change }).await?;
+        match self.describe(name, Some(id)).await {
+            // The change is made, so the error must not say that nothing was done.
+            Err(error) if error.code() == NO_LEADER => Err(ServiceError::AnswerLost),
+            described => described,
+        }
+    }
+
+    /// Deletes a log with its records and cursors.
+    pub(crate) async fn delete(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<(), ServiceError> {
+        let id = self.resolve(name, id).await?;
+        self.commit(Change::Delete { name: name.clone(), id }).await?;
+        tracing::info!(log = name.as_str(), %id, "a log was deleted");
+        Ok(())
+    }
+
+    /// The cursors of a log, sorted by name; with `only`, just that one.
+    pub(crate) async fn cursors(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+        only: Option<String>,
+    ) -> Result<Vec<CursorStatus>, ServiceError> {
+        let catalog = self.backend.read_barrier().await?;
+        let entry = find(&catalog, name, id)?;
+        let next = Arc::clone(&self.backend).log(name, entry.id).await?.info().next;
+        Ok(CursorStatus::list(entry, only.as_deref(), next).map_err(LogError::from)?)
+    }
+
+    /// Sets cursors of any logs, all or none.
+    pub(crate) async fn set_cursors(
+        &self,
+        updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
+    ) -> Result<Vec<CursorStatus>, ServiceError> {
+        if updates.is_empty() {
+            return Ok(Vec::new());
+        }
+        let logs = Vec::from_iter(updates.iter().map(|(name, id, _)| (name, *id)));
+        let catalog = self.catalog_for(logs.into_iter()).await?;
+        let mut bound = Vec::with_capacity(updates.len());
+        for (name, id, update) in updates {
+            let id = find(&catalog, &name, id)?.id;
+            bound.push((name, id, update));
+        }
+        drop(catalog);
+        self.commit(Change::SetCursors(bound)).await
+    }
+
+    pub(crate) async fn delete_cursor(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+        cursor: String,
+        expected: Expected,
+    ) -> Result<(), ServiceError> {
+        let id = self.resolve(name, id).await?;
+        let change = Change::DeleteCursor { name: name.clone(), id, cursor, expected };
+        self.commit(change).await.map(drop)
+    }
+
+    async fn commit(&self, change: Change) -> Result<Vec<CursorStatus>, ServiceError> {
+        change.validate().map_err(LogError::from)?;
+        self.backend.commit(change).await
+    }
+
+    /// Rejects a limit on records above the server's own, from which its limit on requests follows.
+    fn check_record_limit(&self, settings: &LogSettings) -> Result<(), LogError> {
+        let max = self.backend.limits().max_record_bytes;
+        let Some(bytes) = settings.max_record_bytes.filter(|bytes| *bytes > max) else {
+            return Ok(());
+        };
+        Err(CatalogError::BadLogSettings(ConfigError::RecordLimit { bytes, max }).into())
+    }
+
+    async fn with_table<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&dyn LogTable) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        let (sender, result) = oneshot::channel();
+        let table = self.backend.table();
+        self.backend.run_blocking(Box::new(move || drop(sender.send(work(&*table))))).await?;
+        Ok(result.await.unwrap_or(Err(LogError::Closed))?)
+    }
+}
+
+fn is_default(name: &LogName, id: Option<LogId>) -> bool {
+    name.is_default() && id.unwrap_or_default() == LogId::default()
+}
+
+fn find<'a>(
+    catalog: &'a Catalog,
+    name: &LogName,
+    id: Option<LogId>,
+) -> Result<&'a LogEntry, LogError> {
+    Ok(catalog.find(name, id)?)
+}
+
+/// `None` if the log has just been deleted.
+fn summary(table: &dyn LogTable, entry: &LogEntry) -> Option<LogSummary> {
+    match table.log(entry) {
+        Ok(log) => {
+            let problem = log.problem().map(|problem| problem.to_string());
+            let summary = LogSummary::of(entry, &log.segments(), problem);
+            let offsets = log.offsets();
+            Some(LogSummary { lowest: offsets.start, next: offsets.end, ..summary })
+        }
+        Err(LogError::Catalog(CatalogError::NoSuchLog { .. })) => None,
+        Err(error) => Some(LogSummary::of(entry, &[], Some(error.to_string()))),
+    }
+}

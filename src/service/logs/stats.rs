@@ -1,0 +1,67 @@
+//! Exports the offsets and sizes of a server's logs, and the lag of their cursors, as metrics.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use super::backend::{LogTable, ServedLog};
+use crate::log::LogEntry;
+use crate::telemetry::{CursorStats, LogFigures, LogSetStats, Metrics, NamedLogStats};
+
+/// The most logs, and the most cursors, that get series of their own.
+const MAX_LABELLED: usize = 1000;
+
+/// Exports all logs of a table, until it is dropped.
+pub(crate) fn export(table: &Arc<impl LogTable + 'static>, metrics: &Metrics) {
+    let weak = Arc::downgrade(table);
+    metrics.watch_log(move || {
+        let table = weak.upgrade()?;
+        let default = table.log(&LogEntry::default()).ok()?;
+        Some(figures(&*default, table.accepts_appends()))
+    });
+    let weak = Arc::downgrade(table);
+    metrics.watch_log_set(move || Some(stats(&*weak.upgrade()?)));
+}
+
+pub(in crate::service) fn figures(log: &dyn ServedLog, accepts_appends: bool) -> LogFigures {
+    let offsets = log.offsets();
+    let segments = log.segments();
+    LogFigures {
+        lowest_offset: offsets.start.0,
+        next_offset: offsets.end.0,
+        n_segments: segments.len() as u64,
+        store_bytes: segments.iter().map(|segment| segment.store_bytes).sum(),
+        is_writable: accepts_appends && log.problem().is_none(),
+    }
+}
+
+/// The metrics of the first logs by name, and of the cursors with the most lag.
+fn stats(table: &dyn LogTable) -> LogSetStats {
+    let n_open = table.n_open() as u64;
+    let Ok(catalog) = table.refresh_catalog() else {
+        return LogSetStats { n_open, is_catalog_damaged: true, ..LogSetStats::default() };
+    };
+    let mut cursors = Vec::new();
+    for entry in catalog.logs().filter(|entry| entry.cursors().next().is_some()) {
+        let Ok(next) = table.log(entry).map(|log| log.offsets().end) else { continue };
+        cursors.extend(entry.cursors().map(|cursor| CursorStats {
+            log: (!entry.name.is_default()).then(|| entry.name.to_string()),
+            name: cursor.name.clone(),
+            offset: cursor.offset.0,
+            lag_records: next.0.saturating_sub(cursor.offset.0),
+        }));
+    }
+    cursors.sort_by_key(|cursor| Reverse(cursor.lag_records));
+    cursors.truncate(MAX_LABELLED);
+    let accepts_appends = table.accepts_appends();
+    let of_log = |entry: &LogEntry| {
+        let log = table.log(entry).ok();
+        NamedLogStats {
+            name: entry.name.to_string(),
+            figures: log.as_deref().map(|log| figures(log, accepts_appends)),
+            metrics: log.and_then(|log| log.meter().metrics().cloned()),
+        }
+    };
+    let named = catalog.logs().filter(|entry| !entry.name.is_default());
+    let logs = named.take(MAX_LABELLED).map(of_log).collect();
+    LogSetStats { n_logs: catalog.n_named(), n_open, is_catalog_damaged: false, logs, cursors }
+}
