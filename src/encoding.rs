@@ -43,7 +43,7 @@ fn from_utf8(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
 }
 
 fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Cow<'_, str>, NotText> {
-    // The capacity is that of the longest result, since a `String` that grows leaves copies of a key in memory.
+    // The capacity fits the longest result, since a `String` that grows leaves copies of a key in memory.
     let mut text = String::with_capacity(bytes.len() / 2 * 3);
     let (pairs, half) = bytes.as_chunks();
     for c in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {

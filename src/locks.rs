@@ -1,6 +1,6 @@
 //! Locks that ignore poisoning: a panic in one thread doesn't make every later user of the lock panic.
 //!
-//! They wrap the standard library's locks and return its guards, so fairness and auto traits are the same.
+//! The types wrap the standard library's locks and return its guards, so fairness and auto traits are the same.
 
 use std::sync::PoisonError;
 pub(crate) use std::sync::{MutexGuard, RwLockReadGuard, RwLockWriteGuard};

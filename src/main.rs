@@ -1,7 +1,7 @@
 //! `proglog`, the program. All of its code is in the library's `cli`.
 //!
-//! It uses the system allocator: mimalloc and jemalloc save little CPU time, and only for gRPC, and mimalloc retains
-//! more memory with many slow readers.
+//! The program uses the system allocator: mimalloc and jemalloc save little CPU time, and only for gRPC, and mimalloc
+//! retains more memory with many slow readers.
 
 use std::process::ExitCode;
 

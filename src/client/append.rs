@@ -244,8 +244,8 @@ impl<'a> BatchSend<'a> {
     }
 }
 
-/// Whether `record` of the log can be the appended `new` one. Its timestamp may be later, since the log raises one
-/// that is earlier than that of the record before.
+/// Whether the stored `record` matches the appended `new` one. The stored timestamp may be later, since the log raises
+/// a timestamp that is earlier than the previous record's.
 fn is_stored_as(new: &NewRecord, record: &Record) -> bool {
     new.value == record.value
         && new.key == record.key

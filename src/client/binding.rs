@@ -1,4 +1,4 @@
-//! What a client knows of its log: the id that it is bound to, a recent next offset, and its idle producers.
+//! A client's state for one log: the id that it is bound to, a recent next offset, and its idle producers.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
@@ -34,7 +34,7 @@ pub(super) enum Producers {
     #[default]
     Unknown,
     Supported,
-    /// Not on the connection with this id. The next one may lead to an upgraded server.
+    /// Producers aren't supported on the connection with this id. The next connection may lead to an upgraded server.
     Unsupported(u64),
 }
 

@@ -66,8 +66,8 @@ impl Client {
 
     /// Returns a client of another log that shares this connection.
     ///
-    /// It is bound to the log that has the name at its first call. If that is deleted and created again, calls fail
-    /// with `log_replaced`; call this again for the new one.
+    /// The new client binds to the log that has the name at its first call. If that log is deleted and created again,
+    /// calls fail with `log_replaced`; call this again for the new one.
     #[must_use]
     pub fn log(&self, name: &LogName) -> Client {
         let log = Arc::new(Binding::new(name.clone()));

@@ -41,7 +41,7 @@ impl Connection {
         let mut request = request.into_request();
         if self.named.is_some() {
             let (name, id) = self.log_and_id();
-            // Both are plain ASCII.
+            // The name and the id are plain ASCII.
             let values = [name, id].into_iter().flat_map(|text| text.try_into());
             for (key, value) in [LOG_NAME, LOG_ID].into_iter().zip(values) {
                 request.metadata_mut().insert(key, value);

@@ -18,7 +18,7 @@ impl Client {
     /// Reads a cursor; `None` if there is none of this name.
     ///
     /// # Errors
-    /// Those of [`Client::cursors`].
+    /// The errors of [`Client::cursors`].
     pub async fn cursor(&self, name: &str) -> Result<Option<CursorStatus>, ClientError> {
         match self.list_cursors(name).await {
             Err(error) if error.code() == "no_such_cursor" => Ok(None),

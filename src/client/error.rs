@@ -50,7 +50,7 @@ pub enum ClientError {
     Protocol {
         /// The server's address.
         address: String,
-        /// What is wrong with the response.
+        /// The reason why the response is invalid.
         reason: String,
     },
     /// The token isn't sent, since without TLS others could read it.
@@ -85,7 +85,7 @@ pub struct Refusal {
     pub code: String,
     /// The human-readable message.
     pub message: String,
-    /// What the caller can do next. May be empty.
+    /// A hint on what the caller can do next. May be empty.
     pub hint: String,
     /// The numbers in the message, such as `lowest` and `next`.
     pub numbers: Vec<(String, u64)>,
@@ -102,8 +102,8 @@ impl Refusal {
 }
 
 impl ClientError {
-    /// Returns the stable name of the error, for programs: that of the server, or one of
-    /// `unavailable`, `deadline`, `outcome_unknown`, `not_sent`, `protocol`, `insecure_token`, `bad_address`.
+    /// Returns the stable name of the error, for programs: the server's code, or one of `unavailable`, `deadline`,
+    /// `outcome_unknown`, `not_sent`, `protocol`, `insecure_token`, `bad_address`.
     #[must_use]
     pub fn code(&self) -> &str {
         match self {

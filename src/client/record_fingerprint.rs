@@ -1,4 +1,4 @@
-//! Record fingerprints. After reconnecting, a stream compares that of its last record to detect a replaced log.
+//! Record fingerprints. After reconnecting, a stream compares its last record's fingerprint to detect a replaced log.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -27,7 +27,7 @@ pub struct LogStatus {
     pub n_segments: u64,
     /// Bytes of all frames and index entries.
     pub size_bytes: u64,
-    /// What an acknowledged append survives.
+    /// The durability of an acknowledged append.
     pub durability: Durability,
     /// The longest record that is accepted, in bytes: value, key and headers together.
     pub max_record_bytes: u64,

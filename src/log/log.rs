@@ -98,7 +98,7 @@ impl Log {
         &self.config
     }
 
-    /// What opening the log found and repaired.
+    /// The recovery report: the problems that opening the log found and repaired.
     #[must_use]
     pub fn recovery(&self) -> &Recovery {
         &self.recovery
@@ -142,7 +142,7 @@ impl Log {
     /// Like [`Log::append`], but never blocks.
     ///
     /// # Errors
-    /// Those of [`Log::append`], and `Busy` if too many bytes are waiting.
+    /// The errors of [`Log::append`], and `Busy` if too many bytes are waiting.
     pub fn try_append(&self, batch: &Append<'_>) -> Result<Appended, LogError> {
         self.append_as(batch, WhenBusy::Reject)
     }

@@ -54,7 +54,7 @@ impl LogSet {
     /// Like [`LogSet::open`], on a file system that the caller provides.
     ///
     /// # Errors
-    /// Those of [`LogSet::open`].
+    /// The errors of [`LogSet::open`].
     pub fn open_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,
@@ -87,7 +87,7 @@ impl LogSet {
         let reader = CatalogReader::of(folder);
         let logs = LogSet { reader, config, max_logs: DEFAULT_MAX_LOGS, _lock: lock };
         match logs.remove_deleted() {
-            // Each call that needs the catalog reports these.
+            // Each call that needs the catalog reports these errors.
             Ok(()) | Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => {}
             Err(error) => tracing::warn!(%error, "the files of a deleted log are still there"),
         }
@@ -113,7 +113,7 @@ impl LogSet {
     /// All logs, as they are now.
     ///
     /// # Errors
-    /// Those of [`CatalogReader::load`].
+    /// The errors of [`CatalogReader::load`].
     pub fn list(&self) -> Result<Arc<Catalog>, LogError> {
         self.reader.load()
     }
@@ -139,7 +139,7 @@ impl LogSet {
         let catalog = self.list()?;
         catalog.check_create(name, &settings, self.max_logs)?;
         if catalog.n_named() == 0 {
-            // With a catalog from the start, a directory without one means damage.
+            // Write the catalog first, so that a log's directory without a catalog always means damage.
             self.file().change_all(&[])?;
         }
         let folder = &self.file().folder;
@@ -155,7 +155,7 @@ impl LogSet {
             Log::open_on(Arc::clone(&dir.fs), &dir.path, config)?.close()?;
             commit(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
         });
-        // After an I/O error the catalog may list it all the same.
+        // After an I/O error the catalog may list the log all the same.
         if created.is_err()
             && is_new
             && self.list().is_ok_and(|now| now.find(name, Some(id)).is_err())
@@ -220,7 +220,7 @@ impl LogSet {
     /// Opens a named log for writing, with its settings.
     ///
     /// # Errors
-    /// A [`CatalogError`] such as `NoSuchLog` or `LogMissing`; those of [`Log::open`].
+    /// A [`CatalogError`] such as `NoSuchLog` or `LogMissing`; the errors of [`Log::open`].
     pub fn get(&self, name: &LogName) -> Result<Log, LogError> {
         if name.is_default() {
             let reason = "the default log is the directory itself";

@@ -134,7 +134,7 @@ impl MemberLog {
         Err(LogError::NodeDamaged { dir: self.log.dir().path.clone(), finding })
     }
 
-    /// What opening the log found and repaired.
+    /// The recovery report: the problems that opening the log found and repaired.
     #[must_use]
     pub fn recovery(&self) -> &Recovery {
         self.log.recovery()

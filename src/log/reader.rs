@@ -41,7 +41,7 @@ pub struct LogReader {
     last: Mutex<LastRefresh>,
 }
 
-/// What the last refresh found.
+/// The result of the last refresh.
 #[derive(Debug, Default)]
 struct LastRefresh {
     state: DirectoryState,
@@ -53,7 +53,7 @@ struct LastRefresh {
     clean: Vec<CleanSegment>,
 }
 
-/// What is compared to see whether the directory has changed.
+/// The properties of the directory that are compared to detect a change.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct DirectoryState {
     has_writer: bool,
@@ -78,7 +78,7 @@ impl LogReader {
     /// Like [`LogReader::open`], on a file system that the caller provides.
     ///
     /// # Errors
-    /// Those of [`LogReader::open`].
+    /// The errors of [`LogReader::open`].
     pub fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<LogReader, LogError> {
         let dir = LogDir::open(fs, dir)?;
         let mut view = View::new(&dir.path, Vec::new(), Offset(0), Offset(0));
@@ -99,7 +99,7 @@ impl LogReader {
         self.has_writer.load(Ordering::Acquire)
     }
 
-    /// What an `open` for writing would find and repair.
+    /// The recovery report: the problems that an `open` for writing would find and repair.
     #[must_use]
     pub fn recovery(&self) -> Recovery {
         self.last.lock().recovery.clone()
@@ -108,7 +108,7 @@ impl LogReader {
     /// Reads one record.
     ///
     /// # Errors
-    /// Those of [`Log::read`](crate::log::Log::read).
+    /// The errors of [`Log::read`](crate::log::Log::read).
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
         self.view.read(offset)
     }

@@ -26,7 +26,7 @@ pub(super) fn exposure(path: &Path, access: Access) -> Option<FileError> {
         return None;
     }
     let path = path.to_owned();
-    // Permissions of files that Kubernetes mounts are set in the pod, and those of root's files by root.
+    // The permissions of files that Kubernetes mounts are set in the pod, and only root can change root's files.
     let is_mounted = path.with_file_name("..data").exists();
     let is_fixable = !is_of_root || (rustix::process::geteuid().is_root() && !is_mounted);
     Some(if is_fixable {

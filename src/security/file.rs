@@ -23,7 +23,7 @@ pub enum FileError {
         /// The system's error.
         cause: io::Error,
     },
-    /// The path is that of a directory, a pipe or a device.
+    /// The path names a directory, a pipe or a device.
     #[error("{} is not a regular file", path.display())]
     NotAFile {
         /// The path.

@@ -5,7 +5,7 @@
 //! does handshakes and reads the subject of verified certificates. Keys, certificates and policies are reloaded when
 //! their files change.
 //!
-//! It imports no other layer of this crate, only the leaf `encoding`.
+//! This layer imports no other layer of this crate, only leaf modules such as `encoding`.
 //!
 //! Invariants
 //! - A secret is read only from a file that nobody but its owner can read or write, or the group that root gave it to.

@@ -19,7 +19,7 @@ use crate::locks::Mutex;
 
 /// Files that a value is built from.
 pub(super) trait FileSource: Send + Sync + 'static {
-    /// What the files hold, and whatever else of them decides about the value, such as permissions.
+    /// The files' content, and any metadata that affects the value, such as permissions.
     type Contents: PartialEq + Send;
     type Value: Send + Sync + 'static;
     type Error: Display;

@@ -16,7 +16,7 @@ pub enum Subject {
     Named {
         /// The certificate's common name, or the token's `sub`.
         name: String,
-        /// The time when the certificate or the token expires, in seconds since 1970. That of a token includes the
+        /// The time when the certificate or the token expires, in seconds since 1970. A token's expiry includes the
         /// leeway for clock skew.
         expires_at_s: Option<u64>,
     },
@@ -39,7 +39,7 @@ impl fmt::Display for Subject {
     }
 }
 
-/// Why a name can't be that of a subject.
+/// Why a name isn't a valid subject.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum BadSubject {
     /// The name is empty.
@@ -53,7 +53,7 @@ pub enum BadSubject {
     ControlCharacter,
 }
 
-/// Checks whether a name can be that of a subject.
+/// Checks whether a name is a valid subject.
 ///
 /// # Errors
 ///

@@ -22,7 +22,7 @@ pub(crate) fn clean_pem(bytes: &[u8]) -> Secret {
     let decoded = decode(bytes);
     // Comments outside of the blocks may be in any encoding, so bytes that can't be decoded are kept.
     let text = decoded.as_deref().map_or(bytes, str::as_bytes);
-    // The capacity is that of the whole text, since a `Vec` that grows leaves copies of a key in memory.
+    // The capacity fits the whole text, since a `Vec` that grows leaves copies of a key in memory.
     let mut clean = Vec::with_capacity(text.len() + 1);
     for line in text.split(|byte| matches!(byte, b'\n' | b'\r')) {
         let line = line.trim_ascii();

@@ -14,9 +14,9 @@ pub(super) struct Addresses {
 /// The advertised address of one gRPC listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum GrpcEndpoint {
-    /// For clients in the cluster's network, as `HOST:PORT`.
+    /// The address for clients in the cluster's network, as `HOST:PORT`.
     Internal(String),
-    /// For clients outside of it, which can't reach internal addresses.
+    /// The address for clients outside of that network, which can't reach internal addresses.
     External(String),
 }
 

@@ -33,7 +33,7 @@ pub(super) enum Access {
     Known,
     /// Any authenticated caller, whose permissions the handler checks for each log that the request names.
     PerLog,
-    /// Those with the permission for this action.
+    /// Callers with the permission for this action.
     Needs(Action),
 }
 
@@ -239,7 +239,7 @@ impl Caller {
         LOG_ACTIONS.into_iter().any(|action| self.may(log, action))
     }
 
-    /// What the caller may do with a log.
+    /// The names of the actions that the caller is allowed on a log.
     pub(super) fn permissions(&self, log: &LogName) -> Vec<String> {
         let allowed = LOG_ACTIONS.into_iter().filter(|action| self.may(log, *action));
         allowed.map(|action| action.to_string()).collect()

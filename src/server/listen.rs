@@ -26,9 +26,9 @@ const PROBE_GRACE: Duration = Duration::from_secs(1);
 /// The listeners of a server. An interface without one is not served.
 #[derive(Debug, Default)]
 pub struct Listeners {
-    /// For HTTP.
+    /// The listener for HTTP.
     pub http: Option<TcpListener>,
-    /// For gRPC.
+    /// The listener for gRPC.
     pub grpc: Option<TcpListener>,
 }
 

@@ -50,7 +50,7 @@ pub(super) struct RejectedRequest<'a> {
 #[derive(Debug)]
 pub(super) struct RejectionLog {
     protocol: &'static str,
-    /// By code. Clients can't make codes up, so there are few.
+    /// One window per error code. Clients can't make codes up, so there are few.
     windows: Mutex<HashMap<String, Window>>,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct RejectionLog {
 struct Window {
     start: Instant,
     n_written: u32,
-    /// Since the last warning.
+    /// The number of rejections that weren't logged since the last warning.
     n_suppressed: u64,
 }
 

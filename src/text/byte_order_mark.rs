@@ -1,4 +1,4 @@
-//! What the first bytes of a text tell: byte-order marks, which editors put there, UTF-16, and compressed files.
+//! Detection from a text's first bytes: byte-order marks, which editors put there, UTF-16, and compressed files.
 //!
 //! No line of JSON or base64 can begin with a mark, so it is removed from the start of each line, not only of the first
 //! one: files that were joined have marks in the middle.

@@ -85,7 +85,7 @@ impl RecordFilter {
         (self.key.is_some() || !self.headers.is_empty() || self.grep.is_some()).then_some(self)
     }
 
-    /// Each condition on headers costs a pass over those of every record.
+    /// Limits the conditions on headers, since each costs a pass over the headers of every record.
     pub(crate) fn check_size(&self) -> Result<(), &'static str> {
         if self.headers.len() > 16 { Err("a filter may have at most 16 headers") } else { Ok(()) }
     }

@@ -1,11 +1,11 @@
 //! JSON bodies as the Go original reads them, by Go's `encoding/json`. Its clients rely on that.
 //!
-//! What is alike: names match in any case, and unknown names are ignored. A repeated name adds to the earlier value or
-//! replaces it. `null` leaves an offset unchanged, and makes a value empty. An offset is an integer. Base64 may contain
-//! line breaks, and unused bits after its last byte.
+//! As in the original: names match in any case, and unknown names are ignored. A repeated name adds to the earlier
+//! value or replaces it. `null` leaves an offset unchanged, and makes a value empty. An offset is an integer. Base64
+//! may contain line breaks, and unused bits after its last byte.
 //!
-//! What is different: a body has to be one JSON object of the expected form, and nothing else. The original appended an
-//! empty record for `null` and `{}`, and ignored everything after the object. A value can't be an array of numbers.
+//! Unlike the original: a body has to be one JSON object of the expected form, and nothing else. The original appended
+//! an empty record for `null` and `{}`, and ignored everything after the object. A value can't be an array of numbers.
 //! Unknown values may be nested to any depth, since they are skipped without recursion; the original stops at 10,000.
 
 use std::fmt;
@@ -53,7 +53,7 @@ enum Name {
 impl Name {
     /// Finds a name, whatever its case.
     fn from_any_case(name: &[u8]) -> Name {
-        // Of all characters outside of ASCII, only the long s is another case of a letter in these names.
+        // The long s is the only non-ASCII character that case-folds to a letter of these names.
         const OFF_LONG_S_ET: &[u8] = "off\u{17f}et".as_bytes();
         if name.eq_ignore_ascii_case(b"record") {
             Name::Record
@@ -169,7 +169,7 @@ impl<'de> Visitor<'de> for RecordSeed<'_> {
                 Name::Value => {
                     *value = map.next_value::<Option<Base64Value>>()?.unwrap_or_default().0
                 }
-                // The log assigns the offset, but that of a client has to be valid nevertheless.
+                // The log assigns the offset, but an offset that the client sends must still be valid.
                 Name::Offset => drop(map.next_value::<Option<u64>>()?),
                 Name::Record | Name::Unknown => drop(map.next_value::<IgnoredAny>()?),
             }

@@ -1,4 +1,4 @@
-//! What tests of text need: a record to print, and a log to find places in.
+//! Fixtures for the tests of `text`: a record to print, and a log to find places in.
 
 use super::read_range::Extent;
 use crate::log::{Headers, LogError, Offset, Position, RecordRef};

@@ -110,7 +110,7 @@ impl MessageLimits for v1::SetCursorsRequest {
 }
 
 impl MessageLimits for v1::ConfigureLogRequest {
-    /// Its list of names would take a dozen times the memory of a long message.
+    /// Limits the length, since the decoded list of names would take a dozen times the memory of the message.
     fn check(message: &[u8]) -> Result<(), Status> {
         if message.len() > 4096 {
             let text = "the request is longer than 4096 bytes";

@@ -34,7 +34,7 @@ pub(super) fn check_all(
     };
     thread::scope(|scope| {
         for _ in 1..n_threads {
-            // Without this thread the others check all segments.
+            // If this thread can't be spawned, the other threads check all segments.
             let _ = thread::Builder::new().spawn_scoped(scope, work);
         }
         work();

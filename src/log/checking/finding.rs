@@ -7,7 +7,7 @@ use crate::log::types::{Offset, Position};
 pub struct Finding {
     /// The kind of finding.
     pub kind: FindingKind,
-    /// Base offset of the segment. For a stray file, that of the first segment.
+    /// Base offset of the segment. For a stray file, the first segment's base offset.
     pub segment: Offset,
     /// The offset that is concerned, or the first of several.
     pub offset: Offset,
@@ -36,7 +36,7 @@ pub enum FindingKind {
     Overlap,
     /// A segment has an index, but no store.
     MissingStore,
-    /// The timestamp of a record is below that of the record before it.
+    /// A record's timestamp is below the previous record's.
     TimeWentBack,
     /// The field `unsynced` of a record counts more records than there can be.
     ImpossibleBatch,

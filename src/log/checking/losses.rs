@@ -70,7 +70,7 @@ pub(super) fn of_file(message: &str) -> Finding {
     Finding::of_node(FindingKind::MemberFile, Offset(0), message.to_owned())
 }
 
-/// What the segments hold.
+/// A summary of the records in the segments.
 struct Records {
     lowest: Offset,
     next: Offset,

@@ -27,7 +27,7 @@ impl Quarantine {
         // A path such as `.` has a last name only once it is resolved.
         let resolved = log.fs.resolve(&log.path);
         let resolved = resolved.map_err(|error| LogError::io("resolve", &log.path, error))?;
-        // What is next to a volume may vanish with its container.
+        // A directory next to a mounted volume may vanish with its container.
         let is_volume = log.fs.is_mount_point(&resolved);
         if !is_volume.map_err(|error| LogError::io("stat", &resolved, error))? {
             let mut name = resolved.file_name().map_or_else(OsString::new, OsString::from);

@@ -19,7 +19,7 @@ use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::LogError;
 
-/// What the user allows a repair to do.
+/// The changes that the user allows a repair to make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Consent {
     /// Only steps that lose no data.

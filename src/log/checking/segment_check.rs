@@ -104,7 +104,7 @@ struct EntryCount {
     first: Option<RecordPosition>,
 }
 
-/// What the check of a record has to know about the one before it.
+/// The fields of the previous record that checking the next one needs.
 struct PreviousRecord {
     offset: Offset,
     unsynced: u32,

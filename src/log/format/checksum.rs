@@ -15,8 +15,7 @@ pub(in crate::log) fn of(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }
 
-/// Extends a checksum: `before` is that of the bytes so far, 0 if there are none, and the result covers `bytes` as
-/// well.
+/// Extends `before`, the checksum of the bytes so far (0 if there are none), to cover `bytes` as well.
 pub(crate) fn extend(before: u32, bytes: &[u8]) -> u32 {
     #[cfg(target_arch = "x86_64")]
     if let Some(checksum) = lanes::extend(before, bytes) {

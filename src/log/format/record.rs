@@ -23,8 +23,8 @@ pub struct NewRecord<'a> {
     pub key: Option<&'a [u8]>,
     /// Headers. Their order is kept.
     pub headers: &'a [Header],
-    /// The timestamp in Unix microseconds; `None` for the time of the append. Timestamps never go
-    /// back: one that is below that of the record before it is raised to it.
+    /// The timestamp in Unix microseconds; `None` for the time of the append. Timestamps never go back: one below the
+    /// previous record's is raised to match.
     pub timestamp_us: Option<u64>,
     /// [`TYPE_DATA`], or a type that a consensus layer has chosen.
     pub record_type: u32,
@@ -65,7 +65,7 @@ impl<'a> NewRecord<'a> {
 pub struct Record {
     /// The content of the record.
     pub value: Vec<u8>,
-    /// Its offset.
+    /// The record's offset.
     pub offset: Offset,
     /// The Raft term under which it was appended; 0 in a standalone log.
     pub term: u64,
@@ -85,7 +85,7 @@ pub struct Record {
 pub struct RecordRef<'a> {
     /// The content of the record.
     pub value: &'a [u8],
-    /// Its offset.
+    /// The record's offset.
     pub offset: Offset,
     /// The Raft term under which it was appended; 0 in a standalone log.
     pub term: u64,

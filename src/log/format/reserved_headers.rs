@@ -1,6 +1,6 @@
 //! Reserved headers: what a record of Kafka has beyond the fields of a frame. `docs/format.md` specifies them.
 //!
-//! They are ordinary headers at the end of a record, so every version and every interface keeps them.
+//! Reserved headers are ordinary headers at the end of a record, so every version and every interface keeps them.
 //!
 //! Invariant: only the exact bytes that [`Reserved::append_to`] writes have a meaning. Any others stay plain headers.
 
@@ -11,7 +11,7 @@ const NULL_HEADERS: &str = "proglog-null-headers";
 const NULL_VALUE: &str = "proglog-null-value";
 const CREATED_MS: &str = "proglog-created-ms";
 
-/// What the reserved headers of a record say.
+/// The decoded reserved headers of a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reserved {
     /// The positions of the headers whose value is null, ascending from 0.
@@ -31,7 +31,7 @@ impl Reserved {
         name == CREATED_MS
     }
 
-    /// Removes the reserved headers from those of a record with this value.
+    /// Removes the reserved headers from `headers` and decodes them. `value` is the record's value.
     pub(crate) fn take(value: &[u8], headers: &mut Vec<(&str, &[u8])>) -> Reserved {
         let created_ms = take_last(headers, CREATED_MS, |text, _| number(text));
         let is_null = |text: &str| (text.is_empty() && value.is_empty()).then_some(());

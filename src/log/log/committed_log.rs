@@ -40,7 +40,7 @@ impl CommittedLog {
     /// Reads one record.
     ///
     /// # Errors
-    /// Those of [`Log::read`](crate::log::Log::read).
+    /// The errors of [`Log::read`](crate::log::Log::read).
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
         self.view.read(offset)
     }

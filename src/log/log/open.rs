@@ -41,7 +41,7 @@ impl Log {
     /// Like [`Log::open`], on a file system that the caller provides.
     ///
     /// # Errors
-    /// Those of [`Log::open`].
+    /// The errors of [`Log::open`].
     pub fn open_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,

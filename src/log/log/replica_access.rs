@@ -1,4 +1,4 @@
-//! What a cluster node needs of the logs that it applies entries to: frames in, frames out, and a complete sync.
+//! The log's methods for a cluster node that applies entries to it: frames in, frames out, and a complete sync.
 
 use std::mem;
 use std::ops::Range;

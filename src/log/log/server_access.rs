@@ -1,4 +1,4 @@
-//! What only a server needs of a log: groups that it decides batch by batch, and its newest producers.
+//! The log's methods for a server: appending groups that it decides batch by batch, and finding the newest producers.
 
 use std::mem;
 use std::sync::Arc;

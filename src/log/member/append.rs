@@ -10,7 +10,7 @@ use crate::log::types::{EntryId, LogError};
 use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::{Appended, Writer};
 
-/// What happened to the first entries of a call, which are batches.
+/// The results of appending the run of batches with which a call's entries begin.
 #[derive(Default)]
 struct Batches {
     appended: Vec<(EntryId, Appended)>,

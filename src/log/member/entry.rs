@@ -7,13 +7,13 @@ use crate::log::types::{EntryId, Offset};
 /// An entry to be appended.
 #[derive(Clone, Debug)]
 pub struct Entry<'a> {
-    /// Its ID. The index is one more than that of the entry before it.
+    /// The entry's ID. The index is one more than the previous entry's.
     pub id: EntryId,
-    /// What it holds.
+    /// The entry's content.
     pub payload: Payload<'a>,
 }
 
-/// What an entry to be appended holds.
+/// The content of an entry to be appended.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Payload<'a> {
@@ -58,13 +58,13 @@ pub enum Stored {
 /// An entry that was read from the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredEntry {
-    /// Its ID.
+    /// The entry's ID.
     pub id: EntryId,
-    /// What it holds.
+    /// The entry's content.
     pub payload: StoredPayload,
 }
 
-/// What a stored entry holds.
+/// The content of a stored entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StoredPayload {

@@ -1,7 +1,7 @@
 //! An in-memory index of a node's Raft entries, which locates them without reading a record.
 //!
-//! It holds all control entries, since there are few, and the newest batches. Older batches are found by the Raft
-//! indexes in their frames.
+//! The index holds all control entries, since there are few, and the newest batches. Older batches are found by the
+//! Raft indexes in their frames.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,7 @@ pub(super) struct EntryIndex {
     /// The newest batches, in order. No batch is missing after the first of them.
     recent: VecDeque<Batch>,
     pub(super) last: Option<EntryId>,
-    /// The offset after the records of the last entry. The log itself may hold those of the next one already.
+    /// The offset after the records of the last entry. The log itself may already hold the next entry's records.
     pub(super) next_offset: Offset,
     /// The newest entry that is committed, as far as this node knows.
     pub(super) committed: Option<EntryId>,

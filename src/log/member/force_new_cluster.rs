@@ -16,8 +16,8 @@ impl MemberLog {
     /// A crash leaves the old node, or the new one. If an earlier call was interrupted, this one only finishes that.
     ///
     /// # Errors
-    /// Those of [`MemberLog::open`]. Why the log rejects entries, as [`MemberLog::refusal`] says; then nothing was
-    /// changed.
+    /// The errors of [`MemberLog::open`]. If the log rejects entries, the error of [`MemberLog::refusal`]; then
+    /// nothing was changed.
     pub fn start_afresh(
         dir: &Path,
         config: LogConfig,
@@ -31,7 +31,7 @@ impl MemberLog {
     /// Like [`MemberLog::start_afresh`], on a file system that the caller provides.
     ///
     /// # Errors
-    /// Those of [`MemberLog::start_afresh`].
+    /// The errors of [`MemberLog::start_afresh`].
     pub fn start_afresh_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,

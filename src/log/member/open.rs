@@ -33,7 +33,7 @@ impl MemberLog {
     /// is `Boundary::default()` in a new cluster.
     ///
     /// # Errors
-    /// `HasRecords`, `ClusterMember`: the directory is in use for something else. Those of [`Log::open`].
+    /// `HasRecords`, `ClusterMember`: the directory is in use for something else. The errors of [`Log::open`].
     pub fn create(
         dir: &Path,
         config: LogConfig,
@@ -46,7 +46,7 @@ impl MemberLog {
     /// Like [`MemberLog::create`], on a file system that the caller provides.
     ///
     /// # Errors
-    /// Those of [`MemberLog::create`].
+    /// The errors of [`MemberLog::create`].
     pub fn create_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,
@@ -90,8 +90,9 @@ impl MemberLog {
     /// If there is damage, entries can be read, but [`MemberLog::refusal`] says why new ones are rejected.
     ///
     /// # Errors
-    /// `NotAMember`; `Migrated`, if the node's Raft log is its WAL; `MemberDamaged`, if the node's persistent Raft state is unreadable; `NodeDamaged`, if it has lost
-    /// something that it had acknowledged: then nothing was changed. Those of [`Log::open`].
+    /// `NotAMember`; `Migrated`, if the node's Raft log is its WAL; `MemberDamaged`, if the node's persistent Raft
+    /// state is unreadable; `NodeDamaged`, if it has lost something that it had acknowledged: then nothing was changed.
+    /// The errors of [`Log::open`].
     pub fn open(dir: &Path, config: LogConfig) -> Result<MemberLog, LogError> {
         MemberLog::open_on(Arc::new(OsFileSystem), dir, config)
     }
@@ -99,7 +100,7 @@ impl MemberLog {
     /// Like [`MemberLog::open`], on a file system that the caller provides.
     ///
     /// # Errors
-    /// Those of [`MemberLog::open`].
+    /// The errors of [`MemberLog::open`].
     pub fn open_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,

@@ -104,8 +104,8 @@ impl MemberLog {
         self.log.view().with_record(offset, entry_id)
     }
 
-    /// The offset that the next record had when the entry `index` was appended: that of its own first record if it's a
-    /// batch. The offset after the last entry if there is no such entry yet.
+    /// The log's next offset at the time when entry `index` was appended: for a batch, the offset of its first record.
+    /// If there is no such entry yet, the offset after the last entry.
     ///
     /// # Errors
     /// A failed read. Only old entries need a read.

@@ -1,4 +1,4 @@
-//! What the directory of a node holds, as plain data.
+//! A summary of a node's directory, as plain data.
 
 use crate::log::raft::Identity;
 use crate::log::types::{EntryId, Offset};
@@ -13,7 +13,7 @@ pub struct Seat {
     pub members: Option<Vec<u8>>,
 }
 
-/// What the log of a node holds once it is opened.
+/// The state of a node's log once it is opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
     /// Whose log it is.

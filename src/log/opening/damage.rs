@@ -20,7 +20,7 @@ pub(in crate::log) struct Damage {
 /// Consecutive records that aren't what was written.
 #[derive(Clone, Debug)]
 pub(in crate::log) struct DamagedRange {
-    /// What is wrong with the first record.
+    /// The corruption of the first record.
     pub(in crate::log) first: Corruption,
     pub(in crate::log) offsets: Range<Offset>,
     /// Bytes of the store from the first damaged record to the next intact one.

@@ -20,7 +20,7 @@ use crate::log::types::{CorruptReason, LogError, Offset, Position};
 /// Whether another process is writing the segment now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum OtherWriter {
-    /// Nobody writes it: every intact record counts.
+    /// No other process writes the segment: every intact record counts.
     None,
     /// Another process writes it: only records with an index entry are committed.
     Live,

@@ -1,8 +1,8 @@
 //! Recovery: decides what is a torn tail and what is damage, and truncates only torn tails.
 //!
-//! It has three steps: [`examine`](super::examine::examine) reports on one segment, [`make_plan`]
-//! decides on all of them together, and [`apply`] changes files. Readers need only the first two.
-//! `docs/format.md`, "Crash recovery", specifies the rules.
+//! Recovery has three steps: [`examine`](super::examine::examine) reports on one segment, [`make_plan`] decides on all
+//! of them together, and [`apply`] changes files. Readers need only the first two. `docs/format.md`, "Crash recovery",
+//! specifies the rules.
 //!
 //! Invariant: only bytes that were never acknowledged are truncated. If anything is damaged, no file is changed.
 
@@ -26,7 +26,7 @@ use crate::log::types::{
     CorruptReason, Corruption, LogError, Offset, Position, Recovery, RelativeOffset,
 };
 
-/// What recovery has decided on all segments of a log.
+/// Recovery's decisions for all segments of a log.
 #[derive(Debug)]
 pub(in crate::log) struct RecoveryPlan {
     /// The segments that hold records, and the last one even if it's empty.

@@ -32,8 +32,8 @@ impl Files {
     }
 }
 
-/// What was found in one segment. It keeps no file open, since a log may have more segments than a
-/// process may open files.
+/// The result of examining one segment. It keeps no file open, since a log may have more segments than a process may
+/// open files.
 #[derive(Debug)]
 pub(in crate::log) struct SegmentReport {
     pub(in crate::log) files: SegmentFiles,
@@ -45,7 +45,7 @@ pub(in crate::log) struct SegmentReport {
     pub(in crate::log) state: State,
 }
 
-/// What a reader remembers of a clean sealed segment, so that it needn't read the files again.
+/// A reader's cached summary of a clean sealed segment, so that it needn't read the files again.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct CleanSegment {
     base: Offset,
@@ -92,7 +92,7 @@ impl CleanSegment {
     }
 }
 
-/// What has to be known of the last record.
+/// The fields of the last record that opening a log needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::log) struct LastRecord {
     pub(in crate::log) timestamp_us: u64,
@@ -114,7 +114,7 @@ impl LastRecord {
 /// The state of a segment.
 #[derive(Debug)]
 pub(in crate::log) enum State {
-    /// As a clean close leaves it, as far as the end of its files shows.
+    /// The segment was closed cleanly, judging by the ends of its files.
     Clean,
     /// Another process is writing it.
     Live,
@@ -126,7 +126,7 @@ pub(in crate::log) enum State {
         stale: FrameRun,
         /// The store may not be durable from here on.
         doubtful: Position,
-        /// What follows the last record, unless it's only zeros.
+        /// The bytes after the last record, unless they are all zeros.
         torn_tail: Option<TornTail>,
     },
     /// Records that were durable can't be read.

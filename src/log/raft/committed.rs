@@ -23,7 +23,7 @@ pub(in crate::log) struct CommittedEnd {
 pub(in crate::log) struct CommittedFile {
     dir: RaftDir,
     file: Arc<dyn StorageFile>,
-    /// What was written last; empty if that is unknown.
+    /// The bytes that were last written to the file; empty if that is unknown.
     stored: Mutex<Vec<u8>>,
 }
 

@@ -15,7 +15,7 @@ use crate::log::types::{EntryId, LogError, Offset};
 
 const KIND: FileKind = FileKind::Durable;
 
-/// What was durable at some moment of one incarnation of a node.
+/// The durable watermark: how far a node's state was synced at some moment of one incarnation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::log) struct Watermark {
     pub(in crate::log) node: u64,
@@ -54,7 +54,7 @@ impl Watermark {
         Ok(Watermark::default())
     }
 
-    /// The same without entries, except for the records before `end`.
+    /// A copy of the watermark that covers no control entries, and only the records before `end`.
     pub(in crate::log) fn up_to(self, end: Offset) -> Watermark {
         let next_offset = self.next_offset.min(end);
         Watermark { control_index: 0, control_term: 0, next_offset, ..self }
@@ -66,7 +66,7 @@ impl Watermark {
         index >= self.control_index && term >= self.control_term
     }
 
-    /// Always the same length, within one sector, so that it can be overwritten in place.
+    /// Encodes the watermark. The length is fixed and within one sector, so that it can be overwritten in place.
     pub(super) fn encode(&self) -> Result<Vec<u8>, LogError> {
         item::encode(KIND, |message| {
             message.fixed_64(3, self.node);

@@ -39,12 +39,12 @@ pub(in crate::log) struct Journal {
     failure: Option<LogError>,
 }
 
-/// What stays in the log when a snapshot is installed.
+/// The part of the log that stays when a snapshot is installed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum Keep {
     /// Entries after the snapshot. The log has the snapshot's entry, or had it.
     EntriesAfter,
-    /// Nothing: the log has another entry in its place, or none, so it is emptied.
+    /// No entries. The log lacks the snapshot's entry, or has a conflicting one, so it is emptied.
     Nothing,
 }
 

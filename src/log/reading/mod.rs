@@ -1,4 +1,4 @@
-//! What readers see of all segments together, and how they scan it.
+//! The readers' view of all segments together, and scans of it.
 
 pub(in crate::log) mod ends;
 mod fingerprint;

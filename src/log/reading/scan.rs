@@ -98,7 +98,7 @@ impl Scan {
             };
             if !ready {
                 match self.advance() {
-                    // It may have read ahead.
+                    // `advance` may have read ahead into a tail that has been truncated since.
                     Ok(true) if self.view.n_truncations() != self.n_truncations => continue,
                     Ok(true) => {}
                     Ok(false) => return None,
@@ -300,7 +300,7 @@ mod tests {
         let mut scan = Scan::new(&view, Offset(10)).expect("a scan");
         let is_over = AtomicBool::new(false);
         thread::scope(|scope| {
-            // What a refresh does if the log seems to be shorter at first.
+            // This thread does what a refresh does if the log seems to be shorter at first.
             scope.spawn(|| {
                 while !is_over.load(Ordering::Relaxed) {
                     view.set_end_sure(false);

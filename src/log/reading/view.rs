@@ -1,4 +1,4 @@
-//! What readers see of a log: a list of segments, and the range of visible offsets.
+//! The readers' view of a log: a list of segments, and the range of visible offsets.
 //!
 //! [`Log`](crate::log::Log), [`LogReader`](crate::log::LogReader) and every [`Scan`] share a view. Readers never lock
 //! it: the list of segments is replaced as a whole, and the offsets are atomic. The log of a cluster node has two
@@ -56,7 +56,7 @@ pub(in crate::log) struct View {
     is_end_sure: AtomicBool,
 }
 
-/// What is the same in both views of a node's log.
+/// The state that both views of a node's log share.
 #[derive(Debug)]
 struct Shared {
     segments: ArcSwap<SegmentList>,

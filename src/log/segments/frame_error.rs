@@ -7,7 +7,7 @@ use crate::log::types::CorruptReason;
 /// The reason why a record can't be read from its frame.
 #[derive(Debug)]
 pub(in crate::log) enum FrameError {
-    /// The bytes aren't those of the expected record.
+    /// The bytes aren't the expected record.
     Corrupt(CorruptReason),
     /// The bytes couldn't be read for lack of memory or because of an I/O error, or a newer proglog has written them.
     Io(io::Error),

@@ -55,7 +55,7 @@ impl Index {
         self.checked(relative, entry)
     }
 
-    /// The position in an entry, if it is that of record `relative`.
+    /// The position in an entry, if the entry belongs to record `relative`.
     #[inline(always)]
     fn checked(&self, relative: u64, entry: Entry) -> Option<Position> {
         if u64::from(entry.relative.0) == relative {

@@ -1,8 +1,8 @@
 //! The open files of segments, and the cache that bounds their number.
 //!
-//! The active segment keeps its files open. Those of a sealed segment are opened when it is read,
-//! and closed again after other segments have been read: a log may have any number of segments, but
-//! the system limits the open files of a process.
+//! The active segment keeps its files open. A sealed segment's files are opened when it is read, and closed again after
+//! other segments have been read: a log may have any number of segments, but the system limits the open files of a
+//! process.
 //!
 //! All logs of a process share one bound, since the system's limit is for the whole process.
 

@@ -11,7 +11,7 @@ use crate::log::types::{LogError, Offset};
 /// A longer frame isn't read whole for its summary, only the fields after the value.
 const MAX_WHOLE_FRAME_BYTES: u64 = 16 << 10;
 
-/// What a record says of itself, apart from its content.
+/// A record's metadata, without its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) struct RecordSummary {
     /// When it was appended; `None` for records of the Go original.

@@ -58,7 +58,7 @@ pub(in crate::log) enum Lookup {
     /// In the index file, mapped into memory. Only the process that holds the log's lock may do that: the writer may
     /// truncate the file at any time, and a mapping past the end of its file can't be read.
     Mapped,
-    /// In the index file, by reading it.
+    /// In the index file, with a read for each lookup.
     Read,
     /// In an index in memory, since the index file isn't reliable. The file is tried first all the
     /// same: the frame that an entry leads to shows whether the entry is right.

@@ -30,7 +30,7 @@ const INCOMPLETE_FILE: &str = "incomplete";
 /// The file that tells one backup from another. It's no stray.
 pub(in crate::log) const BACKUP_ID_FILE: &str = "backup-id";
 
-/// What follows the name of a file while [`LogDir::replace_file`] writes its successor.
+/// The suffix of the temporary file that [`LogDir::replace_file`] writes.
 const UNFINISHED: &str = ".new";
 
 /// A log's directory on some file system.

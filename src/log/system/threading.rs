@@ -34,7 +34,7 @@ pub(in crate::log) fn wait_while(word: &Word, expected: u32) {
 #[cfg(not(feature = "shuttle"))]
 pub(in crate::log) fn wake(word: &Word, n_threads: u32) {
     use rustix::thread::futex;
-    // It fails only for an invalid address.
+    // The call fails only for an invalid address.
     let _ = futex::wake(&word.value, futex::Flags::PRIVATE, n_threads);
 }
 

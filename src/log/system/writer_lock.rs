@@ -23,8 +23,8 @@ const RETRY: Duration = Duration::from_millis(5);
 /// Held while a log is open for writing.
 #[derive(Debug)]
 pub(in crate::log) struct WriterLock {
-    /// The locked stores by base offset: that of the oldest segment, and while it's being removed
-    /// also the next one. Empty if the directory's lock is enough, or if there's no segment yet.
+    /// The locked stores by base offset: the oldest segment's store, and while it's being removed also the next one.
+    /// Empty if the directory's lock is enough, or if there's no segment yet.
     stores: Vec<(Offset, DirLock)>,
     needs_store: bool,
     dir: DirLock,

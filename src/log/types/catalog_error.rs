@@ -19,7 +19,7 @@ pub enum CatalogError {
     BadLogName {
         /// The start of the name.
         name: String,
-        /// What is wrong, as a clause.
+        /// The reason, as a clause.
         reason: &'static str,
     },
     /// A setting of a log is out of range.
@@ -30,7 +30,7 @@ pub enum CatalogError {
     BadCursor {
         /// The start of the name.
         name: String,
-        /// What is wrong, as a clause.
+        /// The reason, as a clause.
         reason: &'static str,
     },
     /// The log was never created, or has been deleted.
@@ -68,7 +68,7 @@ pub enum CatalogError {
     Damaged {
         /// The path of the file.
         path: PathBuf,
-        /// What is wrong, as a clause.
+        /// The reason, as a clause.
         reason: &'static str,
     },
     /// The catalog lists a log whose segments are gone.

@@ -22,7 +22,7 @@ pub const DEFAULT_MAX_WAITING_BYTES: u64 = 8 << 20;
 /// When appended records are synced to disk (fsync).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SyncPolicy {
-    /// Before an append is acknowledged: it survives a power cut.
+    /// Syncs before an append is acknowledged, so the append survives a power cut.
     #[default]
     Always,
     /// At least this often, in the background. Acknowledged records survive a crash of the process,
@@ -33,7 +33,7 @@ pub enum SyncPolicy {
     Never,
 }
 
-/// What an acknowledged append survives.
+/// The kind of failure that an acknowledged append survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
     /// The record is synced to disk, and survives a power cut.
@@ -54,7 +54,7 @@ impl Durability {
 }
 
 impl SyncPolicy {
-    /// What an acknowledged append survives under this policy.
+    /// The durability of an acknowledged append under this policy.
     #[must_use]
     pub const fn durability(self) -> Durability {
         match self {
@@ -64,7 +64,7 @@ impl SyncPolicy {
     }
 }
 
-/// What makes a record committed, so that a tail truncation can no longer remove it.
+/// The rule for when a record is committed, so that a tail truncation can no longer remove it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CommitPolicy {
     /// The append. For a standalone log.
@@ -91,7 +91,7 @@ pub struct LogConfig {
     pub initial_offset: Offset,
     /// Bytes of appends that may wait to be written. Further appends block (backpressure). Default 8 MiB.
     pub max_waiting_bytes: u64,
-    /// What makes a record committed. Default [`CommitPolicy::OnAppend`].
+    /// The rule for when a record is committed. Default [`CommitPolicy::OnAppend`].
     pub commit: CommitPolicy,
     /// Receives reports of what the log does, for metrics. Default none.
     pub observer: Option<ObserverHandle>,

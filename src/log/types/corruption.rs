@@ -19,7 +19,7 @@ pub struct Corruption {
     pub offset: Offset,
     /// The position in the store.
     pub position: Position,
-    /// What is wrong.
+    /// The kind of corruption.
     pub reason: CorruptReason,
     /// The path of the store.
     pub path: PathBuf,

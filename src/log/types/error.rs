@@ -1,5 +1,5 @@
-//! What can go wrong in a log. Each message says what is wrong and where. Programs tell failures apart by
-//! [`LogError::code`], and find the numbers of the message in [`LogError::numbers`].
+//! The errors of a log. Each message says what is wrong and where. Programs tell failures apart by [`LogError::code`],
+//! and find the numbers of the message in [`LogError::numbers`].
 //!
 //! The messages name no flag and no command, because any program may embed the log. The command line adds those.
 
@@ -130,7 +130,7 @@ pub enum LogError {
     /// This node is waiting to bootstrap or join a cluster, which may need its peers to start.
     #[error("this node waits for its cluster: {reason}")]
     WaitsForCluster {
-        /// What it waits for, as a clause.
+        /// The reason why the node waits, as a clause.
         reason: String,
     },
     /// This node is unavailable after a failure, until it is restarted.
@@ -167,7 +167,7 @@ pub enum LogError {
     MemberDamaged {
         /// The path of the file.
         path: PathBuf,
-        /// What is wrong, as a clause.
+        /// The reason, as a clause.
         reason: &'static str,
     },
     /// The directory of a cluster's node has lost something that the node had acknowledged, so the node must not vote.
@@ -176,7 +176,7 @@ pub enum LogError {
     NodeDamaged {
         /// The log's directory.
         dir: PathBuf,
-        /// What is lost or damaged, as a clause.
+        /// The loss or damage, as a clause.
         finding: String,
     },
     /// The log belongs to a cluster, which decides what is appended and removed.
@@ -321,7 +321,7 @@ pub enum LogError {
         path.display()
     )]
     DiskFull {
-        /// What the log tried to do, as a verb.
+        /// The operation that failed, as a verb.
         action: &'static str,
         /// The file or directory.
         path: PathBuf,
@@ -331,7 +331,7 @@ pub enum LogError {
     /// A system call failed.
     #[error("can't {action} {}: {source}", path.display())]
     Io {
-        /// What the log tried to do, as a verb.
+        /// The operation that failed, as a verb.
         action: &'static str,
         /// The file or directory.
         path: PathBuf,

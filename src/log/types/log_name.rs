@@ -91,8 +91,8 @@ impl fmt::Display for LogName {
     }
 }
 
-/// The id of a log, written as 16 hex digits. A log that is deleted and created again gets another one. That of the
-/// default log is 0.
+/// The id of a log, written as 16 hex digits. A log that is deleted and created again gets another one. The default
+/// log's id is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogId(pub(crate) u64);
 

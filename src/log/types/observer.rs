@@ -31,7 +31,7 @@ pub trait Observer: Send + Sync {
 pub struct RecoveryProgress {
     /// Segments that have been examined.
     pub n_examined: u64,
-    /// All segments.
+    /// The total number of segments.
     pub n_segments: u64,
     /// Bytes that have been read of the next segment's store.
     pub position: u64,

@@ -28,10 +28,10 @@ pub enum ProducerError {
     /// Fencing: the producer has appended with a higher epoch.
     #[error("the producer is fenced: it has appended with the higher epoch {epoch}")]
     Fenced {
-        /// Its current epoch.
+        /// The producer's current epoch.
         epoch: u16,
     },
-    /// The sequence is neither the next one nor that of a recent batch.
+    /// The sequence is neither the next one nor a recent batch's.
     #[error("sequence {sequence} is out of order: the producer's next one is {expected}")]
     OutOfOrder {
         /// The sequence of the batch.

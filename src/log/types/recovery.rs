@@ -3,7 +3,7 @@
 use super::corruption::Corruption;
 use super::offset::{Offset, Position};
 
-/// What opening a log found, and what it changed.
+/// The report of opening a log: the problems found, and the changes made.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
     /// Bytes after the last whole record of a segment that were truncated. They were never acknowledged as durable.

@@ -1,4 +1,4 @@
-//! What the log measures of its own work: the target of its spans, and a stopwatch for its observer.
+//! The log's instrumentation: the target of its spans, and a stopwatch for its observer.
 
 use std::time::{Duration, Instant};
 

@@ -1,8 +1,9 @@
 //! Group commit: appends of many threads share one write and one sync.
 //!
-//! It uses flat combining instead of a dedicated thread. A thread that finds no combiner becomes the combiner and
-//! writes its own batch, straight from the caller's bytes. Threads that arrive meanwhile queue copies of their batches
-//! and become waiters. When the combiner is done, it makes one of them the next combiner, which writes the whole queue.
+//! Group commit uses flat combining instead of a dedicated thread. A thread that finds no combiner becomes the combiner
+//! and writes its own batch, straight from the caller's bytes. Threads that arrive meanwhile queue copies of their
+//! batches and become waiters. When the combiner is done, it makes one of them the next combiner, which writes the
+//! whole queue.
 //!
 //! [`GroupCommit::append`] is for programs whose threads append one batch each.
 //! [`GroupCommit::append_group`] is for a caller that has gathered batches itself, as the server's
@@ -44,7 +45,7 @@ struct Queue {
     n_blocked: usize,
 }
 
-/// What an append does while the queue is full.
+/// The behaviour of an append while the queue is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum WhenBusy {
     Block,
@@ -163,7 +164,7 @@ impl GroupCommit {
     }
 }
 
-/// A waiter's claim to a result: that of batch `number` in the group of `waiters`.
+/// A waiter's claim to the result of batch `number` in the group of `waiters`.
 #[derive(Debug)]
 struct Ticket {
     waiters: Arc<Waiters>,

@@ -1,7 +1,7 @@
 //! A batch replicated from the leader: the frames as they lie in its store.
 //!
-//! They are re-encoded, since a frame's `unsynced` describes the disk of the node that wrote it. Everything else stays
-//! as it is, whatever this node's limits are: the leader has accepted it.
+//! The frames are re-encoded, since a frame's `unsynced` describes the disk of the node that wrote it. Everything else
+//! stays as it is, whatever this node's limits are: the leader has accepted it.
 
 use std::iter;
 

@@ -1,7 +1,7 @@
 //! Waiters: threads whose batches are queued, until a combiner has written them.
 //!
-//! They all sleep on one futex, so that one call wakes them. Waking each thread separately, or through a mutex that all
-//! then contend for, dominates a durable append when many threads share a sync.
+//! All waiters sleep on one futex, so that one call wakes them. Waking each thread separately, or through a mutex that
+//! all then contend for, dominates a durable append when many threads share a sync.
 
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;

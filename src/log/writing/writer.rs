@@ -55,7 +55,7 @@ pub struct Appended {
     pub first_offset: Offset,
     /// Offset of its last record.
     pub last_offset: Offset,
-    /// What the batch survives.
+    /// The batch's durability.
     pub durability: Durability,
 }
 
@@ -94,13 +94,13 @@ pub(in crate::log) struct Writer {
     /// shortened, since readers may have the old length mapped.
     was_truncated: bool,
     failure: Option<LogError>,
-    /// What needs free space, if a full disk is the only cause of `failure`.
+    /// The operation that needs free space, if a full disk is the only cause of `failure`.
     space_needed: Option<SpaceNeeded>,
     closed: bool,
     role: Role,
 }
 
-/// What a log is written for.
+/// Whether a log is written standalone or by a cluster node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum Role {
     /// A standalone log, as its configuration says.

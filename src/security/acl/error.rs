@@ -23,7 +23,7 @@ pub enum AccessListError {
     Model {
         /// The file; `None` for the default model.
         path: Option<PathBuf>,
-        /// What is wrong with it.
+        /// The reason why the model is rejected.
         reason: String,
     },
     /// A line of the policy is not a valid rule.
@@ -33,7 +33,7 @@ pub enum AccessListError {
         path: PathBuf,
         /// The line's number, from 1.
         line: usize,
-        /// What is wrong with it.
+        /// The reason why the rule is invalid.
         reason: String,
     },
 }

@@ -7,7 +7,7 @@ use super::action::Action;
 use super::effect::Effect;
 use super::expression::Expressions;
 
-/// The default model, that of the Go original.
+/// The default model, the same as the Go original's.
 pub const DEFAULT_MODEL: &str = include_str!("model.conf");
 
 const UNKNOWN_EFFECT: &str = "its effect is unknown, or allows what no rule allows: `e` has to be \
@@ -109,7 +109,7 @@ mod tests {
     fn an_allowing_default_is_rejected() {
         let to = "!some(where (p.eft == deny))";
         assert!(rejection("some(where (p.eft == allow))", to).contains("no rule allows"));
-        // That effect orders rules by the hierarchy of roles, which isn't supported.
+        // The effect `subjectPriority` orders rules by the hierarchy of roles, which isn't supported.
         let to = "subjectPriority(p.eft) || deny";
         assert!(
             rejection("some(where (p.eft == allow))", to).contains("`priority(p.eft) || deny`")

@@ -30,7 +30,8 @@ pub(super) struct Evaluation {
     pub(super) allowed: bool,
     /// The rule that decided. `None` if no rule matches, or if one can't be evaluated; both deny.
     pub(super) rule: Option<Arc<Rule>>,
-    /// That rule's index among all. Where the model lets the first matching rule decide, the lower one wins.
+    /// The deciding rule's index in the policy. Where the model lets the first matching rule decide, the lower one
+    /// wins.
     index: Option<usize>,
 }
 

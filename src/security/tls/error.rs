@@ -42,7 +42,7 @@ pub enum TlsError {
     BadCertificate {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The reason why the certificate is unusable.
         reason: String,
     },
     /// A private key is broken or not supported.
@@ -50,7 +50,7 @@ pub enum TlsError {
     BadKey {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The reason why the key is unusable.
         reason: String,
     },
     /// The private key doesn't belong to the certificate.
@@ -65,7 +65,7 @@ pub enum TlsError {
         /// The file of the key.
         key: PathBuf,
     },
-    /// The name can't be that of a server.
+    /// The name isn't a valid server name.
     #[error("`{name}` is not a valid server name: use a DNS name or an IP address, without a port")]
     BadServerName {
         /// The name.

@@ -1,5 +1,5 @@
-//! What servers and clients load alike: a certificate with its key, and the crypto provider. Errors of rustls get the
-//! name of the file.
+//! Loading that servers and clients share: a certificate with its key, and the crypto provider. Errors of rustls get
+//! the name of the file.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -75,7 +75,7 @@ pub enum KeyError {
     Unusable {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The reason why the key is unusable.
         reason: String,
     },
     /// Two keys have the same id. Not used: both keys are tried instead.

@@ -1,6 +1,6 @@
 //! Strict JSON objects: no name occurs twice in an object, at any depth.
 //!
-//! Of two members with the same name, some parsers use the first and others the last. So one program could check a
+//! If two members have the same name, some parsers use the first and others the last. So one program could check a
 //! value and another use a different one. Serde also accepts an array for a struct; this parser doesn't.
 
 use std::fmt;

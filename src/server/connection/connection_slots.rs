@@ -19,7 +19,7 @@ pub(crate) struct ConnectionSlots {
     max_queued: usize,
     /// Whether there is demand: more connections wait than are about to end.
     demand: watch::Sender<bool>,
-    /// The same without a lock, since each response asks.
+    /// A lock-free copy of `demand`, since every response checks it.
     has_demand: AtomicBool,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct QueueTicket {
     slot: oneshot::Receiver<ConnectionSlot>,
 }
 
-/// What a new connection gets.
+/// The outcome of a new connection's request for a slot.
 #[derive(Debug)]
 pub(crate) enum SlotClaim {
     Slot(ConnectionSlot),
@@ -235,7 +235,7 @@ mod tests {
         let next = ticket(&slots);
         drop(gone);
         drop(first);
-        // It was sent a slot, but leaves without it.
+        // This connection was sent a slot, but leaves without it.
         drop(late);
         drop(next.slot().now_or_never().expect("its turn"));
         slot(&slots);

@@ -28,7 +28,7 @@ const MIN_WAIT: Duration = Duration::from_secs(2);
 /// The minimum age at which a gRPC connection is evicted.
 const MIN_GRPC_AGE: Duration = Duration::from_secs(2);
 
-/// The same for a gRPC connection that has had no call yet.
+/// The minimum age for evicting a gRPC connection that has had no call yet.
 const MIN_UNUSED_GRPC_AGE: Duration = Duration::from_secs(5);
 
 /// The longest response that fits into the socket buffers, however slowly its client reads.

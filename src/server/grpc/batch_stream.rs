@@ -17,7 +17,7 @@ use crate::wire::v1;
 const MAX_BATCH_RECORDS: usize = 4096;
 const MAX_BATCH_BYTES: u64 = 2 << 20;
 
-/// What comes next in a stream of requests.
+/// The next event in a stream of requests.
 pub(super) enum NextBatch {
     Batch(Batch),
     /// The stream has ended, because of this status or because the client is done.

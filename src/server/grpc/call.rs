@@ -63,7 +63,7 @@ pub(in crate::server) struct Calls {
     pub(super) rejections: Arc<RejectionLog>,
 }
 
-/// What a connection tells about its client.
+/// The client of a connection: its address, certificate and limits.
 #[derive(Debug)]
 pub(in crate::server) struct Client {
     pub(in crate::server) address: Option<ClientAddress>,
@@ -75,11 +75,11 @@ pub(in crate::server) struct Client {
 /// The response of a service, none of which returns an error.
 type Responding = BoxFuture<'static, Result<Response<tonic::body::Body>, Infallible>>;
 
-/// What a call holds until its response begins. One that was rejected has none of it.
+/// The resources that a call holds until its response begins. A rejected call has none.
 #[derive(Default)]
 struct Admitted {
     deadline: Deadline,
-    /// Only if it has credentials.
+    /// The caller, only if the call has credentials.
     caller: Option<Box<Caller>>,
     response_memory: Option<ResponseMemory>,
     _memory: Option<Arc<MessageMemory>>,

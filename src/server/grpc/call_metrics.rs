@@ -21,7 +21,7 @@ use crate::telemetry::{
 /// The metrics of each method.
 #[derive(Debug)]
 pub(super) struct CallMetrics {
-    /// In the order of [`METHODS`]. The last one is for unknown methods.
+    /// The metrics of each method, in the order of [`METHODS`]. The last one is for unknown methods.
     methods: Vec<Arc<MethodMetrics>>,
 }
 

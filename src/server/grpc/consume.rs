@@ -43,7 +43,7 @@ const BYTES_PER_MISSING: usize = 40;
 /// A stream of messages with records.
 pub(super) type Records<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// What a stream needs to read from the log.
+/// The log that a stream reads, and the resources for reading it.
 pub(super) struct LogSource {
     pub(super) log: LogHandle,
     pub(super) memory: ResponseMemory,

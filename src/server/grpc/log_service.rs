@@ -231,7 +231,7 @@ fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<v1::
     Some(v1::Server { id: server.name, rpc_addr: address?, is_leader })
 }
 
-/// What the request log says about a unary response.
+/// The summary of a unary response for the request log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ResponseSummary {
     /// The offset that the request is about.

@@ -1,4 +1,4 @@
-//! The methods of `log.v1.Logs`: those of `Log` for any log, and those that manage logs and cursors.
+//! The methods of `log.v1.Logs`: the methods of `Log` for any log, and the management of logs and cursors.
 
 use tonic::{Request, Response, Status, Streaming};
 

@@ -131,7 +131,7 @@ pub(super) struct LimitedBody<B> {
     limits: Arc<MessageLimits>,
     memory: Arc<MessageMemory>,
     state: FrameState,
-    /// Whether messages reserve memory. Those of methods that need no permission have to be short instead, so that
+    /// Whether messages reserve memory. Messages of methods that need no permission have to be short instead, so that
     /// callers without a permission can't use up the memory for the others.
     needs_memory: bool,
     lease: Option<Lease>,

@@ -1,4 +1,4 @@
-//! What a method knows of an admitted call: its caller, and the log that its metadata or its message names.
+//! The context of an admitted call: its caller, and the log that its metadata or its message names.
 
 use tonic::{Request, Status};
 

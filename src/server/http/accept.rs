@@ -32,8 +32,8 @@ pub(super) fn choose(
     best.1.ok_or(RequestError::NotAcceptable { offered })
 }
 
-/// Whether the client is a browser that shows the response to a person: its header names web pages. So does that of
-/// Java's own client by default, but it also names GIF images, which no browser does.
+/// Whether the client is a browser that shows the response to a person: its header names web pages. So does the default
+/// header of Java's own client, but it also names GIF images, which no browser does.
 pub(super) fn is_browser(headers: &HeaderMap) -> bool {
     let names = |media_type| {
         ranges(headers).any(|range| range.closeness(media_type) == 3 && range.quality > 0)

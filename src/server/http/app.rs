@@ -1,4 +1,4 @@
-//! What all handlers of a server share.
+//! The state that all handlers of a server share.
 
 use std::sync::Arc;
 

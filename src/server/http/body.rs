@@ -28,7 +28,7 @@ pub(super) struct BodyLimits {
     pub(super) decompressors: Arc<Semaphore>,
 }
 
-/// What is left of a request when its head has been read.
+/// The body of a request of which only the head has been read.
 pub(super) struct UnreadBody {
     body: Body,
     expects_continue: bool,

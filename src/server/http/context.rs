@@ -1,4 +1,4 @@
-//! What a handler knows of an admitted request: its caller, and the log that its path names.
+//! The context of an admitted request: its caller, and the log that its path names.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(super) struct Context {
     pub(super) caller: Caller,
     /// The id that the log has to have.
     pub(super) log_id: Option<LogId>,
-    /// For a read that waits: the client, if its end can be seen.
+    /// The client's socket, if a disconnect can be detected on it. A read that waits ends at a disconnect.
     pub(super) peer: Option<Peer>,
 }
 

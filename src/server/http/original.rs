@@ -5,7 +5,7 @@
 //! GET  / {"offset":N}                     ->  {"record":{"value":"<base64>","offset":N}}
 //! ```
 //!
-//! Any content type is accepted, since curl sends that of a form by default, and a query is ignored.
+//! Any content type is accepted, since curl sends a form's content type by default, and a query is ignored.
 //!
 //! Differences, on purpose
 //! - A body that isn't one JSON object with the expected fields gets status 400, where the original appends without a

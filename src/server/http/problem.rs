@@ -22,8 +22,8 @@ use crate::service::ServiceError;
 /// The field with the number of the offending record.
 const RECORD: &str = "record";
 
-/// A problem document. Its type is the default, `about:blank`, so its title is that of the status. The `code` tells the
-/// kinds of errors apart.
+/// A problem document. Its type is the default, `about:blank`, so its title is the status's reason phrase. The `code`
+/// tells the kinds of errors apart.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub(super) struct Problem {
     /// Always `about:blank`.
@@ -32,11 +32,11 @@ pub(super) struct Problem {
     title: &'static str,
     /// The status of the response.
     status: u16,
-    /// What went wrong, for people.
+    /// The error message, for people.
     detail: String,
-    /// What went wrong, for programs. The code of an error never changes.
+    /// The error code, for programs. The code of an error never changes.
     code: &'static str,
-    /// What to do next, for people.
+    /// A hint on what to do next, for people.
     hint: String,
     /// The numbers in the detail by name, such as `offset`, `lowest` and `next`.
     #[serde(flatten)]

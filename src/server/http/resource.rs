@@ -76,7 +76,7 @@ pub(super) struct Resource {
 }
 
 impl Resource {
-    /// Its handlers may be documented for another path: that of the default log.
+    /// Creates a resource without handlers. Handlers that are added may be documented under the default log's path.
     pub(super) fn at(path: &'static str) -> Resource {
         Resource { path, documented: Paths::new(), handlers: Vec::new() }
     }

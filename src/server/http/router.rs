@@ -29,7 +29,7 @@ use crate::server::rejection_log::ClientAddress;
 use crate::service::Offset;
 use crate::telemetry::{Protocol, continue_from, note_answer, request_span};
 
-/// What a connection tells about its client.
+/// The client of a connection, as far as the connection identifies it.
 #[derive(Debug, Default)]
 pub(in crate::server) struct Client {
     pub(in crate::server) address: Option<ClientAddress>,
@@ -142,7 +142,7 @@ fn admit(
     client: &Client,
 ) -> Result<Context, Box<Problem>> {
     app.origins.check(request).map_err(Problem::from)?;
-    // That page has no data, and leads to the console's login.
+    // The welcome page has no data, and leads to the console's login.
     let access = if app.has_console && welcome::is_visit(request) { Access::Open } else { access };
     let name = context::log_name(request).filter(|_| access.uses_log());
     let caller = app.admission.admit(

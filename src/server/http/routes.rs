@@ -26,7 +26,7 @@ use crate::server::{ServerConfig, Shutdown};
 use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
 
-/// What the routes of a listener are made of.
+/// The parts from which a listener's routes are built.
 #[derive(Debug)]
 pub(in crate::server) struct Parts<'a> {
     pub(in crate::server) logs: Arc<LogRegistry>,

@@ -33,11 +33,11 @@ pub(super) struct JsonRecord {
 #[serde(untagged)]
 #[expect(dead_code, reason = "describes what text::json_record reads and writes")]
 pub(super) enum JsonKey {
-    /// Its bytes, if they are UTF-8.
+    /// The key's bytes, if they are UTF-8.
     Text(String),
-    /// Otherwise.
+    /// A key that isn't UTF-8.
     Bytes {
-        /// In base64.
+        /// The key's bytes in base64.
         value: String,
     },
 }
@@ -54,9 +54,9 @@ pub(super) struct RawBytes(Vec<u8>);
 pub(super) struct JsonHeader {
     /// The name. Several headers may have the same.
     name: String,
-    /// Its bytes, if they are UTF-8.
+    /// The header's value, if they are UTF-8.
     text: Option<String>,
-    /// Its bytes in base64, if they aren't UTF-8; `null` for a null value of Kafka.
+    /// The header's value in base64, if it isn't UTF-8; `null` for a null value of Kafka.
     value: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What all connections of Kafka's clients share.
+//! The state that all Kafka connections share.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub(crate) struct TopicDefaults {
     pub(crate) n_partitions: i32,
     /// Whether a topic is created when a client that may produce asks for it.
     pub(crate) auto_create: bool,
-    /// Those of the server's flags.
+    /// The settings from the server's flags.
     pub(crate) settings: LogSettings,
     /// The most partitions of all topics together.
     pub(crate) max_logs: u64,
@@ -68,7 +68,7 @@ pub(in crate::server) struct Broker {
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
-    /// In the order of [`ApiKey::ALL`].
+    /// The metrics of each API, in the order of [`ApiKey::ALL`].
     metrics: Vec<MethodMetrics>,
 }
 

@@ -10,7 +10,7 @@ use crate::log::{Catalog, Cursor, LogEntry, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs};
 
-/// What a connection tells about its client.
+/// The client of a connection: its address, endpoint and certificate.
 #[derive(Debug)]
 pub(in crate::server) struct Client {
     pub(in crate::server) address: SocketAddr,
@@ -18,7 +18,7 @@ pub(in crate::server) struct Client {
     pub(in crate::server) certificate: Option<Certificate>,
 }
 
-/// What a handler works with.
+/// The context of one request, for its handler.
 pub(super) struct Call<'a> {
     pub(super) broker: &'a Broker,
     pub(super) set: &'a Logs,
@@ -28,7 +28,7 @@ pub(super) struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// The name of a topic, which is that of its first partition's log.
+    /// Parses a topic's name, which is also the name of its first partition's log.
     pub(super) fn topic_name(&self, topic: &str) -> Result<LogName, Failure> {
         match self.broker.admission.log_name(topic) {
             Ok(name) if name.topic() == topic => Ok(name),

@@ -87,7 +87,7 @@ struct Connection<'a, S> {
     client: &'a Client,
     slots: &'a SlotHolder,
     shutdown: Shutdown,
-    /// That of the last request.
+    /// The header of the last request.
     header: Header,
     /// Whether the client will retry a batch. Those that it has sent since would overtake it, so no more are read.
     is_ending: bool,

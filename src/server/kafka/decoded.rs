@@ -24,7 +24,7 @@ const SHORT_WAIT: Duration = Duration::from_millis(100);
 pub(super) struct DecodedRequest {
     pub(super) api: ApiKey,
     pub(super) request: Request,
-    /// What the request has to reserve for its elements.
+    /// The memory that the request must reserve for its decoded elements.
     pub(super) element_bytes: usize,
 }
 

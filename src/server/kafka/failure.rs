@@ -43,7 +43,7 @@ fn code_of(error: &ServiceError) -> ErrorCode {
             CatalogError::TooManyLogs { .. } | CatalogError::Full { .. } => code::POLICY_VIOLATION,
             _ => code::KAFKA_STORAGE_ERROR,
         },
-        // After these, nothing was done, and another node may serve the request.
+        // After these errors, nothing was done, and another node may serve the request.
         _ => match error.code() {
             NO_LEADER | TAKES_NO_PART | UPGRADE_NEEDED | "starting" | "closed" | "catching_up" => {
                 code::NOT_LEADER_OR_FOLLOWER

@@ -15,7 +15,7 @@ pub(super) const BUFFER_BYTES: usize = 16 << 10;
 /// A request, and its share of the memory for all requests.
 pub(super) type Frame = (Bytes, Reservation);
 
-/// Its methods may be cancelled at any time.
+/// Reads length-prefixed requests. All methods are cancel safe.
 pub(super) struct FrameReader<'a> {
     buffer: BytesMut,
     budget: &'a ByteBudget,
@@ -74,7 +74,8 @@ impl<'a> FrameReader<'a> {
             self.reservation = Some(self.budget.reserve(end).await);
         }
         if self.buffer.capacity() < end.max(BUFFER_BYTES / 4) {
-            // Requests in flight may share the old buffer. That of a long request has its exact size, and goes with it.
+            // Requests in flight may share the old buffer. A long request gets a buffer of its exact size, which is
+            // freed with it.
             let mut buffer = BytesMut::with_capacity(end.max(BUFFER_BYTES));
             buffer.extend_from_slice(&self.buffer);
             self.buffer = buffer;

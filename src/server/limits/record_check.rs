@@ -6,7 +6,7 @@ use crate::service::{NewRecord, ServiceError};
 /// A record for which its whole batch is rejected.
 #[derive(Debug)]
 pub(crate) struct InvalidRecord {
-    /// Its place in the request, from 1.
+    /// The record's number in the request, from 1.
     pub(crate) number: u64,
     pub(crate) error: ServiceError,
 }

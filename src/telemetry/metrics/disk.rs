@@ -12,7 +12,7 @@ use super::collectors::{Probe, gauge};
 pub struct DiskFigures {
     /// Bytes that this user can still write.
     pub free_bytes: u64,
-    /// All bytes.
+    /// The total size of the disk.
     pub size_bytes: u64,
     /// The used fraction, from 0 to 1.
     pub used_ratio: f64,

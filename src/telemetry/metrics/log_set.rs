@@ -1,4 +1,4 @@
-//! The series that each log has, and those of cursors. The default log's have no label `log`.
+//! The series of each log and each cursor. The default log's series have no label `log`.
 
 use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;

@@ -25,7 +25,7 @@ const MIN_START_CHANGE: f64 = 1.0;
 /// The values from `/proc/self/stat` that are shown.
 struct Stat {
     cpu_seconds: f64,
-    /// The time between the start of the system and that of the process.
+    /// The time from boot to the start of the process.
     start_seconds: f64,
     resident_bytes: f64,
 }
@@ -47,7 +47,7 @@ impl Collector for ProcessCollector {
             }
         }
         if let Ok(files) = fs::read_dir("/proc/self/fd") {
-            // One of them is open only to list them.
+            // One of the file descriptors is open only for this listing.
             let n_open = files.count().saturating_sub(1) as f64;
             gauge(encoder, "process_open_fds", "Open file descriptors", n_open)?;
         }

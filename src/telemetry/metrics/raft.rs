@@ -15,7 +15,7 @@ use super::collectors::{Probe, counter, gauge};
 pub struct RaftFigures {
     /// Whether it is the leader.
     pub is_leader: bool,
-    /// Its term: it rises with each election.
+    /// The node's term, which rises with each election.
     pub term: u64,
     /// Leader changes since the node started. A re-election in a new term counts.
     pub n_leader_changes: u64,
@@ -32,11 +32,11 @@ pub struct RaftFigures {
 /// A node's view of a peer.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PeerFigures {
-    /// Its name.
+    /// The peer's name.
     pub name: String,
     /// The time since the last contact.
     pub last_contact: Duration,
-    /// Its replication lag, which only the leader knows.
+    /// The peer's replication lag, which only the leader knows.
     pub lag: Option<LagFigures>,
     /// Whether it is fenced, because its disk has lost acknowledged state.
     pub is_shut_out: bool,

@@ -75,7 +75,7 @@ impl Traces {
         Ok(Traces { provider, runtime })
     }
 
-    /// Creates the subscriber layer that collects the spans. It only takes those of this crate. Otherwise each export
+    /// Creates the subscriber layer that collects the spans. It takes only this crate's spans. Otherwise each export
     /// would cause spans of its own, which would be exported, and so on.
     pub fn layer<S>(&self) -> impl Layer<S> + use<S>
     where

@@ -1,7 +1,7 @@
 //! The spans of requests.
 //!
-//! Spans are those of the crate `tracing`. They all have the target [`SPANS`], so that a subscriber can tell them
-//! from log messages. Unless a subscriber wants that target, a span costs no more than loading an atomic.
+//! Spans come from the crate `tracing`. They all have the target [`SPANS`], so that a subscriber can tell them from log
+//! messages. Unless a subscriber wants that target, a span costs no more than loading an atomic.
 
 use tracing::{Span, field};
 

@@ -16,7 +16,7 @@ use crate::text::NewRecord;
 use crate::text::byte_order_mark::without_mark;
 use crate::text::object::{from_object, parse_object_str};
 
-/// What is expected of a line and of an element of `records`, for messages.
+/// The expected form of a line and of an element of `records`, for messages.
 pub(super) const RECORD: &str = "a record as an object such as {\"text\":\"hello\"}";
 const HEADER: &str = "a header as an object such as {\"name\":\"a\",\"text\":\"b\"}";
 

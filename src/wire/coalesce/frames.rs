@@ -34,7 +34,7 @@ pub(super) const TAG_NAME: &str = "proglog-stream";
 const TAG_VALUE_BYTES: usize = 16;
 const TAG_FIELD_BYTES: usize = 3 + TAG_NAME.len() + TAG_VALUE_BYTES;
 
-/// What the added field counts towards the limit on a header list.
+/// The bytes that the added field counts towards the limit on a header list.
 pub(crate) const TAG_LIST_BYTES: u32 = (TAG_NAME.len() + TAG_VALUE_BYTES + 32) as u32;
 
 /// The header field that tells a body its stream.
@@ -87,14 +87,14 @@ impl Head {
     }
 }
 
-/// What the reader of a stream's body does.
+/// The state of the reader of a stream's body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Reader {
-    /// There is none yet, or none any more. Nothing is held back, since the bytes count in the connection window.
+    /// There is no reader yet, or no longer. Nothing is held back, since the bytes count in the connection window.
     #[default]
     Absent,
     Busy,
-    /// It has read all that `h2` has.
+    /// The reader has consumed everything that `h2` has buffered.
     Waiting,
 }
 
@@ -122,7 +122,7 @@ impl Stream {
 #[derive(Debug, Default)]
 pub(super) struct Frames {
     connection: u32,
-    /// What has arrived of a frame's head, or of a short DATA frame.
+    /// The bytes received so far of a frame's head, or of a short DATA frame.
     partial: Vec<u8>,
     /// The bytes that remain of a frame that is passed on, and the field to add after them.
     n_passing: usize,
@@ -250,7 +250,7 @@ impl Frames {
 
     fn begin(&mut self, id: u32) {
         if self.streams.len() >= self.prune_at {
-            // Those without a reader hold nothing back now.
+            // Streams without a reader hold nothing back now.
             self.streams.retain(|_, stream| stream.reader != Reader::Absent);
             self.prune_at = self.streams.len() + PRUNE_INTERVAL;
         }

@@ -131,8 +131,8 @@ fn split_checksum(frame: &[u8]) -> Option<(&[u8], u32)> {
 /// Whether a frame without a checksum is one of proglog with a flipped bit in the length of its
 /// value. The value then covers all other fields, and the frame looks like one of the Go original.
 ///
-/// That can happen only at offset 0, where the offset field is left out. The function flips each
-/// bit of the length back, and looks whether a checksum holds.
+/// This ambiguity arises only at offset 0, where the offset field is left out. The function flips each bit of the
+/// length back, and looks whether a checksum holds.
 fn hides_a_checksum(frame: &[u8]) -> bool {
     let Some((covered, stored)) = split_checksum(frame) else { return false };
     let first_length_byte = PREFIX_BYTES as usize + 1;
@@ -221,12 +221,12 @@ fn is_bare(record: &RecordRef<'_>) -> bool {
     record.value.is_empty() && record.key.is_none() && record.headers.is_empty()
 }
 
-/// Checks the header fields and those of the batch, which follow each other, and keeps them encoded.
+/// Checks the header fields and the batch fields, which follow each other, and keeps them encoded.
 #[inline(always)]
 fn parse_headers<'a>(fields: &mut Fields<'a>) -> Result<Headers<'a>, CorruptReason> {
     let run = fields.rest;
     if let [TAG_MORE, 1, TAG_CRC, ..] = run {
-        // All that most records of a batch have.
+        // Fast path: most records of a batch have only this flag.
         fields.rest = &run[2..];
         return Ok(Headers::encoded(&run[..2]));
     }
@@ -234,7 +234,7 @@ fn parse_headers<'a>(fields: &mut Fields<'a>) -> Result<Headers<'a>, CorruptReas
     Ok(Headers::encoded(&run[..run.len() - fields.rest.len()]))
 }
 
-/// Checks the header fields and those of the batch, whatever there is of them.
+/// Checks whichever header fields and batch fields are present.
 #[inline(never)]
 fn check_headers(fields: &mut Fields<'_>) -> Result<(), CorruptReason> {
     while fields.take_tag(TAG_HEADER) {
@@ -242,7 +242,7 @@ fn check_headers(fields: &mut Fields<'_>) -> Result<(), CorruptReason> {
     }
     if !matches!(fields.rest, [] | [TAG_CRC, ..]) {
         parse_batch_fields(fields)?;
-        // Only proglog writes them, so a checksum has to follow.
+        // Only proglog writes these fields, so a checksum has to follow.
         if fields.rest.is_empty() {
             return Err(CorruptReason::NoChecksum);
         }

@@ -26,7 +26,7 @@ pub(in crate::log) struct Stamp {
     /// The number of records right before this one that aren't known to be durable.
     pub(in crate::log) unsynced: u32,
     pub(in crate::log) batch: BatchFields,
-    /// Only in the first frame of a batch.
+    /// The producer, which is stored only in the first frame of a batch.
     pub(in crate::log) producer: Option<ProducerStamp>,
 }
 

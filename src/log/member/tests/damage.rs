@@ -217,7 +217,7 @@ fn records_of_another_leader_may_be_older_than_truncated_ones_also_after_a_damag
     member.append(&[entries[0].as_received()]).expect("it is received");
     let time_of = |offset| member.log.read(offset).expect("a record").timestamp_us;
     assert_eq!(time_of(Offset(2)), Some(30));
-    // Those of its own are no older than the damaged one may be.
+    // The node's own new records are no older than the damaged one may be.
     member.append(&[batch(3, 1, &[at(40)])]).expect("an entry");
     assert_eq!(time_of(Offset(3)), Some(90));
 }

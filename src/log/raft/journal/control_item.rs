@@ -14,7 +14,7 @@ pub(in crate::log::raft) enum ControlItem {
     Entries(Vec<ControlEntry>),
     /// All entries after this index are being removed; after `None`, every one.
     Cut { after: Option<u64> },
-    /// What was being removed is gone.
+    /// The pending removal is complete.
     Done,
 }
 

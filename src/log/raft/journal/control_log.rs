@@ -16,7 +16,7 @@ pub(in crate::log) struct ControlLog {
     pending: Option<Pending>,
 }
 
-/// What is being removed from the log. After a crash, it has to be removed again before anything else is done.
+/// A removal from the log that is in progress. After a crash, it must be repeated before anything else is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::log) enum Pending {
     /// All entries after the one with this index; after `None`, every one.
@@ -88,7 +88,7 @@ impl ControlLog {
         self.entries.range(..=index).rev().map(|(_, entry)| entry)
     }
 
-    /// The same entries with a later snapshot, without those up to there.
+    /// A copy of this control log that begins after `snapshot`, without the entries that the snapshot covers.
     pub(super) fn after(&self, snapshot: Boundary) -> Result<ControlLog, &'static str> {
         if self.pending.is_some() {
             return Err(PENDING);

@@ -62,8 +62,8 @@ impl Segment {
         Ok(self.cursor(files, RecordPosition { offset: self.base, position: Position(0) }))
     }
 
-    /// The position of record `relative` by the index file, and that of the last record up to it by
-    /// the index in memory. Either may be missing or wrong.
+    /// The position of record `relative` from the index file, and the position of the nearest record at or before it
+    /// from the in-memory index. Either may be missing or wrong.
     fn known_positions(&self, index: &Index, relative: u64) -> [Option<RecordPosition>; 2] {
         let in_file = index.exact_by_reading(relative);
         let in_file =

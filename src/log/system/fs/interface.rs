@@ -1,4 +1,4 @@
-//! What the log needs of a file system, as traits. Each method is one step that can fail.
+//! The file system operations that the log needs, as traits. Each method is one step that can fail.
 
 use std::any::Any;
 use std::fmt;
@@ -39,7 +39,7 @@ impl DirLock {
         DirLock { held: Box::new(held) }
     }
 
-    /// What [`DirLock::new`] got, if it's a `T`.
+    /// The value that was passed to [`DirLock::new`], if it's a `T`.
     #[must_use]
     pub fn held<T: 'static>(&self) -> Option<&T> {
         self.held.downcast_ref()
@@ -66,13 +66,13 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// Creates one directory. Its parent has to exist.
     ///
     /// # Errors
-    /// Those of `mkdir`; `AlreadyExists` also if a file has the name.
+    /// The errors of `mkdir`; `AlreadyExists` also if a file has the name.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
     /// Creates one directory that belongs to the owner of the log in `log`. If it `is_private`, nobody else has access;
     /// otherwise at most those who have access to the log. By default it is like any other directory.
     ///
     /// # Errors
-    /// Those of [`FileSystem::create_dir`]; `PermissionDenied` if it can't be given to the owner.
+    /// The errors of [`FileSystem::create_dir`]; `PermissionDenied` if it can't be given to the owner.
     fn create_dir_for(&self, log: &Path, dir: &Path, is_private: bool) -> io::Result<()> {
         let _ = (log, is_private);
         self.create_dir(dir)
@@ -80,12 +80,12 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// Whether `path` is a directory.
     ///
     /// # Errors
-    /// Those of `stat`; `NotFound` if nothing has this name.
+    /// The errors of `stat`; `NotFound` if nothing has this name.
     fn is_dir(&self, path: &Path) -> io::Result<bool>;
     /// Whether a directory is on another device than its parent.
     ///
     /// # Errors
-    /// Those of `stat`.
+    /// The errors of `stat`.
     fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
         let _ = dir;
         Ok(false)
@@ -93,12 +93,12 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// The absolute path of an existing file or directory, with all links resolved.
     ///
     /// # Errors
-    /// Those of `realpath`.
+    /// The errors of `realpath`.
     fn resolve(&self, path: &Path) -> io::Result<PathBuf>;
     /// The target of a symbolic link, as the link has it.
     ///
     /// # Errors
-    /// Those of `readlink`; `InvalidInput` if `path` isn't a link.
+    /// The errors of `readlink`; `InvalidInput` if `path` isn't a link.
     fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
         let _ = path;
         Err(ErrorKind::InvalidInput.into())
@@ -106,12 +106,12 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// The names in a directory, in any order.
     ///
     /// # Errors
-    /// Those of `readdir`.
+    /// The errors of `readdir`.
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>>;
     /// The identity of the file with this name, if the file system provides one, and its length.
     ///
     /// # Errors
-    /// Those of `stat`.
+    /// The errors of `stat`.
     fn identify(&self, path: &Path) -> io::Result<(Option<FileId>, u64)> {
         let file = self.open(path, Access::Read)?;
         Ok((file.id()?, file.len()?))
@@ -119,17 +119,17 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// Opens a file.
     ///
     /// # Errors
-    /// Those of `open`.
+    /// The errors of `open`.
     fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn StorageFile>>;
     /// Removes a file.
     ///
     /// # Errors
-    /// Those of `unlink`.
+    /// The errors of `unlink`.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     /// Removes an empty directory. Only named logs and cluster nodes need it.
     ///
     /// # Errors
-    /// Those of `rmdir`.
+    /// The errors of `rmdir`.
     fn remove_dir(&self, dir: &Path) -> io::Result<()> {
         let _ = dir;
         Err(ErrorKind::Unsupported.into())
@@ -137,18 +137,18 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// Renames a file. A file with the new name is replaced.
     ///
     /// # Errors
-    /// Those of `rename`.
+    /// The errors of `rename`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Makes the names in a directory durable.
     ///
     /// # Errors
-    /// Those of `fsync`.
+    /// The errors of `fsync`.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
     /// Whether other machines may write to this directory, and respect locks on files, but not
     /// locks on directories.
     ///
     /// # Errors
-    /// Those of `statfs`.
+    /// The errors of `statfs`.
     fn needs_file_lock(&self, dir: &Path) -> io::Result<bool> {
         let _ = dir;
         Ok(false)
@@ -157,7 +157,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// called if [`FileSystem::needs_file_lock`] returns `true`.
     ///
     /// # Errors
-    /// Those of `open` and `flock`.
+    /// The errors of `open` and `flock`.
     fn lock_file(&self, file: &Path) -> io::Result<Option<DirLock>> {
         let _ = file;
         Err(ErrorKind::Unsupported.into())
@@ -166,14 +166,14 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// Locks a directory, without waiting. `None` if another holder is in the way.
     ///
     /// # Errors
-    /// Those of `flock`.
+    /// The errors of `flock`.
     fn lock_dir(&self, dir: &Path, kind: LockKind) -> io::Result<Option<DirLock>>;
 
     /// Makes the exclusive lock of a directory a shared one, without releasing it in between.
     /// Readers then know that nobody writes. By default it stays exclusive.
     ///
     /// # Errors
-    /// Those of `flock`.
+    /// The errors of `flock`.
     fn share_lock(&self, lock: &DirLock) -> io::Result<()> {
         let _ = lock;
         Ok(())
@@ -189,40 +189,40 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     /// The length in bytes.
     ///
     /// # Errors
-    /// Those of `fstat`.
+    /// The errors of `fstat`.
     fn len(&self) -> io::Result<u64>;
     /// The identity of the file; `None` if the file system doesn't provide one.
     ///
     /// # Errors
-    /// Those of `fstat`.
+    /// The errors of `fstat`.
     fn id(&self) -> io::Result<Option<FileId>> {
         Ok(None)
     }
     /// Truncates the file, or extends it by a hole.
     ///
     /// # Errors
-    /// Those of `ftruncate`.
+    /// The errors of `ftruncate`.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Reads once. May read less than the buffer holds; returns 0 at the end of the file.
     ///
     /// # Errors
-    /// Those of `pread`.
+    /// The errors of `pread`.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
     /// Writes once. May write only some of the bytes.
     ///
     /// # Errors
-    /// Those of `pwrite`.
+    /// The errors of `pwrite`.
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<usize>;
     /// Extends the file to `len` with allocated blocks that read as zeros.
     ///
     /// # Errors
-    /// Those of `fallocate`; `Unsupported` if the file system can't do it.
+    /// The errors of `fallocate`; `Unsupported` if the file system can't do it.
     fn reserve(&self, len: u64) -> io::Result<()>;
     /// Allocates blocks up to `end` without changing the file's length. This only makes later
     /// writes faster, so a file system needn't support it.
     ///
     /// # Errors
-    /// Those of `fallocate`.
+    /// The errors of `fallocate`.
     fn reserve_ahead(&self, end: u64) -> io::Result<()> {
         let _ = end;
         Err(ErrorKind::Unsupported.into())
@@ -230,12 +230,12 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     /// Makes the content durable.
     ///
     /// # Errors
-    /// Those of `fdatasync`.
+    /// The errors of `fdatasync`.
     fn sync_data(&self) -> io::Result<()>;
     /// Makes the content and the length durable.
     ///
     /// # Errors
-    /// Those of `fsync`.
+    /// The errors of `fsync`.
     fn sync_all(&self) -> io::Result<()>;
     /// Whether the file system overwrites blocks in place. Others may need a new block even for
     /// bytes that exist. On a full disk a write then fails, but a store into a mapping ends the
@@ -247,6 +247,6 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     /// the file, but only reserved parts may be accessed.
     ///
     /// # Errors
-    /// Those of `mmap`.
+    /// The errors of `mmap`.
     fn map(&self, position: u64, n_bytes: usize, access: Access) -> io::Result<Mapping>;
 }

@@ -42,7 +42,7 @@ impl Ownership {
         })
     }
 
-    /// The same, with access for the owner alone.
+    /// The same ownership, with access for the owner alone.
     pub(super) fn private(self) -> Ownership {
         Ownership { dir_mode: 0o700, ..self }
     }

@@ -1,4 +1,4 @@
-//! What programs learn from an error: its code, and the numbers in its message.
+//! The machine-readable parts of an error: its code, and the numbers in its message.
 
 use super::LogError;
 use crate::log::types::corruption::Corruption;

@@ -20,7 +20,7 @@ const MAX_UNSYNCED_START_BYTES: u64 = 256 << 20;
 /// When the next early sync is due, and the one that is running.
 #[derive(Debug)]
 pub(super) struct EarlySync {
-    /// The next one starts when the active store has this many bytes.
+    /// The next early sync starts when the active store has this many bytes.
     due: u64,
     thread: Option<JoinHandle<(SyncTask, Result<(), LogError>)>>,
 }

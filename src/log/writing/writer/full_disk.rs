@@ -65,7 +65,7 @@ impl Writer {
                 return self.remove_tail(offset);
             }
             Some(SpaceNeeded::FirstSegment(offset)) => {
-                // As after a roll, one of its files may be there.
+                // As after a failed roll, one of the segment's files may already exist.
                 self.dir.remove_segment(SegmentFiles::whole(offset))?;
                 self.failure = None;
                 self.space_needed = None;

@@ -1,8 +1,8 @@
-//! What didn't fit on a full disk.
+//! The operation that failed on a full disk.
 
 use crate::log::types::Offset;
 
-/// What the log needs free space for before it can accept appends again.
+/// The operation for which the log needs free space before it can accept appends again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SpaceNeeded {
     /// The index entries of all staged batches, and this many bytes after the content of the active store; none if
@@ -10,7 +10,7 @@ pub(super) enum SpaceNeeded {
     Bytes(u64),
     /// The files of the next segment. Nothing may be added to the active one.
     Segment,
-    /// What it takes to finish truncating the tail at this offset.
+    /// Space to finish truncating the tail at this offset.
     Truncation(Offset),
     /// The files of the first segment of a log that was emptied, and begins at this offset.
     FirstSegment(Offset),

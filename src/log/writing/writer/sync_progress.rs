@@ -36,7 +36,7 @@ impl Writer {
         }
         let written = self.mapped()?.write_held(synced.since(self.active.base));
         written.map_err(|error| {
-            // They are still held.
+            // The index entries are still held in memory, so writing them can be retried.
             let failure = self.index_error("write to", error);
             self.latch_until_space(failure, SpaceNeeded::Bytes(0))
         })

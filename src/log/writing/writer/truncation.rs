@@ -47,7 +47,7 @@ impl Writer {
 
     /// Returns whether the last record that is kept isn't the last one of its batch.
     fn truncate_segments(&mut self, offset: Offset) -> Result<bool, LogError> {
-        // The next record may have any timestamp that isn't below that of the last one that is kept.
+        // The next record may have any timestamp that isn't below the last kept record's.
         let (last_timestamp_us, splits_batch) = self.record_before(offset)?;
         let mut segments = (*self.view.segments()).clone();
         while segments.iter().nth(1).is_some()
@@ -56,7 +56,7 @@ impl Writer {
             let Some(newest) = segments.pop() else { break };
             self.view.set_segments(segments.clone());
             let removed = self.dir.remove_segment(SegmentFiles::whole(newest.base));
-            // Its files may be there still, and another attempt doesn't know of them.
+            // The segment's files may still exist, and a retry wouldn't know of them.
             removed.map_err(LogError::into_unknown)?;
         }
         let Some(last) = segments.pop() else { return Ok(false) };
@@ -100,7 +100,7 @@ impl Writer {
     }
 
     /// Makes the index say that the segment was closed at `offset`, which lies inside of a batch. Otherwise a crash
-    /// would make the first records of the batch look like those of one that was never acknowledged.
+    /// would make the first records of the batch look like part of a batch that was never acknowledged.
     fn close_before_truncation(&mut self, offset: Offset) -> Result<(), LogError> {
         let synced = self.files.sync(|store| store.sync_all());
         synced.map_err(|error| self.store_error("sync", error).into_unknown())?;

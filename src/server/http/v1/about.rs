@@ -21,11 +21,11 @@ const ALLOW_UNCONFIRMED: &str = "allow_unconfirmed";
 pub(in crate::server::http) struct About {
     /// The name of the log.
     name: String,
-    /// Its id. A log that is deleted and created again has another one.
+    /// The log's id. A log that is deleted and created again has another one.
     log_id: String,
-    /// Its own settings.
+    /// The log's own settings.
     settings: Settings,
-    /// What the caller may do with it: `produce`, `consume`, `admin`.
+    /// The caller's permissions on the log: `produce`, `consume`, `admin`.
     permissions: Vec<String>,
     /// The offset of the oldest record that is still kept.
     lowest_offset: u64,
@@ -41,7 +41,7 @@ pub(in crate::server::http) struct About {
     segments: u64,
     /// The size of all files of the segments, in bytes.
     bytes: u64,
-    /// What acknowledged records survive: `fsync` a power loss, `os` only a crash of the server.
+    /// The failure that acknowledged records survive: `fsync` a power loss, `os` only a crash of the server.
     durability: &'static str,
     /// Which records have a checksum: `none`, `some` or `all`; `null` for an empty log.
     checksums: Option<&'static str>,
@@ -66,7 +66,7 @@ pub(in crate::server::http) struct Refusal {
     code: &'static str,
     /// The message for people, as in a problem document.
     detail: String,
-    /// What to do next, as in a problem document.
+    /// A hint on what to do next, as in a problem document.
     hint: &'static str,
 }
 

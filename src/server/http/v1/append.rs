@@ -38,7 +38,7 @@ pub(in crate::server::http) struct Appended {
     first_offset: u64,
     /// The offset of the last record.
     last_offset: u64,
-    /// What the records survive: `fsync` a power loss, `os` only a crash of the server.
+    /// The failure that the records survive: `fsync` a power loss, `os` only a crash of the server.
     durability: String,
     /// Present and true if an earlier attempt has appended the records, at these offsets.
     duplicate: Option<bool>,
@@ -124,7 +124,7 @@ fn problem(error: impl Into<Problem>) -> Box<Problem> {
     Box::new(error.into())
 }
 
-/// What the query and the headers of an append say.
+/// The options of an append, from its query and headers.
 struct AppendOptions {
     expected_offset: Option<Offset>,
     producer: Option<Producer>,

@@ -38,7 +38,7 @@ pub(super) fn write_record(
     json_record::write_object(&record.borrowed(), out)
         .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
     if has_tags {
-        // In place of the closing brace.
+        // The tag replaces the closing brace.
         out.pop();
         out.extend_from_slice(format!(r#","tag":"{}"}}"#, Tag::of(record)).as_bytes());
     }

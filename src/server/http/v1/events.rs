@@ -116,12 +116,12 @@ enum EventSource {
     Log(RangeReader, Arc<ResponseBudget>),
 }
 
-/// What becomes of a stream when the server stops.
+/// How a stream ends when the server stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OnShutdown {
-    /// It ends cleanly: it has no end of its own.
+    /// The stream ends cleanly, since it has no end offset.
     End,
-    /// It is aborted, so that its client doesn't take a part of a range for the whole.
+    /// The stream is aborted, so that its client doesn't take a part of a range for the whole.
     Abort,
 }
 

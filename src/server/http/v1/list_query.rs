@@ -1,4 +1,4 @@
-//! What a `GET /v1/records` asks for.
+//! The query parameters of `GET /v1/records`.
 
 use std::sync::Arc;
 use std::time::Duration;

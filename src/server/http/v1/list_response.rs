@@ -1,4 +1,4 @@
-//! What all formats of a list of records share.
+//! The parts of a response that all formats of a record list share.
 
 use axum::body::Body;
 use axum::response::Response;

@@ -34,7 +34,7 @@ pub(in crate::server::http) struct ListedLog {
     /// A log that is deleted and created again has another id.
     log_id: String,
     settings: Settings,
-    /// What the caller may do with it: `produce`, `consume`, `admin`.
+    /// The caller's permissions on the log: `produce`, `consume`, `admin`.
     permissions: Vec<String>,
     lowest_offset: u64,
     next_offset: u64,

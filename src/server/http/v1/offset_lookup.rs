@@ -29,7 +29,7 @@ pub(super) async fn resume(
     at: Offset,
 ) -> Result<(ReadRange, u64), ServiceError> {
     let range = match spec {
-        // Its first records may be removed by now, so it is not checked against the log.
+        // The range's first records may have been removed by now, so the range isn't checked against the log.
         OffsetSpec::From(from) => ReadRange { from: Offset(from), to: None },
         OffsetSpec::Range { from: Some(from), to } => {
             ReadRange { from: Offset(from), to: to.map(Offset) }

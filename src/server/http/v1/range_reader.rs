@@ -81,7 +81,7 @@ impl ReadLimits {
 #[derive(Clone, Debug)]
 pub(super) struct RangeReader {
     log: LogHandle,
-    /// What is left to read.
+    /// The remaining limits of the read.
     left: ReadLimits,
     has_started: bool,
     is_full: bool,

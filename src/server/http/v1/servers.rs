@@ -14,12 +14,12 @@ use crate::service::{ServerInfo, ServerRole};
 /// All servers of the log.
 #[derive(Serialize, ToSchema)]
 pub(in crate::server::http) struct Servers {
-    /// One, unless the log is replicated.
+    /// The servers: only one, unless the log is replicated.
     servers: Vec<LogServer>,
     /// In a cluster: the name of the node that responds.
     #[serde(skip_serializing_if = "Option::is_none")]
     seen_by: Option<String>,
-    /// What is wrong with the cluster as a whole, for people. Left out if nothing is.
+    /// The problems of the cluster as a whole, for people. Left out if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     problems: Vec<String>,
@@ -48,11 +48,11 @@ pub(in crate::server::http) struct NodeStatus {
     role: &'static str,
     /// Empty if it has never responded.
     version: String,
-    /// Its replication lag, if that is known.
+    /// The server's replication lag, if that is known.
     lag_records: Option<u64>,
-    /// Its disk usage at the last contact.
+    /// The server's disk usage at the last contact.
     disk_percent: Option<u8>,
-    /// What is wrong with it, for people.
+    /// The server's problem, if it has one, for people.
     problem: Option<String>,
 }
 
@@ -97,7 +97,7 @@ pub(super) async fn servers(
             problems = cluster.problems;
             cluster.servers.into_iter().map(LogServer::from).collect()
         }
-        // They aren't known yet.
+        // The cluster's servers aren't known yet.
         None if app.logs.is_replicated() => Vec::new(),
         None => vec![LogServer {
             id: "standalone".to_owned(),

@@ -20,7 +20,7 @@ pub(in crate::server::http) struct Truncate {
     before: u64,
 }
 
-/// What is left of the log.
+/// The state of the log after the truncation.
 #[derive(Serialize, ToSchema)]
 pub(in crate::server::http) struct Truncated {
     /// The offset of the oldest record that is still kept. It may be lower than asked for, since only whole segments

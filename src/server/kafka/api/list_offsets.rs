@@ -19,7 +19,7 @@ const NOT_FOUND: (i64, i64) = (-1, -1);
 const STEP_BYTES: usize = 64 << 10;
 
 pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
-    // A consumer starts at these offsets, so they must not be those of a deposed leader.
+    // A consumer starts at these offsets, so they must not come from a deposed leader.
     let confirmed = call.set.backend.read_barrier().await.map_err(Failure::from);
     let keys = topics
         .iter()
@@ -67,7 +67,7 @@ async fn find(
 }
 
 /// Finds the first record whose producer's time is `timestamp` or later. The log's own times only say where to begin:
-/// they never go back, and a record without a time gets that of its append.
+/// they never go back, and a record without a time gets the time of its append.
 async fn search(
     log: &LogHandle,
     timestamp: i64,

@@ -132,7 +132,7 @@ pub(super) async fn fetch(
     let catalog = catalog_for(call, group).await;
     let mut wanted: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
     let asked = asked.or_else(|| Some(committed(call, catalog.as_ref().ok()?, group)));
-    // From version 2 on, a failure of the group stands alone.
+    // From version 2 on, a failure of the group is reported once, without partitions.
     let asked = asked.filter(|_| catalog.is_ok() || out.version < 2);
     for (name, indexes) in asked.unwrap_or_default() {
         wanted.entry(name).or_default().extend(indexes);

@@ -139,7 +139,7 @@ fn write_offsets(out: &mut Writer, appended: &Result<i64, Failure>, lowest: i64)
 async fn first_offset(Submitted { pending, is_pipelined }: Submitted) -> Result<i64, Failure> {
     match pending.await {
         Ok(appended) => Ok(appended.first_offset.0.cast_signed()),
-        // It may have been appended, so it isn't logged as rejected.
+        // The batch may have been appended, so it isn't logged as rejected.
         Err(ServiceError::AnswerLost) => Err(code::REQUEST_TIMED_OUT.into()),
         // After this code, clients send the batch again behind the earlier one.
         Err(ServiceError::Failed(LogError::Producer(ProducerError::Unknown { .. })))
@@ -180,7 +180,7 @@ async fn submit_batch(
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
     let batch = Batch { records: batch.decode()?, expected_offset: None };
-    // It can only fail to grow.
+    // Resizing fails only when growing, and then the smaller reservation stays.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
     let timestamps = TimestampLimit::new(&call.broker.config);
     check_records(&batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;

@@ -168,7 +168,7 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
             let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
             let mut logs = Vec::from_iter(catalog.logs().filter(|log| log.name.topic() == name));
             logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
-            // By index: the catalog has `~10` before `~2`.
+            // Sort by partition index: the catalog sorts by name, which puts `~10` before `~2`.
             logs.sort_by_key(|log| log.name.as_str().len());
             for log in logs.into_iter().rev() {
                 call.set.delete(&log.name, Some(log.id)).await.map_err(of_controller)?;

@@ -28,7 +28,7 @@ use crate::service::{LogRegistry, ServiceError};
 const MAX_GROUP_BYTES: usize = 8 << 20;
 const MAX_BYTES: usize = 64 << 20;
 
-/// What a group takes without members, about.
+/// The approximate memory of a group without members.
 const BYTES_PER_GROUP: usize = 2048;
 
 /// How often the coordinator looks whether it has become the leader, or has ceased to be.
@@ -60,7 +60,7 @@ struct State {
 #[derive(Debug)]
 struct Entry {
     group: Group<Waiter>,
-    /// Its share of [`State::n_bytes`].
+    /// The group's share of [`State::n_bytes`].
     n_bytes: usize,
     signals: Arc<Signals>,
 }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 /// The memory that a member or one of its protocols takes beyond its bytes, about.
 pub(super) const OVERHEAD_BYTES: usize = 256;
 
-/// What a member says about itself when it joins.
+/// The metadata that a member sends when it joins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::server::kafka) struct MemberMetadata {
     /// The id of a static member, which keeps its assignment when it is restarted.
@@ -16,7 +16,7 @@ pub(in crate::server::kafka) struct MemberMetadata {
     pub(in crate::server::kafka) host: String,
     pub(in crate::server::kafka) session_timeout: Duration,
     pub(in crate::server::kafka) rebalance_timeout: Duration,
-    /// Its assignors, the preferred one first, each with its subscription.
+    /// The member's assignors, the preferred one first, each with its subscription.
     pub(in crate::server::kafka) protocols: Vec<(String, Vec<u8>)>,
 }
 
@@ -27,7 +27,7 @@ pub(in crate::server::kafka) struct Member<T> {
     pub(in crate::server::kafka) assignment: Vec<u8>,
     /// The end of its session. It doesn't count while the member waits.
     pub(super) expires_at: Instant,
-    /// Its JoinGroup while the group is joining, its SyncGroup while the group is syncing.
+    /// The member's pending request: JoinGroup while the group is joining, SyncGroup while it is syncing.
     pub(super) waiting: Option<T>,
 }
 

@@ -22,9 +22,9 @@ use crate::server::kafka::protocol::request::MemberId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server::kafka) enum Phase {
-    /// Also that of a group without members.
+    /// No rebalance is in progress. A group without members is stable, too.
     Stable,
-    /// With the time at which dynamic members that haven't taken part are removed.
+    /// Members are rejoining. Dynamic members that haven't rejoined by this deadline are removed.
     PreparingRebalance(Instant),
     CompletingRebalance(Instant),
 }

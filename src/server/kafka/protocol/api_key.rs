@@ -11,7 +11,7 @@ macro_rules! apis {
         }
 
         impl ApiKey {
-            /// In the order of the variants.
+            /// All API keys, in the order of the variants.
             pub(crate) const ALL: &[ApiKey] = &[$(ApiKey::$name,)*];
 
             pub(crate) const fn from_number(number: i16) -> Option<ApiKey> {

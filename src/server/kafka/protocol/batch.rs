@@ -29,7 +29,7 @@ const BYTES_PER_HEADER: usize = 112;
 /// A batch whose header and checksum hold.
 #[derive(Clone, Debug)]
 pub(crate) struct RecordBatch {
-    /// Its id, its epoch and the first sequence, if the producer is idempotent.
+    /// The producer's id and epoch, and the first sequence, if the producer is idempotent.
     pub(crate) producer: Option<(i64, i16, i32)>,
     codec: i16,
     base_timestamp: i64,

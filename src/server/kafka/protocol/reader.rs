@@ -81,7 +81,7 @@ impl Reader {
         }
     }
 
-    /// They share the request's buffer.
+    /// Reads length-prefixed bytes without copying: they share the request's buffer.
     pub(crate) fn bytes(&mut self) -> Decoded<Bytes> {
         let length = self.i32()?;
         Ok(self.rest.split_to(self.length(length)?.unwrap_or(0)))

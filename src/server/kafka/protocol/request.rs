@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::api_key::ApiKey;
 use super::reader::{Decoded, Malformed, Reader, Topics};
 
-/// What precedes each request.
+/// The header of a request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Header {
     pub(crate) api_key: i16,

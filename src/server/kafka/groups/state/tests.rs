@@ -13,7 +13,7 @@ use crate::server::kafka::protocol::request::MemberId;
 const SESSION: Duration = Duration::from_secs(10);
 const REBALANCE: Duration = Duration::from_secs(30);
 
-/// What a client believes.
+/// A client's view of its membership.
 #[derive(Clone, Debug, Default)]
 struct Client {
     member: MemberId,
