@@ -100,13 +100,11 @@ struct BatchSend<'a> {
 
 impl<'a> BatchSend<'a> {
     fn new(client: &'a Client, batch: &Batch) -> BatchSend<'a> {
-        let records = batch.records.clone();
-        let expected = batch.expected_offset;
         let backoff = Backoff::new(&client.shared.config.retry);
         BatchSend {
             client,
-            records,
-            expected,
+            records: batch.records.clone(),
+            expected: batch.expected_offset,
             producer: None,
             n_restarts: 0,
             backoff,

@@ -89,10 +89,8 @@ pub(super) fn token_of(key_file: &Path, subject: &str) -> String {
 }
 
 pub(super) fn new_token(subject: &str, now_s: u64) -> NewToken {
-    let issued_at_s = now_s;
-    let expires_at_s = now_s + 60;
     let subject = subject.to_owned();
-    NewToken { subject, issued_at_s, expires_at_s, audience: None, issuer: None }
+    NewToken { subject, issued_at_s: now_s, expires_at_s: now_s + 60, audience: None, issuer: None }
 }
 
 pub(super) fn now_s() -> u64 {

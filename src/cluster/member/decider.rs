@@ -53,11 +53,10 @@ impl Decider {
         // This is read first: if it is still the last round later, the catalog hasn't changed.
         let round = Round { id: first_round, after: replica.last_round(), commands: Vec::new() };
         let catalog = Catalog::clone(&replica.catalog());
-        let replica = Arc::clone(replica);
         Decider {
             term,
             consensus,
-            replica,
+            replica: Arc::clone(replica),
             limits,
             max_record_bytes,
             catalog,

@@ -65,19 +65,15 @@ impl NodeState {
     ) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
-        let member = OnceCell::new();
-        let deciding = Mutex::default();
-        let peer_table = Arc::default();
-        let removed = AtomicBool::new(false);
         NodeState {
             config,
             limits,
-            peer_table,
+            peer_table: Arc::default(),
             channels,
             thread,
-            member,
-            deciding,
-            removed,
+            member: OnceCell::new(),
+            deciding: Mutex::default(),
+            removed: AtomicBool::new(false),
             retention: OnceLock::new(),
             kafka,
             led_at: locks::Mutex::new(Instant::now()),

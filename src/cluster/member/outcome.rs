@@ -98,11 +98,10 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
     let numbers = rejection.numbers();
     let nth = |number: usize| numbers.get(number).map_or(0, |(_, value)| *value);
     let code = rejection.code().to_owned();
-    let message = rejection.to_string();
     let number = nth(0);
     let max = nth(1);
     let numbers = numbers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    peers::Rejection { code, message, number, max, numbers, name }
+    peers::Rejection { code, message: rejection.to_string(), number, max, numbers, name }
 }
 
 pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {

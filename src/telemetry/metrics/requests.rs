@@ -198,15 +198,13 @@ impl RequestMetrics {
         method: &'static str,
         usual: &'static str,
     ) -> MethodMetrics {
-        let requests = self.requests.clone();
-        let durations = self.durations.clone();
         MethodMetrics {
             protocol,
             verb: "",
             method,
             usual,
-            requests,
-            durations,
+            requests: self.requests.clone(),
+            durations: self.durations.clone(),
             own_durations: OnceLock::new(),
             usual_responses: OnceLock::new(),
         }
