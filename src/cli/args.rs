@@ -181,7 +181,8 @@ mod tests {
 
     #[test]
     fn every_value_has_its_variable() {
-        // What these store mustn't come from the environment of a server, which has flags of the same names.
+        // The values that these flags store mustn't come from the environment of a server, which has flags of the same
+        // names.
         let is_stored =
             |long: &str| LOG_SETTINGS.contains(&long) || ["expect", "note"].contains(&long);
         for command in all(&command()) {

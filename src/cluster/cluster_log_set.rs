@@ -33,7 +33,7 @@ impl ClusterLogSet {
     /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
     ///
     /// # Errors
-    /// Those of all calls.
+    /// The errors that any call can return.
     pub async fn list(
         &self,
         after: Option<LogName>,
@@ -79,7 +79,7 @@ impl ClusterLogSet {
     /// Sets cursors of any logs, all or none.
     ///
     /// # Errors
-    /// `cursor_mismatch`, `offset_out_of_range`, `bad_cursor`, or those of [`ClusterLogSet::get`].
+    /// `cursor_mismatch`, `offset_out_of_range`, `bad_cursor`, or the errors of [`ClusterLogSet::get`].
     pub async fn set_cursors(
         &self,
         updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
@@ -90,7 +90,7 @@ impl ClusterLogSet {
     /// Deletes a cursor.
     ///
     /// # Errors
-    /// `no_such_cursor`, `cursor_mismatch`, or those of [`ClusterLogSet::get`].
+    /// `no_such_cursor`, `cursor_mismatch`, or the errors of [`ClusterLogSet::get`].
     pub async fn delete_cursor(
         &self,
         name: &LogName,

@@ -1,4 +1,4 @@
-//! What all logs of a node share towards its clients: the queue to the leader, the read index, health, and the
+//! The client-facing state that all logs of a node share: the queue to the leader, the read index, health, and the
 //! background threads.
 
 use std::io;
@@ -133,7 +133,7 @@ impl Frontend {
         let threads = self.threads.take();
         // Dropping a thread waits for its work.
         let _ = spawn_blocking(move || drop(threads)).await;
-        // It fails only if it panicked, which has been reported.
+        // Joining fails only if the router panicked, which has been reported.
         let _ = router.await;
         self.tasks.iter().for_each(JoinHandle::abort);
         self.health.send_modify(|health| {

@@ -248,7 +248,7 @@ impl Peers for PeersService {
     ) -> Result<Response<peers::LeadershipTransferResponse>, Status> {
         let request = request.into_inner();
         let member = self.member(request.route)?;
-        // Its campaign would fail, and only raise the term.
+        // This node's campaign would fail, and only raise the term.
         let is_from_old = request.route.is_some_and(|route| route.highest_protocol < WAL_PROTOCOL);
         if request.successor == member.id() && is_from_old && !member.can_be_elected() {
             return Ok(Response::new(peers::LeadershipTransferResponse { accepted: false }));

@@ -136,7 +136,7 @@ pub enum ServiceError {
     /// A bug in this program.
     #[error("internal error: {message}")]
     Internal {
-        /// What went wrong.
+        /// The error message.
         message: String,
     },
 }
@@ -179,7 +179,7 @@ impl ServiceError {
         }
     }
 
-    /// What the caller or the operator can do next.
+    /// A hint on what the caller or the operator can do next.
     #[must_use]
     pub const fn hint(&self) -> &'static str {
         match self {

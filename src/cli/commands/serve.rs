@@ -182,7 +182,7 @@ pub(crate) fn run(
     served
 }
 
-/// What is ready before the log is opened.
+/// The parts of a server that are ready before the log is opened.
 struct Startup<'a> {
     ports: Ports,
     config: ServerConfig,

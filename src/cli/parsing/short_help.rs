@@ -1,4 +1,4 @@
-//! What plain `proglog` and `proglog -h` print: the first things to know, on one screen of 24 lines.
+//! The short help of plain `proglog` and `proglog -h`: the first things to know, on one screen of 24 lines.
 
 use std::ffi::OsString;
 use std::fmt::Write;

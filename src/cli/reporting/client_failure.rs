@@ -9,7 +9,7 @@ use crate::client::{ClientError, Refusal};
 /// The error code for an unauthenticated client.
 pub(crate) const UNAUTHENTICATED: &str = "unauthenticated";
 
-/// What such a client can do.
+/// The hint for an unauthenticated client.
 pub(crate) const AUTH_HINT: &str =
     "use a token with --token-file, or a certificate with --client-cert";
 

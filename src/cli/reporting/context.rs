@@ -1,4 +1,4 @@
-//! What every subcommand gets in addition to its own flags.
+//! The context that every subcommand gets in addition to its own flags.
 
 use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
@@ -25,7 +25,7 @@ pub(crate) const LOG_COMMANDS: [&str; 10] = [
 /// The values of the global flags.
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
-    /// The directory with the segments: that of `--dir`, or of the named log in it.
+    /// The directory with the segments: `--dir` itself, or the named log's directory in it.
     pub(crate) dir: PathBuf,
     /// The directory that `--dir` names.
     pub(crate) root: PathBuf,

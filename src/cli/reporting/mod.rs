@@ -1,4 +1,4 @@
-//! What the program prints, and how it exits.
+//! The program's output, error messages and exit codes.
 //!
 //! - Results: `output` (text and JSON), `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure` and `client_failure` add hints to library errors.

@@ -35,7 +35,7 @@ impl UsedFile {
         id(self) == id(other)
     }
 
-    /// Its path in the log in `dir`, if it is one of that log's files.
+    /// The file's path in the log in `dir`, if it is one of that log's files.
     pub(crate) fn in_log(&self, dir: &Path) -> Option<PathBuf> {
         let paths =
             |dir: &Path| dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
@@ -44,7 +44,7 @@ impl UsedFile {
         of_log.find(|path| UsedFile::at(path).is_some_and(|file| self.is(&file)))
     }
 
-    /// Its path in any log that has a writer. A client doesn't know the directory of its server.
+    /// The file's path in any log that has a writer. A client doesn't know the directory of its server.
     pub(crate) fn in_running_log(&self) -> Option<PathBuf> {
         let path = fs::canonicalize(&self.path).ok().filter(|path| is_of_segment(path))?;
         LogReader::open(path.parent()?).is_ok_and(|log| log.has_writer()).then_some(path)

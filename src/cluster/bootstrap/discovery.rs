@@ -1,4 +1,4 @@
-//! Discovery: a node without a cluster joins that of its seeds, or bootstraps one with them.
+//! Discovery: a node without a cluster joins its seeds' cluster, or bootstraps one with them.
 //!
 //! Bootstrap has two phases. First every initial voter durably records the new cluster's ID (`Promise`); only then is
 //! Raft initialized. So a node that has promised never bootstraps a second cluster.
@@ -151,7 +151,7 @@ impl NodeState {
     /// Asks the leader to add this node as a learner.
     async fn ask_to_join(&self, member: &Member, seed: &NodeInfo) -> Result<(), Status> {
         if seed.members.iter().any(|other| other.id == member.id()) {
-            // It was added, and only has to catch up.
+            // This node is a member already, and only has to catch up.
             return Ok(());
         }
         let address = self.leader_address(seed)?;
@@ -224,7 +224,7 @@ struct Discovery {
     /// Whether its log had a membership at the start. If that doesn't list it, it was removed, and must not rejoin by
     /// itself.
     was_member: bool,
-    /// By then, the nodes of a cluster that this node has forgotten with its disk have gossiped with it.
+    /// The earliest time to bootstrap. If this node has lost its disk, its old cluster has gossiped with it by then.
     may_bootstrap_at: Instant,
     reporter: WaitReporter,
 }

@@ -30,7 +30,7 @@ pub struct Membership {
 /// A stopped node, as its directory describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoppedServer {
-    /// Its identity and its cluster.
+    /// The node's identity and its cluster.
     pub membership: Membership,
     /// The last entry of its log. Of several nodes, the one with the highest term, and then the highest index, is the
     /// most up to date.
@@ -101,7 +101,7 @@ impl StoppedServer {
     /// This is atomic: a crash leaves the old node or the new one, and the call can be retried.
     ///
     /// # Errors
-    /// Those of [`StoppedServer::inspect`]; `NodeDamaged`, if verifying the records finds damage. Then nothing was
+    /// The errors of [`StoppedServer::inspect`]; `NodeDamaged`, if verifying the records finds damage. Then nothing was
     /// changed.
     pub fn recover(dir: &Path, name: Option<&str>) -> Result<StoppedServer, LogError> {
         StoppedServer::verified(dir, &|_| {})?.into_new_cluster(dir, name)
@@ -143,7 +143,7 @@ impl StoppedServer {
     /// Returns `false`, and changes nothing, if the bootstrap has finished.
     ///
     /// # Errors
-    /// Those of [`StoppedServer::inspect`].
+    /// The errors of [`StoppedServer::inspect`].
     pub fn forget(dir: &Path) -> Result<bool, LogError> {
         if !MemberLog::forget(dir)? {
             return Ok(false);

@@ -7,7 +7,7 @@ use crate::cluster::peers::peer::{Peer, to_peers};
 use crate::cluster::peers::protocol::{INCOMPATIBLE, is_compatible};
 use crate::wire::peers::NodeInfo;
 
-/// What to do next.
+/// The next step of a node that has no cluster yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Plan {
     /// Join the cluster with this ID.

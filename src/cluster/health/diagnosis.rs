@@ -76,7 +76,7 @@ impl<'a> Diagnosis<'a> {
         if let Some(reason) = peer.fence_reason() {
             return Some(format!("{reason}; {}", self.replacement(node)));
         }
-        // Of two nodes that differ, the fenced one has the problem.
+        // If two nodes have diverged, the problem is reported for the fenced one.
         let blocked = peer.block_reason().filter(|_| !self.state.peer_table.is_fenced(self.me.id));
         let is_old = silence.is_some() && !self.member.is_upgraded(node.id);
         self.unreachable(node, &peer, silence)
@@ -139,7 +139,7 @@ impl<'a> Diagnosis<'a> {
         let is_heard = silence.is_some_and(|silence| silence <= MAX_SILENCE);
         let problem = match peer.outage() {
             Some((failure, _)) if failure.is_other_cluster => return Some(failure.error.clone()),
-            // Its last call has to be well after the first failure, or it may just have stopped.
+            // The peer's last call must be well after the first failure, or the peer may just have stopped.
             Some((failure, lasted))
                 if is_heard && silence.is_some_and(|silence| silence < lasted / 2) =>
             {

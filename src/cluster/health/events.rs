@@ -68,7 +68,7 @@ pub(crate) struct Incidents {
 
 #[derive(Debug)]
 struct Incident {
-    /// Its text without numbers and without the error in parentheses, since those may change all the time.
+    /// The problem's text without numbers and without the error in parentheses, since those may change all the time.
     kind: String,
     since: Instant,
     is_logged: bool,
@@ -151,7 +151,7 @@ mod tests {
         assert_eq!(lines(8, &[("c", "fenced")]), nothing);
         assert_eq!(lines(9, &[]), [Line::Resolved("c is healthy again".to_owned())]);
         assert_eq!(lines(10, &[]), nothing);
-        // It is silent for good, and is removed.
+        // The node stays silent, and is removed.
         assert_eq!(lines(11, &[("c", "silent for 5 s")]), nothing);
         assert_eq!(lines(14, &[("c", "silent for 8 s")]), wrong("silent for 8 s"));
         assert_eq!(lines(20, &[]), nothing);

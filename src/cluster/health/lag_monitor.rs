@@ -22,7 +22,7 @@ struct Position {
     end: u64,
     /// The records that all logs had got by then.
     n_appended: u64,
-    /// The same place in this node's WAL, if that had it.
+    /// The same position in this node's WAL, if the WAL still had the entry.
     in_wal: Option<WalPosition>,
     is_purged: bool,
 }
@@ -43,7 +43,7 @@ pub(crate) async fn watch(member: Member) {
     loop {
         let measured = member.clone();
         let before = positions.clone();
-        // It fails only if it panics. Then the last result stays.
+        // The task fails only if it panics. Then the last measurement stays.
         if let Ok((lags, now)) = spawn_blocking(move || measure(&measured, &before)).await {
             member.lags.set(lags);
             positions = now;

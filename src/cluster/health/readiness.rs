@@ -21,7 +21,7 @@ pub(crate) struct Progress {
     pub(crate) committed: u64,
 }
 
-/// What is known from earlier checks.
+/// The state that the readiness check keeps from one run to the next.
 #[derive(Debug)]
 pub(crate) struct Readiness {
     /// When a leader was last known. `None` before the first one.
@@ -127,7 +127,7 @@ mod tests {
         let codes_of_still = codes(&[(None, 7, 7)].into_iter().chain(still).collect::<Vec<_>>());
         assert_eq!(codes_of_still[6], "ready");
         assert_eq!(codes_of_still[7..], ["catching_up"; 3]);
-        // It gets a tenth of what is committed.
+        // The node receives a tenth of the committed entries.
         let slow = (1..60).map(|second| (None, 10 * second, 100 * second));
         let codes_of_slow = codes(&[(None, 1, 1)].into_iter().chain(slow).collect::<Vec<_>>());
         assert!(codes_of_slow[20..].iter().all(|code| *code == "catching_up"), "{codes_of_slow:?}");

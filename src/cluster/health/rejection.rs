@@ -21,7 +21,7 @@ pub(crate) fn find(state: &NodeState, member: &Member) -> Option<ServiceError> {
     let status = consensus.status();
     let unavailable = |cause| ServiceError::Failed(LogError::TakesNoPart { cause });
     let disk_full = || consensus.disk_full_as_sole_voter().map(ServiceError::from);
-    // Also if the disk is full, which can last: clients fail over.
+    // A full disk counts as stalled, too: it can stay full for long, so clients should fail over.
     let stalled = || {
         let seconds = consensus.disk_stall()?.as_secs();
         Some(ServiceError::Failed(LogError::DiskHangs { seconds }))

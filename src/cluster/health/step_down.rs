@@ -12,7 +12,7 @@ use crate::wire::peers::NodeInfo;
 /// How long the leader's troubles have lasted.
 #[derive(Debug, Default)]
 pub(crate) struct StepDownCheck {
-    /// With the index that isn't committed.
+    /// How long the commit index has been stalled, and at which uncommitted index.
     stalled: Lasting<u64>,
     unreachable: Lasting<()>,
 }

@@ -8,7 +8,7 @@ use crate::wire::peers;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Voters {
     pub(crate) n_all: usize,
-    /// One whose disk has failed may still respond, but isn't available.
+    /// A voter whose disk has failed may still respond, but isn't available.
     pub(crate) n_available: usize,
 }
 

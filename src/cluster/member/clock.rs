@@ -73,7 +73,7 @@ mod tests {
             (&[100, 3700], &[]),
             (&[100, 100, 3700, 3700], &[]),
             (&[100], &[]),
-            // There is always one that may lead.
+            // There is always a node that may lead.
             (&[100, 200, 300], &[0, 2]),
         ];
         for (seconds, expected) in cases {

@@ -68,7 +68,8 @@ impl Sub for Space {
 pub(crate) enum Claimant {
     Leader,
     Follower,
-    /// Like a follower, but it may take all inodes: only its installation frees those of deleted logs.
+    /// A snapshot reserves like a follower, but may take all inodes: only installing it frees the inodes of deleted
+    /// logs.
     Snapshot,
 }
 

@@ -94,7 +94,7 @@ impl Member {
         match timeout(COMMIT_TIMEOUT, trimmed).await {
             Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
             Ok(Outcome::Rejected(rejection)) => Err(rejection),
-            // It can be repeated safely.
+            // A truncation is idempotent, so the caller can safely retry.
             _ => Err(no_leader()),
         }
     }

@@ -79,7 +79,7 @@ impl Member {
         let begun = Instant::now();
         let end = self.consensus.committed_end();
         self.consensus.trigger_heartbeat().await;
-        // Without voters, or on a deposed leader, the error comes from below.
+        // Without voters, or on a deposed leader, the wait is skipped, and Raft reports the error.
         while !voters.is_empty() && self.consensus.leader() == Some(self.id()) {
             let ready = self.consensus.ready_members(begun, end);
             let is_missing = |voter: &&peers::Member| !ready.contains(&voter.id);

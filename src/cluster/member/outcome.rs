@@ -15,9 +15,9 @@ pub(crate) enum Outcome {
     Trimmed(Offset),
     /// Any leader would reject it.
     Rejected(ServiceError),
-    /// It is in no log, so it can be retried at the next leader.
+    /// The request is in no log, so it can be retried at the next leader.
     NotLeader,
-    /// It may be committed, now or later.
+    /// The request may be committed, now or later.
     Unknown,
 }
 

@@ -32,7 +32,7 @@ pub(crate) const WINDOW_BYTES: u32 = 8 << 20;
 /// The longest message. The longest batch takes about half of it.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 72 << 20;
 
-/// What a connection is for. Each peer gets one for each lane, so that heartbeats never queue behind records.
+/// A connection's purpose. Each peer has one connection per lane, so that heartbeats never queue behind records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Lane {
     /// Heartbeats, votes and gossip.

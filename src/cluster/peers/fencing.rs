@@ -13,7 +13,7 @@ use crate::cluster::runtime::machine::files;
 use crate::log::fs::Access;
 use crate::wire::peers::{self, Fence};
 
-/// What is persisted about a peer. The serialized names are part of the format.
+/// The persisted fencing state of a peer. The serialized names are part of the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FencingState {
     #[serde(rename = "start")]
@@ -22,7 +22,7 @@ pub(crate) struct FencingState {
     /// delayed, or comes from a node that runs beside a copy of its disk.
     #[serde(default)]
     earlier: [Incarnation; 4],
-    /// One past the last committed index that it has acknowledged.
+    /// One past the last committed index that the peer has acknowledged.
     acknowledged: u64,
     #[serde(rename = "distrust")]
     fence_reason: Option<FenceReason>,

@@ -7,7 +7,7 @@ use crate::wire::peers::Member;
 /// A node of a cluster, as its peers know it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Peer {
-    /// Its name, unique in the cluster.
+    /// The node's name, unique in the cluster.
     pub name: String,
     /// `HOST:PORT` of its peer port. The host is resolved for each connection.
     pub address: String,

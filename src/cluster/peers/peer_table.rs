@@ -37,7 +37,7 @@ pub(crate) struct PeerTable {
     saved: Mutex<Saved>,
 }
 
-/// What the file holds, and whether it can be written.
+/// The content of the peer table's file, and whether the file can be written.
 #[derive(Debug, Default)]
 struct Saved {
     facts: BTreeMap<u64, FencingState>,
@@ -45,10 +45,10 @@ struct Saved {
     has_warned: bool,
 }
 
-/// What is known of one peer.
+/// This node's view of one peer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeerState {
-    /// Its last gossip, and when that arrived.
+    /// The peer's last gossip, and when that arrived.
     pub(crate) gossip: Option<(NodeInfo, Instant)>,
     /// When it last sent a request or a response.
     last_contact: Option<Instant>,
@@ -172,7 +172,7 @@ impl PeerTable {
         }
     }
 
-    /// What others should know of a member: that it is fenced, has diverged, or can't be reached.
+    /// The report to gossip about a member, if it is fenced, has diverged, or can't be reached.
     pub(crate) fn report(&self, member: &peers::Member) -> Option<PeerReport> {
         let all = self.all.lock();
         let peer = all.get(&member.id)?;

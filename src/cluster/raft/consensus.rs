@@ -36,9 +36,9 @@ pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Why a proposal has no outcome.
 #[derive(Clone, Debug)]
 pub(crate) enum ProposeError {
-    /// It has no effect: this node isn't the leader, or another round came between.
+    /// The proposal has no effect: this node isn't the leader, or another round came between.
     NotLeader,
-    /// It may be committed, now or later.
+    /// The proposal may be committed, now or later.
     Unknown,
 }
 
@@ -183,7 +183,7 @@ impl Consensus {
     /// Begins a checkpoint if one `is_due`, and purges the WAL up to an entry. openraft keeps the entries that it is
     /// still replicating.
     pub(crate) async fn compact(&self, is_due: bool, last_purged: Option<u64>) {
-        // These fail only if Raft has stopped, which the status reports.
+        // These triggers fail only if Raft has stopped, which the status reports.
         if is_due {
             let _ = self.raft.trigger().snapshot().await;
         }

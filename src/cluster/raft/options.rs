@@ -30,7 +30,8 @@ pub(crate) fn options(timing: Timing) -> Config {
         // `election`, counted from the last heartbeat. What is left of twice that time is for the votes.
         election_timeout_min: election / 2,
         election_timeout_max: election.saturating_mul(9) / 10,
-        // It stops heartbeats as soon as the lease ends, so a short pause would cause an election. See `check_quorum`.
+        // This option stops heartbeats as soon as the lease ends, so a short pause would cause an election. See
+        // `check_quorum`.
         quorum_loss_probe_interval: None,
         enable_pre_vote: Some(true),
         // A restored leader that has lost its unsynced tail would assign offsets twice.

@@ -53,7 +53,7 @@ impl Consensus {
 
     /// Sends heartbeats now. The next regular one may be seconds away.
     pub(crate) async fn trigger_heartbeat(&self) {
-        // It fails only if Raft has stopped, and then this node isn't the leader.
+        // The trigger fails only if Raft has stopped, and then this node isn't the leader.
         let _ = self.raft.trigger().heartbeat().await;
     }
 

@@ -146,7 +146,7 @@ impl Consensus {
     fn has_panicked(&self) -> bool {
         let mut metrics = self.raft.server_metrics();
         metrics.borrow_and_update();
-        // Only openraft itself has the sender.
+        // Only openraft holds the sender, so a closed channel means that openraft has ended.
         matches!(metrics.changed().now_or_never(), Some(Err(_)))
     }
 

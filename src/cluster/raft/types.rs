@@ -41,7 +41,7 @@ impl fmt::Display for Data {
     }
 }
 
-/// What an entry has for the applier; `None` if it is blank or a membership.
+/// The payload of an entry for the applier; `None` for a blank or membership entry.
 pub(crate) fn wal_entry(entry: &EntryOf<Types>) -> Result<Option<WalEntry<'_>>, LogError> {
     match &entry.payload {
         EntryPayload::Normal(Data::Entry(kind, bytes)) => Ok(Some(WalEntry { kind: *kind, bytes })),

@@ -26,7 +26,7 @@ const MAX_UNSENT: usize = 64;
 /// An open stream. After it is dropped, the results of requests in flight still arrive.
 pub(crate) struct Forward {
     pub(crate) leader: u64,
-    /// For the first message.
+    /// The route, which is sent with the first message.
     route: Option<Route>,
     requests: mpsc::Sender<peers::Proposal>,
     /// The callers that await a result, each with its batch's expected offset.

@@ -21,7 +21,7 @@ const APPEND: &str = "proglog.cluster.v1.Peers/Append";
 struct Forwarded {
     member: Member,
     messages: Streaming<peers::Proposal>,
-    /// That of the first message.
+    /// The route of the stream's first message.
     route: Option<Route>,
     pending: FuturesOrdered<OutcomeFuture>,
 }

@@ -53,7 +53,7 @@ pub(crate) enum Reply {
 }
 
 struct Routed {
-    /// Its sequence number.
+    /// The request's sequence number.
     number: u64,
     submission: Submission,
     /// The span `commit` in the client's trace, until the response.

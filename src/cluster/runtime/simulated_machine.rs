@@ -28,7 +28,7 @@ thread_local! {
 /// A simulated machine.
 #[derive(Clone)]
 pub struct Machine {
-    /// Its files.
+    /// The machine's file system.
     pub files: Arc<dyn FileSystem>,
     /// The latency of the next disk operation.
     pub wait: Arc<dyn Fn() -> Duration + Send + Sync>,

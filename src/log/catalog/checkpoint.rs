@@ -26,11 +26,11 @@ pub(crate) struct Checkpoint {
     /// Whether it came from the leader, so that the WAL may not have its entry yet.
     pub(in crate::log) is_installed: bool,
     pub(crate) catalog: Arc<Catalog>,
-    /// One for each log of the catalog.
+    /// The stored state of each log in the catalog.
     pub(crate) logs: BTreeMap<LogId, StoredLog>,
 }
 
-/// What is the same in all copies of a log.
+/// The bounds of a log, which are the same in all its replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Extent {
     pub(crate) lowest: Offset,

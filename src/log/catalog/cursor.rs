@@ -11,7 +11,7 @@ const MAX_NOTE_BYTES: usize = 4096;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Cursor {
-    /// Its name: 1 to 255 bytes without control characters.
+    /// The cursor's name: 1 to 255 bytes without control characters.
     pub name: String,
     /// The next offset to read.
     pub offset: Offset,

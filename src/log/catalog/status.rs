@@ -12,11 +12,11 @@ use crate::log::types::{LogId, LogName, Offset};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogSummary {
-    /// Its name.
+    /// The log's name.
     pub name: LogName,
-    /// Its id.
+    /// The log's id.
     pub id: LogId,
-    /// Its own settings.
+    /// The log's own settings.
     pub settings: LogSettings,
     /// The first offset still kept.
     pub lowest: Offset,

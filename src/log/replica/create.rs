@@ -27,7 +27,7 @@ impl Replica {
     /// Creates a node whose log begins after `boundary`. The directory must hold no records.
     ///
     /// # Errors
-    /// Those of [`MemberLog::create`].
+    /// The errors of [`MemberLog::create`].
     pub(crate) fn create(
         fs: Arc<dyn FileSystem>,
         dir: &Path,
@@ -156,7 +156,7 @@ pub(super) fn create_wal(
     MemberLog::create_in(dir, lock, config.of_wal(), identity, &boundary)
 }
 
-/// Makes the directory that of a node with a WAL.
+/// The commit point: from here on, the directory belongs to a node with a WAL.
 pub(super) fn commit(
     root: &LogDir,
     identity: Identity,

@@ -5,10 +5,10 @@ use super::{Replica, State};
 use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::types::EntryId;
 
-/// For how many entries the fingerprint is remembered.
+/// The number of recent entries whose fingerprints are kept.
 const MAX_HISTORY: usize = 1 << 16;
 
-/// What a node has executed up to an entry. At equal entries it is the same on all nodes.
+/// A fingerprint of the commands that a node has executed up to an entry. At the same entry, all nodes agree on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Fingerprint {
     /// The last applied entry.

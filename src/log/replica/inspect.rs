@@ -1,5 +1,5 @@
-//! What is done to the directory of a node that isn't started, with a WAL or without: inspecting it, forcing a new
-//! cluster, and detaching it from one that never began.
+//! Offline operations on a node's directory, with or without a WAL: inspecting it, forcing a new cluster, and detaching
+//! it from a cluster that never started.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl MemberLog {
         MemberLog::seat_in(&if raft.has_wal()? { dir.wal() } else { dir }).map(Some)
     }
 
-    /// What the node in `dir` holds. The offsets are those of its default log. Changes nothing.
+    /// Summarizes the node in `dir`, with the offsets of its default log. Changes nothing.
     ///
     /// # Errors
     /// `NotAMember`; `InUse`, if the node is running; `MemberDamaged`, `NodeDamaged`, `Corrupt`, or an I/O error.
@@ -69,7 +69,7 @@ impl MemberLog {
     /// nothing, if there are entries: the cluster has been bootstrapped.
     ///
     /// # Errors
-    /// Those of [`MemberLog::summary`], or an I/O error.
+    /// The errors of [`MemberLog::summary`], or an I/O error.
     pub fn forget(dir: &Path) -> Result<bool, LogError> {
         let (dir, _lock) = lock_node(dir)?;
         if summary(&dir)?.last.is_some() {

@@ -8,7 +8,7 @@ use crate::log::format::message::{DecodeError, MALFORMED};
 use crate::log::format::record::NewRecord;
 use crate::log::types::{LogId, Offset};
 
-/// What the bytes of an entry are.
+/// The encoding of an entry's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EntryKind {
     Round = 0,
@@ -75,7 +75,7 @@ impl<'a> WalEntry<'a> {
         growth
     }
 
-    /// Its commands. Those of protocol 1 follow whichever round was the last one.
+    /// Decodes the entry as a round. Entries of protocol 1 have no round id, so they are never skipped.
     pub(super) fn to_round(self, last_round: u64) -> Result<Round<'a>, DecodeError> {
         let command = match self.kind {
             EntryKind::Round => return Round::decode(self.bytes),

@@ -1,4 +1,4 @@
-//! What to do about rejections that concern named logs, cursors and producers.
+//! Hints for rejections that concern named logs, cursors and producers.
 
 use crate::log::{CatalogError, ProducerError};
 

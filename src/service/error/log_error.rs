@@ -1,4 +1,4 @@
-//! Converts the errors of the log to those of the service, and back: the log's error has the message and the numbers.
+//! Converts between the log's errors and the service's. The log's error has the message and the numbers.
 
 use super::ServiceError;
 use crate::log::LogError;

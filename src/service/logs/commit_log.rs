@@ -1,4 +1,4 @@
-//! What any commit log offers to async callers.
+//! The interface of a commit log for async callers.
 
 use std::future::Future;
 use std::ops::Range;
@@ -30,8 +30,8 @@ pub trait CommitLog: Send + Sync + 'static {
     /// that of the first attempt, and its [`receipt`](PendingAppend::receipt) says so.
     ///
     /// # Errors
-    /// Those of `submit`, and `upgrade_needed` from a log that has no producers. Such a log ignores an idempotency key,
-    /// as servers of version 0.1.0 do.
+    /// The errors of `submit`, and `upgrade_needed` from a log that has no producers. Such a log ignores an idempotency
+    /// key, as servers of version 0.1.0 do.
     fn submit_as(
         &self,
         batch: Batch,

@@ -35,7 +35,7 @@ pub struct Chunk {
 /// Records that can't be read any more.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Missing {
-    /// Their offsets.
+    /// The offsets of the missing records.
     pub offsets: Range<Offset>,
     /// Why they can't be read, for people.
     pub reason: String,

@@ -11,9 +11,9 @@ pub struct ClusterInfo {
     pub id: u64,
     /// The name of the reporting node.
     pub seen_by: String,
-    /// Its nodes, sorted by name.
+    /// The cluster's nodes, sorted by name.
     pub servers: Vec<ServerInfo>,
-    /// What is wrong with the cluster as a whole, and what to do, in plain words.
+    /// The problems of the cluster as a whole, and what to do, in plain words.
     pub problems: Vec<String>,
 }
 
@@ -32,11 +32,11 @@ impl ClusterInfo {
 /// A node of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerInfo {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its node ID, chosen at random when its data directory was initialized.
+    /// The node's ID, chosen at random when its data directory was initialized.
     pub id: u64,
-    /// Its Raft role.
+    /// The node's Raft role.
     pub role: ServerRole,
     /// Where clients reach it over HTTP, as `HOST:PORT`.
     pub http_address: Option<String>,
@@ -50,17 +50,17 @@ pub struct ServerInfo {
     pub version: String,
     /// The offset after its last record, at the last contact.
     pub next_offset: Offset,
-    /// Its replication lag in records, if that is known.
+    /// The node's replication lag in records, if that is known.
     pub lag_records: Option<u64>,
-    /// Its replication lag in milliseconds, if that is known: the age of the oldest record that it lacks, or 0.
+    /// The node's replication lag in milliseconds, if known: the age of the oldest record that it lacks, or 0.
     pub lag_ms: Option<u64>,
-    /// Its disk usage at the last contact, in percent.
+    /// The node's disk usage at the last contact, in percent.
     pub disk_percent: Option<u8>,
-    /// Its clock skew against the reporting node, in milliseconds; negative if it is behind.
+    /// The node's clock skew against the reporting node, in milliseconds; negative if it is behind.
     pub clock_ms: Option<i64>,
     /// The time since the last contact. `None` if there was none since the reporting node started.
     pub silence: Option<Duration>,
-    /// What is wrong with it, and what to do, in plain words.
+    /// The node's problem, and what to do, in plain words.
     pub problem: Option<String>,
 }
 

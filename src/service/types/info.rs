@@ -13,7 +13,7 @@ pub struct LogInfo {
     /// The offset below which no record can be lost, not even by a power loss: all of them are durable, and committed
     /// as the log's policy demands. Unless each append is synced, it lags behind `next`.
     pub committed: Offset,
-    /// What an acknowledged append survives.
+    /// The durability of an acknowledged append.
     pub durability: Durability,
     /// The longest record that is accepted, in bytes: value, key and headers together.
     pub max_record_bytes: u64,
@@ -26,7 +26,7 @@ pub struct LogInfo {
 /// Facts about a log that have to be read from its files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogDetails {
-    /// What the oldest and the newest record tell: their timestamps, and whether records have checksums.
+    /// The metadata of the oldest and the newest record: their timestamps, and whether records have checksums.
     pub ends: Ends,
     /// The number of segments.
     pub n_segments: u64,

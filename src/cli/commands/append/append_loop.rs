@@ -211,7 +211,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                          as nobody else appends"
                     )
                 });
-                // Its own hint is for programs.
+                // The client's hint is meant for programs, so the hint on how to resume replaces it.
                 let failure =
                     Failure { hint: failure.hint.filter(|_| resume_hint.is_none()), ..failure };
                 self.with_resume_hint(place, failure, resume_hint).into()
@@ -248,7 +248,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
         ))
     }
 
-    /// What is left to append, if the same input again would duplicate records.
+    /// A hint that names the input still to append, if sending all of it again would duplicate records.
     fn rest(&self, place: InputLine) -> Option<String> {
         let from = self.describe(place);
         (self.batcher.tally().records > 0).then(|| {

@@ -18,7 +18,7 @@ use crate::cli::system::signals::on_stop;
 use crate::log::Offset;
 use crate::text::NewRecord;
 
-/// What was appended, and the signal that stopped the command, if any.
+/// The tally of appended records, and the signal that stopped the command, if any.
 pub(super) type AppendOutcome = (Tally, Option<i32>);
 
 /// The log that records go to, and its limits.

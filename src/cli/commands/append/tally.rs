@@ -9,7 +9,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
 use crate::log::{Appended, Durability, Offset};
 
-/// What was appended so far.
+/// The count, offsets and durability of the records appended so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
     pub(crate) records: u64,
@@ -101,7 +101,7 @@ impl Tally {
     }
 }
 
-/// What `append --output json` prints.
+/// The JSON document that `append --output json` prints.
 #[derive(Serialize)]
 pub(crate) struct AppendDocument {
     records: u64,

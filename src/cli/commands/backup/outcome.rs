@@ -19,7 +19,7 @@ pub(super) struct Outcome {
     /// The number of logs that were to be copied.
     pub(super) n_logs: usize,
     pub(super) logs: Vec<Copied>,
-    /// At most one for each log, which its field `log` names.
+    /// At most one failure per log. A failure's field `log` names the log.
     pub(super) failures: Vec<Failure>,
 }
 

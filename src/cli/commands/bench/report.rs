@@ -12,7 +12,7 @@ use crate::cli::reporting::output::{binary_bytes, counted, grouped, print_json};
 /// One kind of work, done by the log and by the floor.
 pub(crate) struct Comparison {
     pub(crate) name: &'static str,
-    /// What the floor does, in a sentence.
+    /// A sentence that describes the floor, the baseline with which the log is compared.
     pub(crate) floor_is: &'static str,
     pub(crate) log: Measurement,
     pub(crate) floor: Measurement,

@@ -1,4 +1,4 @@
-//! What a benchmark writes, and how a run is timed.
+//! The records that a benchmark writes, and the timing of a run.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};

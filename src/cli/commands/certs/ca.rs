@@ -22,7 +22,7 @@ pub(super) const CA_NAME: &str = "ca";
 
 pub(super) struct Ca {
     issuer: Issuer<'static, KeyPair>,
-    /// In Unix seconds.
+    /// The CA's expiry, in Unix seconds.
     not_after: u64,
 }
 
@@ -34,7 +34,7 @@ pub(super) struct IssuedCertificate {
 }
 
 impl Ca {
-    /// Loads the CA from a directory. Fails if the key isn't that of the certificate, or if the certificate has
+    /// Loads the CA from a directory. Fails if the key doesn't match the certificate, or if the certificate has
     /// expired.
     pub(super) fn load(dir: &Path) -> Result<Ca, Failure> {
         let files = CertificateFiles::new(dir, CA_NAME);

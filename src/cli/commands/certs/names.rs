@@ -30,7 +30,7 @@ pub(super) fn parse_common_name(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Parses a client's common name. Its files are named after it, so it may not clash with those of others.
+/// Parses a client's common name. The client's files are named after it, so it must not clash with other file names.
 pub(super) fn parse_client_name(text: &str) -> Result<String, String> {
     let name = parse_common_name(text)?;
     if name.contains('/') || name.starts_with('.') {

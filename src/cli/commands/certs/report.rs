@@ -26,7 +26,7 @@ pub(super) struct CertificateReport {
     next: String,
 }
 
-/// What is printed about a certificate.
+/// The facts that are printed about a certificate.
 pub(super) struct CertificateFacts<'a> {
     pub(super) what: &'static str,
     pub(super) subject: &'a str,

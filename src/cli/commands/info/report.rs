@@ -1,4 +1,4 @@
-//! What `info` prints.
+//! The output of `info`.
 
 use std::io::{self, Write};
 use std::path::Path;

@@ -77,7 +77,7 @@ pub(super) enum LogsCommand {
     },
 }
 
-/// The settings of a log. They have no variables, since those of a server's flags have the same names.
+/// The settings of a log. They have no environment variables, whose names would clash with the server's.
 #[derive(Args, Clone, Debug)]
 pub(super) struct SettingsArgs {
     /// Let a server remove records older than this; `unlimited` keeps all, `default` follows its flag

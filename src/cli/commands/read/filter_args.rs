@@ -1,4 +1,4 @@
-//! The filters of `read`. They have no variables: `PROGLOG_KEY` and `PROGLOG_HEADER` are those of `append`.
+//! The filters of `read`. They have no environment variables: `PROGLOG_KEY` and `PROGLOG_HEADER` belong to `append`.
 
 use std::ffi::OsString;
 use std::mem;

@@ -15,7 +15,7 @@ use crate::text::read_range::ReadRange;
 /// short one.
 const RECORDS_PER_STEP: u64 = 64;
 
-/// It moves on after each record of at least so many bytes: many of them take long.
+/// The progress bar also advances after each record of at least this size, since such records are slow to print.
 const LONG_RECORD_BYTES: usize = 64 << 10;
 
 /// Why printing stopped.
@@ -43,7 +43,7 @@ pub(crate) struct Printer<'a, W> {
     pub(crate) skips_corrupt: bool,
     pub(crate) progress: ProgressBar,
     pub(crate) n_printed: u64,
-    /// From the first to the last record that was written, even in part.
+    /// The offsets from the first to the last record that was written, even in part.
     pub(super) written: Option<Range<Offset>>,
     /// The offset before which everything is printed, filtered out, or reported as missing.
     pub(crate) position: Offset,
@@ -98,7 +98,7 @@ impl<W: Write> Printer<'_, W> {
     fn pass(&mut self, record: &RecordRef<'_>) {
         self.position = record.offset.next();
         let n_passed = self.position.since(self.range.from);
-        // The first one makes the bar appear.
+        // The first record makes the bar appear.
         if n_passed % RECORDS_PER_STEP == 1 || record.value.len() >= LONG_RECORD_BYTES {
             self.progress.set_position(n_passed);
         }

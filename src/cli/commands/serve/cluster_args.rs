@@ -100,7 +100,7 @@ pub(super) struct ClusterNode<'a> {
     args: &'a ClusterArgs,
     name: String,
     seeds: Seeds,
-    /// Its own address among the initial voters, or in the stored membership.
+    /// This node's address among the initial voters, or in the stored membership.
     listed: Option<String>,
     tls: Option<PeerTls>,
 }

@@ -135,7 +135,7 @@ mod tests {
     async fn many_connections_at_once_are_kept_until_they_are_taken() {
         let listener = listen(&[([127, 0, 0, 1], 0).into()]).expect("a port");
         let address = listener.local_addr().expect("an address");
-        // They are never accepted, so one that was dropped would be retried until the timeout.
+        // The connections are never accepted, so one that was dropped would be retried until the timeout.
         let connect = |_| TcpStream::connect_timeout(&address, Duration::from_secs(5));
         let connected: Result<Vec<_>, _> = (0..300).map(connect).collect();
         assert_eq!(connected.expect("all are kept").len(), 300);

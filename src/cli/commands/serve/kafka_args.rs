@@ -72,7 +72,7 @@ impl KafkaArgs {
         Ok(KafkaInterfaces(interfaces))
     }
 
-    /// `None` without a listener. `settings` are those of the server's flags.
+    /// The Kafka configuration; `None` without a listener. `settings` come from the server's flags.
     pub(super) fn to_config(
         &self,
         listeners: Vec<(TcpListener, Endpoint)>,
@@ -105,7 +105,7 @@ impl KafkaInterfaces<'_> {
     }
 }
 
-/// What a node tells its peers about these listeners.
+/// The addresses of these listeners, as a node advertises them to its peers.
 pub(super) fn addresses(listeners: &[(TcpListener, Endpoint)]) -> KafkaAddresses {
     let address = |number: usize| Some(listeners.get(number)?.1.address.to_string());
     KafkaAddresses { internal: address(0), external: address(1) }

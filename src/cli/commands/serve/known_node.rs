@@ -11,7 +11,7 @@ use crate::log::LogError;
 
 /// The node that the directory belongs to, if any.
 pub(super) struct KnownNode {
-    /// Its name and peer address. `None` if it isn't in the stored membership.
+    /// The node's name and peer address. `None` if it isn't in the stored membership.
     pub(super) peer: Option<Peer>,
 }
 

@@ -32,7 +32,7 @@ impl LogOpener {
     }
 }
 
-/// What has to be closed when the server stops.
+/// The open logs or cluster node, which must be closed when the server stops.
 pub(super) enum Opened {
     Local(Arc<LocalLogSet>),
     Cluster(Node),

@@ -36,7 +36,7 @@ pub(super) fn start(protection: Protection, notifier: Notifier) -> io::Result<()
 
 async fn reload(Protection { tls, guard }: Protection) {
     let looked = tokio::task::spawn_blocking(move || {
-        // Both log their errors themselves.
+        // Both reloads log their errors themselves.
         tls.map(|tls| tls.reload_if_changed());
         guard.map(|guard| guard.reload_if_changed());
     });

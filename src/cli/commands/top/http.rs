@@ -47,7 +47,7 @@ struct KeptConnection {
 /// A server that is watched over HTTP: of several, one that can be reached.
 pub(super) struct HttpSource {
     runtime: Runtime,
-    /// The one that is watched comes first.
+    /// The server that is watched comes first.
     servers: VecDeque<Server>,
     kept: Option<KeptConnection>,
     /// Whether to request the description of the log. A client that may see the metrics may lack the permission for it,
@@ -138,7 +138,7 @@ async fn scrape_with_timeout(
     kept: &mut Option<KeptConnection>,
     may_ask_about: &mut bool,
 ) -> Result<Sample, Failure> {
-    // A connection that has timed out isn't kept: its late response would be taken for that of the next request.
+    // A connection that has timed out is dropped: its late response would be mistaken for the next response.
     let sample = timeout(SAMPLE_TIMEOUT, scrape(server, kept, may_ask_about)).await;
     let late =
         |_| unreached(&format!("{}: {}", server.authority, net::no_response(SAMPLE_TIMEOUT)));

@@ -55,7 +55,7 @@ fn quantile(buckets: &[Bucket], rank: f64) -> f64 {
     let mut lower_s = 0.0;
     let mut n_below = 0;
     for bucket in buckets {
-        // Of longer durations only the last finite bound is known.
+        // The last bucket has no upper bound, so the last finite bound stands in for it.
         if bucket.upper_s.is_infinite() {
             break;
         }

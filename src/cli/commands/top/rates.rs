@@ -3,7 +3,7 @@
 use super::latency::Quantiles;
 use super::sample::{Counters, Sample, ServerMetrics};
 
-/// What happened between two samples. `None` stands for what the source doesn't report.
+/// The rates and latencies between two samples. A field is `None` if the source doesn't report it.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Rates {
     pub(super) appends: Flow,
@@ -37,7 +37,7 @@ impl Rates {
                 read_latency: None,
             });
         };
-        // Each server counts for itself.
+        // Each server has its own counters, so samples of different servers can't be compared.
         if before.address != now.address {
             return None;
         }

@@ -13,7 +13,7 @@ use crate::log::LogName;
 #[derive(Debug)]
 pub(super) struct MetricValues<'a>(HashMap<&'a str, f64>);
 
-/// The server's description of its log. All of it is from one moment, which isn't that of the metrics.
+/// The server's description of its log: a consistent snapshot, taken at a different time than the metrics.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct LogDescription {
     lowest_offset: u64,
@@ -49,7 +49,7 @@ impl MetricValues<'_> {
                 .iter()
                 .filter_map(|(series, value)| Some((series.strip_suffix(&label)?, *value)));
             let own: Vec<_> = own.collect();
-            // So that there is no sample if it has none.
+            // Remove the default log's series, so that there is no sample if the named log has none.
             self.0.remove("proglog_next_offset");
             self.0.extend(own);
         }

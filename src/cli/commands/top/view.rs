@@ -1,4 +1,4 @@
-//! What is shown at one moment: the last sample, the rates since the one before, and their history.
+//! The data on the screen: the last sample, the rates since the one before, and their history.
 
 use std::collections::VecDeque;
 use std::time::Duration;

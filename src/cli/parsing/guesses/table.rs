@@ -31,7 +31,7 @@ pub(super) const SUBCOMMANDS: [(&[&str], &str, &[DefaultFlag]); 15] = [
 /// Programs that filter lines, which people type as if they were subcommands.
 pub(super) const FILTERS: [&str; 6] = ["grep", "less", "more", "sort", "wc", "sed"];
 
-/// What follows a flag: nothing, a word, or a number that may be left out.
+/// The kind of value that follows a flag: none, a word, or an optional number.
 #[derive(Clone, Copy)]
 pub(super) enum Value {
     None,

@@ -1,4 +1,4 @@
-//! What the variables `OTEL_*` say about traces, by OpenTelemetry's specification. Those that proglog can't follow are
+//! Reads the trace settings from the `OTEL_*` variables, as OpenTelemetry specifies them. Unsupported settings are
 //! reported, so that nobody waits for traces in vain.
 
 use std::collections::BTreeMap;

@@ -147,7 +147,7 @@ fn two_nodes_with_copies_of_one_disk_are_fenced() {
         }
     };
     peer_table.note_gossip(started(2, 1, "a:8401"));
-    // Its address may change with a restart.
+    // A node's address may change with a restart.
     peer_table.note_gossip(started(3, 2, "b:8401"));
     assert_eq!(peer_table.block_reason(7), None);
     peer_table.note_gossip(started(3, 3, "a:8401"));

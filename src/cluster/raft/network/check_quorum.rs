@@ -111,7 +111,7 @@ fn has_other_voters(metrics: &RaftMetrics<Types>) -> bool {
 struct Unchanged<T>(Mutex<Option<(T, Instant)>>);
 
 impl<T: PartialEq> Unchanged<T> {
-    /// For how long all calls have passed this value.
+    /// Returns how long `value` has stayed the same across calls.
     fn elapsed(&self, value: T) -> Duration {
         let mut seen = self.0.lock();
         seen.take_if(|(last, _)| *last != value);

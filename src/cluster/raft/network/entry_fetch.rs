@@ -21,7 +21,7 @@ use crate::wire::peers::EntriesRequest;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Links {
-    /// Returns a non-empty prefix of the range. Retries until a peer has it. `term` is that of its first entry.
+    /// Returns a non-empty prefix of the range. Retries until a peer has it. `term` is the first entry's term.
     pub(crate) async fn fetch_entries(
         &self,
         range: Range<u64>,

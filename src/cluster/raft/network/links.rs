@@ -81,7 +81,7 @@ pub(crate) struct Link {
     pub(crate) links: Links,
     pub(crate) to: u64,
     pub(crate) peer: Peer,
-    /// What `stream_append` carries: entries or heartbeats.
+    /// The lane of `stream_append`: entries or heartbeats.
     pub(crate) lane: Lane,
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct ReplicationStream<'a, S> {
     in_flight: InFlightRequests,
     responses: Streaming<peers::AppendEntriesResponse>,
     checks: Interval,
-    /// Its weak reference tells the request body that the stream was dropped.
+    /// The request body holds a weak reference to this, to notice that the stream was dropped.
     _open: Arc<()>,
 }
 

@@ -41,7 +41,7 @@ impl RaftNetworkFactory<Types> for Links {
 impl RaftNetworkV2<Types> for Link {
     type SnapshotData = Arc<Checkpoint>;
 
-    /// For heartbeats.
+    /// Sends a heartbeat. Entries go through `stream_append`.
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,

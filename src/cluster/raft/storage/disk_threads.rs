@@ -68,7 +68,7 @@ fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
     let write_missing = |member: &MemberLog| {
         let written = types::append(member, missing);
         if written.is_err() {
-            // Some may have been written before the disk filled up.
+            // Some entries may have been written before the disk filled up.
             let next_index = member.last().map_or(0, |last| last.index + 1);
             let n_written = missing.partition_point(|entry| entry.log_id.index < next_index);
             missing = &missing[n_written..];

@@ -17,7 +17,7 @@ use crate::cluster::raft::types::{self, Types, entry_id, log_id};
 
 pub(crate) struct LogStore {
     log: SharedLog,
-    /// For fetching entries that are damaged here.
+    /// The links over which entries that are damaged here are fetched from peers.
     links: Option<Links>,
     threads: DiskThreads,
 }

@@ -1,4 +1,4 @@
-//! What openraft's log store and state machine share: the WAL and the logs of this node.
+//! The storage that openraft's log store and state machine share: the WAL and the logs of this node.
 //!
 //! Invariants
 //! - The commit index that openraft reads back is never ahead of the WAL.

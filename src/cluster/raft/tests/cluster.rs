@@ -47,14 +47,14 @@ pub(super) fn config() -> Config {
     }
 }
 
-/// What became of a proposal, as far as its sender can know.
+/// The outcome of a proposal, as far as its sender can know.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Response {
     /// The cluster has decided.
     Decided(Outcome),
-    /// It was rejected or skipped.
+    /// The proposal was rejected or skipped.
     Rejected,
-    /// It may be appended, now or later.
+    /// The proposal may be appended, now or later.
     Unknown,
 }
 
@@ -99,7 +99,7 @@ impl Cluster {
         let bootstrapped = cluster.node(1).initialize(BTreeMap::from(addresses)).await;
         bootstrapped.expect("a new cluster");
         cluster.leader().await;
-        // Who doesn't know the members yet can't elect another leader.
+        // A node that doesn't know the members yet can't elect another leader.
         let knows = |member| {
             let metrics = cluster.metrics(member);
             metrics.is_some_and(|metrics| metrics.state != ServerState::Learner)

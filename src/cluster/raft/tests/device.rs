@@ -36,7 +36,7 @@ struct State {
     unsynced: BTreeMap<FileId, Unsynced>,
 }
 
-/// What finds no space on a device.
+/// The operations that fail on a full device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FullFor {
     /// No file can be created or grow.
@@ -97,7 +97,7 @@ impl Device {
         if is_full { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 
-    /// Lets syncs of records hang until [`Device::resume`], or until the power is cut. Those of other files work.
+    /// Lets syncs of records hang until [`Device::resume`], or until the power is cut. Syncs of other files work.
     pub(super) fn hang(&self) {
         self.state().hangs = true;
     }

@@ -1,4 +1,4 @@
-//! What the members' logs and the responses to proposals have to agree on.
+//! Checks that the members' logs agree with each other and with the responses to proposals.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::rounds::Outcome;
 /// The records that anybody could read, and the responses to those who proposed them.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    /// By offset. A member may have removed the first ones meanwhile.
+    /// The records by offset. A member may have removed the first ones meanwhile.
     records: BTreeMap<u64, Record>,
     /// The offsets of acknowledged batches.
     appended: BTreeMap<String, Offset>,

@@ -59,7 +59,7 @@ impl Network {
         self.shared.cut.lock().contains(&(from, to))
     }
 
-    /// What one member uses to reach the others.
+    /// The links over which one member reaches the others.
     pub(super) fn links_of(&self, from: u64) -> Links {
         Links { network: self.clone(), from }
     }

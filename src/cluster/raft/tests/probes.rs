@@ -1,4 +1,4 @@
-//! What broke earlier designs of a cluster, or would break it with other options. Each test brings about one such case.
+//! Scenarios that break a cluster with another design or other Raft options. Each test provokes one.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! A leader's decisions, reduced to one batch of the default log at a time. Each is made at the applied state, so that
-//! of concurrent rounds all but one are skipped.
+//! all but one of any concurrent rounds are skipped.
 
 use bytes::Bytes;
 
@@ -7,11 +7,11 @@ use crate::log::replica::{Command, Replica, Round};
 use crate::log::{LogId, Offset};
 use crate::service::{Batch, NewRecord};
 
-/// What becomes of a batch if its round is executed.
+/// The outcome of a batch if its round is executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Appended(Offset),
-    /// Its expected offset differs from this one.
+    /// The batch's expected offset differs from this next offset.
     Mismatch(Offset),
 }
 

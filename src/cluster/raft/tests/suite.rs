@@ -1,8 +1,8 @@
 //! openraft's own tests of a storage, over the WAL and the applier.
 //!
-//! They treat log and state machine as two things. Some append to an empty log at index 1 or 2, or apply entries that
-//! were never appended. [`FilledLog`] and [`FilledStateMachine`] bring the log into the state that such a case starts
-//! from, and leave the rest to the storage that is tried.
+//! These tests treat the log and the state machine as independent. Some append to an empty log at index 1 or 2, or
+//! apply entries that were never appended. [`FilledLog`] and [`FilledStateMachine`] bring the log into the state that
+//! such a case starts from, and leave the rest to the storage that is tried.
 //!
 //! Eight cases need a state machine that contradicts the log. A checkpoint is taken only of what the WAL has, and the
 //! WAL is purged only behind one, so these must fail: see `impossible`.
@@ -29,8 +29,7 @@ use crate::cluster::raft::types::{self, Types, entry_id};
 
 type Result<T> = std::io::Result<T>;
 
-/// What has to be appended so that the log has `entries`: those that it lacks, and blank ones in place of missing ones
-/// before them.
+/// The entries to append so that the log has `entries`: the missing ones, preceded by blank entries that fill any gap.
 fn lacking(member: &MemberLog, entries: Vec<EntryOf<Types>>) -> Vec<EntryOf<Types>> {
     let next_index = member.last().map_or(0, |last| last.index + 1);
     let first = entries[0].log_id;
@@ -226,7 +225,7 @@ mod possible {
     }
 }
 
-/// Each needs a log and a state machine that contradict each other.
+/// Each of these cases needs a log and a state machine that contradict each other.
 mod impossible {
     use super::*;
 

@@ -73,7 +73,7 @@ async fn write(cluster: Arc<Cluster>, shared: Arc<Shared>, writer: usize) {
                 shared.n_appended.fetch_add(1, Ordering::Relaxed);
             }
             Response::Decided(Outcome::Mismatch(next)) => next_offset = next,
-            // Who leads may not know it yet.
+            // The new leader may not know yet that it leads.
             _ => tokio::time::sleep(Duration::from_millis(5)).await,
         }
         shared.history.lock().note_response(&name, &response);

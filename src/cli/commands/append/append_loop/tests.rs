@@ -107,7 +107,7 @@ fn full_batches_go_out_by_count_and_by_bytes() {
     let lines = ["a\nb\nc\n"];
     let by_count = run(InputFormat::Line, (2, 100), None, stdin(&lines, Event::End));
     assert_eq!(by_count.batches, [vec!["a", "b"], vec!["c"]]);
-    // Each counts for 40 bytes more.
+    // Each record counts for 40 bytes more.
     let lines = ["aaa\nbb\ncccccc\n"];
     let by_bytes = run(InputFormat::Line, (100, 85), None, stdin(&lines, Event::End));
     assert_eq!(by_bytes.batches, [vec!["aaa", "bb"], vec!["cccccc"]]);

@@ -24,7 +24,7 @@ pub(super) async fn reachable(
 ) -> Result<Vec<String>, Failure> {
     let all: Vec<&str> = service.addresses().split(',').map(str::trim).collect();
     if let [only] = all[..] {
-        // Its first client tells more about a failure.
+        // A single address isn't probed: the benchmark's first client reports a failure in more detail.
         return Ok(vec![only.to_owned()]);
     }
     let mut servers = Vec::new();

@@ -1,4 +1,4 @@
-//! What a benchmark of a server measures.
+//! The target of a server benchmark: the call and the addresses.
 
 /// The call that is measured, and the server's address, or those of several servers.
 #[derive(Clone, Copy, Debug)]

@@ -1,4 +1,4 @@
-//! What is printed is complete, and works as a configuration file.
+//! The printed configuration is complete, and works as a configuration file.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What a service manager is told, and that nothing waits for it.
+//! Tests the notifications to a service manager, and that they never block.
 
 use std::sync::atomic::AtomicU32;
 
@@ -59,7 +59,7 @@ fn a_manager_that_does_not_listen_holds_nothing_up() {
     let manager = Manager::new(path.as_os_str(), None).expect("an address");
     assert!(manager.send("READY=1").is_err(), "nobody is there");
     let _deaf = UnixDatagram::bind(&path).expect("bound");
-    // Its queue is full at some point, because nobody reads from it.
+    // The socket's queue fills up eventually, because nobody reads from it.
     let full = (0..100_000).find_map(|_| manager.send("READY=1").err()).expect("a full queue");
     assert_eq!(full.kind(), io::ErrorKind::WouldBlock);
 }

@@ -1,4 +1,4 @@
-//! What the screen says, at sizes of all kinds.
+//! Tests the text on the screen, at many terminal sizes.
 
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;

@@ -1,4 +1,4 @@
-//! What the variables `OTEL_*` mean together.
+//! Tests how the `OTEL_*` variables combine.
 
 use super::*;
 
