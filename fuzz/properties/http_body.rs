@@ -146,7 +146,7 @@ fn plain_base64(text: &str) -> Option<Vec<u8>> {
             _ => return None,
         };
         bits = bits << 6 | u32::from(number);
-        n_bits = n_bits + 6;
+        n_bits += 6;
         if n_bits >= 8 {
             n_bits -= 8;
             bytes.push((bits >> n_bits) as u8);

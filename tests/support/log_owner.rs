@@ -103,7 +103,7 @@ impl Owner {
         if *answer == Answer::Failed {
             self.may_be_created_late |= self.call == Call::Create;
             self.is_retry = true;
-            self.n_retries = self.n_retries + 1;
+            self.n_retries += 1;
             return Ok(());
         }
         let is_repeated =

@@ -344,7 +344,7 @@ impl Content {
         while let Some((first, others)) = rest.split_first_mut() {
             let word = words.get(at / 4).map_or(0, |word| word.load(Ordering::Acquire));
             *first = word.to_ne_bytes()[at % 4];
-            at = at + 1;
+            at += 1;
             rest = others;
         }
     }
@@ -387,7 +387,7 @@ fn put(words: &[AtomicU32], from: &[u8], at: usize) {
         let (here, later) = rest.split_at(rest.len().min(4 - at % 4));
         bytes[at % 4..][..here.len()].copy_from_slice(here);
         word.store(u32::from_ne_bytes(bytes), Ordering::Release);
-        at = at + here.len();
+        at += here.len();
         rest = later;
     }
 }

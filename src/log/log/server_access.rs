@@ -42,7 +42,7 @@ impl Log {
             let end_position = segment.position_of(start)?;
             if end_position <= n_bytes {
                 start = segment.base;
-                n_bytes = n_bytes - end_position;
+                n_bytes -= end_position;
                 continue;
             }
             let mut too_far = segment.base;

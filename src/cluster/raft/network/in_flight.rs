@@ -92,7 +92,7 @@ impl InFlightRequests {
     /// Removes the oldest request, which the next response belongs to.
     pub(crate) fn take(&mut self) -> Option<SentRange> {
         let sent = self.messages.pop_front()?;
-        self.n_bytes = self.n_bytes - sent.n_bytes;
+        self.n_bytes -= sent.n_bytes;
         self.since = Instant::now();
         Some(sent)
     }

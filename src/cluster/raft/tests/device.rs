@@ -173,7 +173,7 @@ fn read(file: &dyn StorageFile, position: u64, n_bytes: usize) -> io::Result<Vec
 fn write(file: &dyn StorageFile, mut position: u64, mut bytes: &[u8]) -> io::Result<()> {
     while !bytes.is_empty() {
         let n_written = file.write_at(bytes, position)?;
-        position = position + n_written as u64;
+        position += n_written as u64;
         bytes = &bytes[n_written..];
     }
     Ok(())

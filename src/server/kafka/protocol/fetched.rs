@@ -72,7 +72,7 @@ pub(crate) fn write_batch<'a>(out: &mut Writer, records: impl Iterator<Item = Re
         let put = &mut |part: &[u8]| out.bytes.extend_from_slice(part);
         put_varint(length as i64, put);
         record.encode(base, put);
-        count = count + 1;
+        count += 1;
         last_delta = delta;
         max_timestamp = max_timestamp.max(record.timestamp());
     }
