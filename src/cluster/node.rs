@@ -40,7 +40,7 @@ impl Node {
     /// to `listener`. The directory of version 0.1.0 is migrated, after which that version can't open it.
     ///
     /// # Errors
-    /// Those of opening a log; `HasRecords`: the directory has a standalone log.
+    /// The errors of opening a log; `HasRecords`: the directory has a standalone log.
     pub async fn start(
         listener: TcpListener,
         config: NodeConfig,

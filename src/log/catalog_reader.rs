@@ -49,7 +49,7 @@ impl CatalogReader {
     /// Like [`CatalogReader::open`], on a file system that the caller provides.
     ///
     /// # Errors
-    /// Those of [`CatalogReader::open`].
+    /// The errors of [`CatalogReader::open`].
     pub fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<CatalogReader, LogError> {
         Ok(CatalogReader::of(LogsFolder::of(&LogDir::open(fs, dir)?)))
     }
@@ -83,17 +83,17 @@ impl CatalogReader {
     /// Opens a log for reading.
     ///
     /// # Errors
-    /// Those of [`CatalogReader::locate`] and [`LogReader::open`].
+    /// The errors of [`CatalogReader::locate`] and [`LogReader::open`].
     pub fn read(&self, log: &LogEntry) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
         LogReader::open_on(dir.fs, &dir.path)
     }
 
-    /// The directories that look like those of logs, but aren't in the catalog. A crash while a log is created leaves
-    /// one, and so does restoring an older catalog. They are never removed.
+    /// The directories that look like logs, but aren't in the catalog. A crash while a log is created leaves one, and
+    /// so does restoring an older catalog. They are never removed.
     ///
     /// # Errors
-    /// Those of [`CatalogReader::load`].
+    /// The errors of [`CatalogReader::load`].
     pub fn unlisted(&self) -> Result<Vec<PathBuf>, LogError> {
         let found = self.file.folder.list()?;
         let catalog = self.load()?;
@@ -137,7 +137,7 @@ impl CatalogReader {
     }
 }
 
-/// The directory of a log. That of a named one has to have a segment.
+/// The directory of a log. A named log's directory must contain a segment.
 pub(in crate::log) fn existing_dir(
     folder: &LogsFolder,
     log: &LogEntry,

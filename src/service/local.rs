@@ -136,7 +136,7 @@ impl LocalLog {
             if let Some(found) = check(self.info().refusal) {
                 return found;
             }
-            // These fail only if their senders are dropped, which `self` keeps.
+            // These waits fail only if their senders are dropped, which `self` keeps.
             tokio::select! {
                 _ = state.changed() => {}
                 _ = disk.changed() => {}

@@ -117,7 +117,7 @@ impl LocalLogSet {
     /// Creates an empty log durably.
     ///
     /// # Errors
-    /// `log_exists`, `too_many_logs`, `bad_log_settings`, `catalog_full`, or those of a full or failing disk.
+    /// `log_exists`, `too_many_logs`, `bad_log_settings`, `catalog_full`, or the errors of a full or failing disk.
     pub async fn create(
         &self,
         name: &LogName,
@@ -151,8 +151,8 @@ impl LocalLogSet {
     /// leaves a cursor beyond the end of its log.
     ///
     /// # Errors
-    /// `cursor_mismatch`, `offset_out_of_range`, `bad_cursor`, those of [`LocalLogSet::get`], or an I/O error, after
-    /// which they may be set.
+    /// `cursor_mismatch`, `offset_out_of_range`, `bad_cursor`, the errors of [`LocalLogSet::get`], or an I/O error,
+    /// after which they may be set.
     pub async fn set_cursors(
         &self,
         updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
@@ -163,7 +163,7 @@ impl LocalLogSet {
     /// Deletes a cursor, durably.
     ///
     /// # Errors
-    /// `no_such_cursor`, `cursor_mismatch`, those of [`LocalLogSet::get`], or an I/O error.
+    /// `no_such_cursor`, `cursor_mismatch`, the errors of [`LocalLogSet::get`], or an I/O error.
     pub async fn delete_cursor(
         &self,
         name: &LogName,

@@ -64,7 +64,7 @@ pub(crate) fn run(
             append_to_directory(args, inputs, context, out)
         }
     };
-    // After a failure, too: a format that the environment sets may be the cause.
+    // The notes are printed after a failure, too: a format from the environment may be the cause.
     from_environment.iter().for_each(|note| context.note(note));
     let (tally, signal) = ended?;
     if !prints_offsets {

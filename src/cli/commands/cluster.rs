@@ -66,7 +66,7 @@ enum ClusterCommand {
     Replace(ChangeArgs),
     /// Transfer leadership to another node
     Lead {
-        /// Its name [default: the most up-to-date voter]
+        /// The new leader's name [default: the most up-to-date voter]
         #[arg(value_parser = parse_name)]
         name: Option<String>,
 

@@ -97,7 +97,7 @@ struct SetArgs {
 #[derive(Clone, Copy, Debug)]
 enum Target {
     At(OffsetSpec),
-    /// So many offsets after where it is.
+    /// This many offsets after the cursor's current offset.
     Ahead(u64),
 }
 

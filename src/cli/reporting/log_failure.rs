@@ -10,7 +10,7 @@ use super::failure::Failure;
 use super::output::quoted;
 use crate::log::{CatalogError, LogError};
 
-/// What to do about a record that is over a limit which this command line can raise.
+/// The hint for a record that exceeds a limit which this command line can raise.
 pub(crate) const RAISE_RECORD_LIMIT: &str = "raise --max-record-bytes if it is meant to fit";
 
 impl From<&LogError> for Failure {
@@ -59,7 +59,7 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
     }
 }
 
-/// What to do next about a failure that a directory and a server have in common.
+/// The hint for an error code that a directory and a server have in common.
 pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<String> {
     let next = fields.get("next");
     match code {
@@ -92,7 +92,7 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
     }
 }
 
-/// What to do next about a failure of a log in a directory.
+/// The hint for a failure of a log in a directory.
 fn hint(error: &LogError) -> Option<String> {
     let hint = match error {
         LogError::Corrupt(_) => {
@@ -149,7 +149,7 @@ fn hint(error: &LogError) -> Option<String> {
     Some(hint.to_owned())
 }
 
-/// What to do about the damaged directory of a node. Nothing here can tell whether it is the last copy, so it is kept.
+/// The hint for a node's damaged directory. The directory may be the last copy, so the hint says to keep it.
 pub(crate) fn replace_node(dir: &Path) -> String {
     format!(
         "don't delete the directory. If the other nodes have a quorum, replace this one: move the directory aside, start \

@@ -12,7 +12,7 @@ use crate::service::{LocalLogSetConfig, ProgressNote, Watermarks};
 /// The configuration of a node.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// Its name, unique in the cluster.
+    /// The node's name, unique in the cluster.
     pub name: String,
     /// The directory of its log.
     pub dir: PathBuf,
@@ -75,9 +75,9 @@ impl Default for NodeLimits {
 /// The certificates for mutual TLS between nodes.
 #[derive(Clone, Debug)]
 pub struct PeerTls {
-    /// For incoming connections.
+    /// The TLS configuration for incoming connections.
     pub server: Arc<ServerTls>,
-    /// For outgoing connections.
+    /// The TLS configuration for outgoing connections.
     pub client: Arc<ClientTls>,
 }
 

@@ -1,7 +1,7 @@
 //! Decides requests against the state that the leader's rounds will lead to, and collects their commands.
 //!
-//! That state begins as the applied one. If a round of another leader comes between, the applier skips all of ours, so
-//! nothing that was decided here counts.
+//! The decider starts from the applied state. If another leader's round is committed in between, the applier skips all
+//! of this decider's later rounds, so their decisions have no effect.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

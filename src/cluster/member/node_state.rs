@@ -35,7 +35,7 @@ pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a node's tasks and RPC handlers share.
+/// The state that a node's tasks and RPC handlers share.
 pub(crate) struct NodeState {
     pub(crate) config: NodeConfig,
     pub(crate) limits: NodeLimits,
@@ -183,7 +183,7 @@ impl NodeState {
         self.led_at.lock().elapsed()
     }
 
-    /// What this node gossips about itself.
+    /// The description of this node that it gossips to its peers.
     pub(crate) fn describe(&self) -> NodeInfo {
         let config = &self.config;
         let kafka = self.kafka.clone();

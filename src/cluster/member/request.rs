@@ -25,7 +25,7 @@ pub(crate) enum Request {
         term: u64,
         change: Change,
     },
-    /// Removes those of the leader's `segments` that lie wholly below an offset. It is never forwarded.
+    /// Removes the leader's `segments` that lie wholly below an offset. This request is never forwarded.
     Trim {
         log: LogRef,
         before: Offset,

@@ -41,7 +41,7 @@ const SHARED_BYTES: u64 = 1 << 20;
 /// by default: 32 MiB in 100,000 records.
 const MAX_REQUEST_BYTES: u64 = 40 << 20;
 
-/// What a record adds to its request for its frame, and the most that a cursor does.
+/// Size estimates for a round: the overhead of a record's frame, and the upper bound of a cursor.
 const FRAME_BYTES: u64 = 64;
 const CURSOR_BYTES: u64 = 4500;
 
@@ -62,7 +62,7 @@ pub(crate) struct Sequencer {
 /// A request, and the channel for its outcome.
 struct Proposal {
     request: Arc<Request>,
-    /// What it adds to its round, about.
+    /// The approximate number of bytes that the request adds to its round.
     n_bytes: u64,
     outcome: oneshot::Sender<Outcome>,
     _pending: PendingBytes,
@@ -165,7 +165,7 @@ struct Rounds {
     consensus: Consensus,
     limits: NodeLimits,
     max_record_bytes: u64,
-    /// With the id of its first round.
+    /// The current term's decider, with the id of its first round.
     decider: Option<(Decider, u64)>,
     /// The requests of the next round.
     gathered: Vec<Proposal>,
@@ -233,7 +233,7 @@ impl Rounds {
         self.gathered.push(proposal);
     }
 
-    /// Makes sure that the decider is that of the current term, or that there is none.
+    /// Makes sure that the decider belongs to the current term, or that there is none.
     fn renew_decider(&mut self) {
         let term = self.consensus.settled_term();
         self.decider.take_if(|(decider, _)| Some(decider.term) != term);

@@ -1,4 +1,4 @@
-//! What the catalog says about one log.
+//! The catalog's entry for one log.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,11 @@ use crate::log::types::{CatalogError, LogId, LogName, Offset};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogEntry {
-    /// Its name.
+    /// The log's name.
     pub name: LogName,
-    /// Its id.
+    /// The log's id.
     pub id: LogId,
-    /// Its settings. The default log has none.
+    /// The log's settings. The default log has none.
     pub settings: LogSettings,
     pub(super) cursors: BTreeMap<String, Cursor>,
 }
@@ -33,7 +33,7 @@ impl LogEntry {
         LogEntry { name: self.name.clone(), cursors, ..*self }
     }
 
-    /// Its cursors, sorted by name.
+    /// The log's cursors, sorted by name.
     pub fn cursors(&self) -> impl Iterator<Item = &Cursor> {
         self.cursors.values()
     }

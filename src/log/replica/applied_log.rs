@@ -49,7 +49,7 @@ impl AppliedLog {
         self.files.lock.write()
     }
 
-    /// Its applied records. Never blocks.
+    /// The bounds of the log's applied records. Never blocks.
     pub(crate) fn extent(&self) -> Extent {
         *self.extent.lock()
     }

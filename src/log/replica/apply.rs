@@ -104,7 +104,7 @@ impl Replica {
             }
             Command::Configure(settings) => {
                 self.state().change(|catalog| catalog.put_settings(name, *settings));
-                // They apply when it is opened again.
+                // The new settings take effect when the log is reopened.
                 self.close_log(&log, &mut log.exclusive())?;
             }
             Command::Delete => {

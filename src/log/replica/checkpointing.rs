@@ -78,7 +78,7 @@ impl Replica {
         self.check_working()?;
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
-        // These go first, since that needs no free space.
+        // Deleted logs go first, since removing them needs no free space.
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
         logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))
     }

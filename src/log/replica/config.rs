@@ -19,7 +19,7 @@ pub(super) const READ_BYTES: u64 = 4 << 20;
 /// The local limits of a node's storage. They may differ between nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicaConfig {
-    /// That of the default log, and of named logs without settings.
+    /// The configuration of the default log, and of named logs without settings.
     pub(crate) log: LogConfig,
     pub(crate) wal_bytes: u64,
     pub(crate) max_open_logs: usize,

@@ -65,7 +65,7 @@ impl Replica {
     /// Opens the directory of a node. One without a WAL is migrated.
     ///
     /// # Errors
-    /// Those of [`MemberLog::open`]. After `NodeDamaged`, no log was changed.
+    /// The errors of [`MemberLog::open`]. After `NodeDamaged`, no log was changed.
     pub(crate) fn open(
         fs: Arc<dyn FileSystem>,
         dir: &Path,
@@ -168,7 +168,7 @@ impl Replica {
         let mut unlisted = found.iter().filter(|(id, _)| !checkpoint.logs.contains_key(id));
         unlisted.try_for_each(|(_, path)| self.folder.remove(path))?;
         self.discard_copies()?;
-        // What a migration or `cluster init` has left. Until now `committed` hid the uncommitted records.
+        // Leftovers of a migration or `cluster init`. Until now `committed` hid the uncommitted records.
         let old = [FileKind::Durable, FileKind::Vote, FileKind::Control, FileKind::Committed];
         old.into_iter().try_for_each(|kind| raft.remove(kind))?;
         if self.folder.exists()? {

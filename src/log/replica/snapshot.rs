@@ -199,7 +199,7 @@ impl Replica {
                 return Err(self.damaged(format!("its copy of log `{}` is incomplete", entry.name)));
             }
             match own.filter(|own| own.next > copy.log.lowest_offset()) {
-                // It has applied entries since the copy began.
+                // This node has applied entries since the copy began.
                 Some(_) => append_rest(&copy, &dir, self.config_of(&entry.name, Offset(0)))?,
                 None => move_segments(copy, &dir)?,
             }

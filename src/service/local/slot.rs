@@ -20,7 +20,7 @@ use crate::service::producer::table::ProducerTable;
 use crate::service::retention::enforcer::{RetainedLog, timestamps};
 use crate::service::{LogInfo, ServedLog, ServiceError};
 
-/// What a log needs of the set that it belongs to. All methods block.
+/// The set that a log belongs to, as the log sees it. All methods block.
 pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     fn open(&self, slot: &Slot) -> Result<Log, LogError>;
 

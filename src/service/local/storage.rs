@@ -1,4 +1,4 @@
-//! What all logs of a standalone server share: the queue budget, the storage threads, the disk, background threads.
+//! The resources that all logs of a standalone server share: queue budget, storage threads, disk, background threads.
 
 use std::io;
 

@@ -50,7 +50,7 @@ pub(super) struct Pass<'a> {
 
 /// A log that may be copied.
 struct Checked {
-    /// With the cursors from before the bounds were read.
+    /// The log's catalog entry, with the cursors as they were before the bounds were read.
     entry: LogEntry,
     bounds: Bounds,
     /// The offsets in the backup before this pass, if that has the log.
@@ -150,7 +150,7 @@ impl Pass<'_> {
                 None => mismatch::nothing_in_common(&lacking[0], self.path),
             });
         }
-        // Those that were created again are set aside instead.
+        // The backups of logs that were created again are set aside instead.
         lacking.retain(|name| listed.iter().all(|log| log.name != *name));
         Ok(lacking)
     }

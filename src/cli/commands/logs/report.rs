@@ -1,4 +1,4 @@
-//! What `logs` prints.
+//! The output of `logs`.
 
 use std::io::{self, Write};
 

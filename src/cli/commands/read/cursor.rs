@@ -35,13 +35,13 @@ struct Consumer<'a> {
     store: CursorStore,
     /// Where the cursor is stored; `None` until it is created.
     stored: Option<Offset>,
-    /// What is left to read.
+    /// The range that is left to read.
     range: ReadRange,
     remaining: Option<u64>,
     /// Records before this time are skipped, if it is the start of a new cursor.
     start_time_us: Option<u64>,
     has_skipped: bool,
-    /// From the first to the last record of the latest batch.
+    /// The offsets from the first to the last record of the latest batch.
     written: Option<Range<Offset>>,
 }
 

@@ -6,7 +6,7 @@ use super::random::Random;
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{Cursor, LogId, LogName, LogSettings, NewRecord, Offset};
 
-/// What clients see of a log.
+/// The state of a log as clients see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Seen {
     pub(super) name: String,
