@@ -3,12 +3,17 @@
 //!
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
-use crate::log::catalog::codec::{decode, encode};
+use crate::log::catalog::codec::encode;
+use crate::log::catalog::tail::replay;
 use crate::log::format::checksum;
 use crate::log::replica::{Checkpoint, Command, Round};
 use crate::log::{Catalog, LogName};
 
-/// Takes `bytes` as a round, as a whole catalog or checkpoint, and as the message in one with a valid checksum.
+/// A catalog with the log `orders`, cursors, groups and a tail.
+const WITH_TAIL: &[u8] = include_bytes!("../seeds/catalog/with-tail");
+
+/// Takes `bytes` as a round, as a whole catalog or checkpoint, and as the message in one with a valid checksum. Both
+/// are also appended to a catalog.
 ///
 /// # Panics
 /// A property doesn't hold.
@@ -19,6 +24,8 @@ pub fn catalog(bytes: &[u8]) {
     item.resize(item.len().next_multiple_of(4), 0);
     item.extend_from_slice(&checksum::of(&item).to_le_bytes());
     check(&item);
+    check(&[WITH_TAIL, bytes].concat());
+    check(&[WITH_TAIL, &item].concat());
 }
 
 fn check_name(name: &LogName) {
@@ -47,10 +54,10 @@ fn check(bytes: &[u8]) {
         let written = checkpoint.encode().expect("what was read can be written");
         assert_eq!(Checkpoint::decode(&written), Some(checkpoint));
     }
-    let Ok(catalog) = decode(bytes) else { return };
-    check_names(&catalog);
-    let written = encode(&catalog).expect("what was read can be written");
-    let Ok(again) = decode(&written) else { panic!("what was written can't be read") };
-    assert_eq!(format!("{again:?}"), format!("{catalog:?}"));
-    assert!(decode(&bytes[..bytes.len() - 4]).is_err(), "a truncated catalog is accepted");
+    let Ok(read) = replay(bytes) else { return };
+    check_names(&read.catalog);
+    let written = encode(&read.catalog).expect("what was read can be written");
+    let Ok(again) = replay(&written) else { panic!("what was written can't be read") };
+    assert_eq!(again.catalog, read.catalog);
+    assert!(replay(&bytes[..read.first_bytes - 4]).is_err(), "a truncated catalog is accepted");
 }

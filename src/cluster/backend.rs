@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -12,9 +13,14 @@ use super::member::outcome::Outcome;
 use super::member::request::Request;
 use super::peers::peer_table::GOSSIP_MAX_AGE;
 use super::requests::router::{self, LEADER_WAIT, Submission};
-use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset};
-use crate::service::{Backend, BrokerInfo, KafkaAddresses, Limits, LogHandle, LogTable, Reply};
+use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, LogSettings, Offset};
+use crate::service::{
+    Backend, BrokerInfo, KafkaAddresses, Limits, LogHandle, LogRef, LogTable, Outcomes, Reply,
+};
 use crate::wire::peers;
+
+/// The logs that are created or deleted at a time. Appends wait while the applier creates their directories.
+const LOGS_PER_BATCH: usize = 32;
 
 impl Backend for Frontend {
     fn table(&self) -> Arc<dyn LogTable> {
@@ -23,7 +29,11 @@ impl Backend for Frontend {
 
     fn limits(&self) -> Limits {
         let max_record_bytes = self.state.config.log.max_record_bytes;
-        Limits { max_record_bytes, max_logs: self.state.limits.max_logs }
+        Limits {
+            max_record_bytes,
+            max_logs: self.state.limits.max_logs,
+            logs_per_batch: LOGS_PER_BATCH,
+        }
     }
 
     fn is_replicated(&self) -> bool {
@@ -64,6 +74,19 @@ impl Backend for Frontend {
                 other => Err(other.into_error()),
             }
         })
+    }
+
+    fn create_all(&self, logs: Vec<LogRef>, settings: LogSettings) -> Reply<'_, Outcomes> {
+        let max_logs = self.state.limits.max_logs;
+        let create = |(name, id)| Change::Create { name, id, settings, max_logs };
+        commit_together(self, logs.into_iter().map(create).collect())
+    }
+
+    fn delete_all(&self, logs: Vec<LogRef>) -> Reply<'_, Outcomes> {
+        commit_together(
+            self,
+            logs.into_iter().map(|(name, id)| Change::Delete { name, id }).collect(),
+        )
     }
 
     fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
@@ -114,4 +137,10 @@ impl Backend for Frontend {
         };
         Some((member.links.cluster, status.members.iter().cloned().map(broker).collect()))
     }
+}
+
+/// Submits all changes before it waits for the first, so that they share rounds.
+fn commit_together(frontend: &Frontend, changes: Vec<Change>) -> Reply<'_, Outcomes> {
+    let committed = join_all(changes.into_iter().map(|change| frontend.commit(change)));
+    Box::pin(async { Ok(committed.await.into_iter().map(|result| result.map(drop)).collect()) })
 }

@@ -132,8 +132,7 @@ impl BackupDir {
 
     /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.
     pub(crate) fn create(&self, entry: &LogEntry, first_offset: Offset) -> Result<(), LogError> {
-        let commit = |change| self.logs.catalog().file.change(change).map(drop);
-        self.logs.create_at((&entry.name, entry.id), entry.settings, first_offset, commit)
+        self.logs.create_at((&entry.name, entry.id), entry.settings, first_offset)
     }
 
     pub(crate) fn delete(&self, name: &LogName) -> Result<(), LogError> {
@@ -150,7 +149,7 @@ impl BackupDir {
 
     /// Takes a log out of the catalog, and returns its directory, which stays.
     pub(crate) fn set_aside(&self, entry: &LogEntry) -> Result<PathBuf, LogError> {
-        self.logs.catalog().file.update(|catalog| (catalog.remove_log(&entry.name), true))?;
+        self.logs.catalog().file.update(|catalog| catalog.remove_log(&entry.name))?;
         Ok(self.logs.catalog().path_of(entry))
     }
 
@@ -172,7 +171,6 @@ impl BackupDir {
         }
         self.logs.catalog().file.update(|catalog| {
             entries.iter().for_each(|entry| catalog.put_entry(entry.clone()));
-            ((), true)
         })
     }
 

@@ -34,7 +34,7 @@ use crate::log::types::{CatalogError, LogError, LogId};
 /// ```
 #[derive(Debug)]
 pub struct CatalogReader {
-    pub(crate) file: CatalogFile,
+    pub(crate) file: Arc<CatalogFile>,
 }
 
 impl CatalogReader {
@@ -55,7 +55,7 @@ impl CatalogReader {
     }
 
     pub(in crate::log) fn of(folder: LogsFolder) -> CatalogReader {
-        CatalogReader { file: CatalogFile::new(folder) }
+        CatalogReader { file: Arc::new(CatalogFile::new(folder)) }
     }
 
     /// Reads the catalog as it is now.

@@ -1,5 +1,6 @@
 //! `LogSet`: creates, opens and deletes the named logs of a directory.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
@@ -124,18 +125,35 @@ impl LogSet {
     /// A [`CatalogError`] such as `LogExists` or `TooManyLogs`, or an I/O error.
     pub fn create(&self, name: &LogName, settings: LogSettings) -> Result<LogId, LogError> {
         let id = LogId::random();
-        let commit = |change| self.file().change(change).map(drop);
-        self.create_at((name, id), settings, Offset(0), commit).map(|()| id)
+        self.create_at((name, id), settings, Offset(0)).map(|()| id)
     }
 
-    /// Like [`LogSet::create`], with this id and first offset. `commit` applies the change to the catalog.
-    pub(crate) fn create_at(
+    /// Like [`LogSet::create`], with this id and first offset.
+    pub(in crate::log) fn create_at(
         &self,
         (name, id): (&LogName, LogId),
         settings: LogSettings,
         initial_offset: Offset,
-        commit: impl FnOnce(Change) -> Result<(), LogError>,
     ) -> Result<(), LogError> {
+        let dir = self.file().folder.log_dir(name, id);
+        // A backup may have set aside a log with this id.
+        let is_new =
+            dir.fs.is_dir(&dir.path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+        let prepared = self.prepare((name, id), settings, initial_offset);
+        let created = prepared.and_then(|change| self.file().change(change).map(drop));
+        if created.is_err() && is_new {
+            self.abandon(name, id);
+        }
+        created
+    }
+
+    /// Creates the directory of a new log durably, and returns the change that lists it in the catalog.
+    pub(crate) fn prepare(
+        &self,
+        (name, id): (&LogName, LogId),
+        settings: LogSettings,
+        initial_offset: Offset,
+    ) -> Result<Change, LogError> {
         let catalog = self.list()?;
         catalog.check_create(name, &settings, self.max_logs)?;
         if catalog.n_named() == 0 {
@@ -143,26 +161,22 @@ impl LogSet {
             self.file().change_all(&[])?;
         }
         let folder = &self.file().folder;
-        let config = LogConfig { initial_offset, ..new_log(&self.config) };
         let dir = folder.log_dir(name, id);
-        // A backup may have set aside a log with this id.
-        let is_new = match dir.fs.is_dir(&dir.path) {
-            Ok(_) => false,
-            Err(error) if error.kind() == ErrorKind::NotFound => true,
-            Err(error) => return Err(LogError::io("create the directory", &dir.path, error)),
-        };
-        let created = folder.create(&dir).and_then(|()| {
-            Log::open_on(Arc::clone(&dir.fs), &dir.path, config)?.close()?;
-            commit(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
-        });
+        folder.create(&dir)?;
+        let config = LogConfig { initial_offset, ..new_log(&self.config) };
+        Log::open_on(dir.fs, &dir.path, config)?.close()?;
+        Ok(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
+    }
+
+    /// Removes the new directory of a log whose creation has failed.
+    pub(crate) fn abandon(&self, name: &LogName, id: LogId) {
+        let folder = &self.file().folder;
+        let dir = folder.log_dir(name, id);
         // After an I/O error the catalog may list the log all the same.
-        if created.is_err()
-            && is_new
-            && self.list().is_ok_and(|now| now.find(name, Some(id)).is_err())
-        {
+        let is_unlisted = || self.list().is_ok_and(|now| now.find(name, Some(id)).is_err());
+        if !name.is_default() && dir.fs.is_dir(&dir.path).is_ok() && is_unlisted() {
             let _ = folder.remove(&dir.path);
         }
-        created
     }
 
     /// Replaces the settings of a log. They apply when it is next opened.
@@ -202,19 +216,25 @@ impl LogSet {
     }
 
     /// Removes the directories of the logs that the catalog marks as deleted, and then the marks.
-    pub(crate) fn remove_deleted(&self) -> Result<(), LogError> {
+    fn remove_deleted(&self) -> Result<(), LogError> {
+        let forget = self.remove_directories()?;
+        if forget.is_empty() { Ok(()) } else { self.file().change_all(&forget).map(drop) }
+    }
+
+    /// Removes the directories of the logs that the catalog marks as deleted. Returns the changes that drop the marks.
+    pub(crate) fn remove_directories(&self) -> Result<Vec<Change>, LogError> {
         let folder = &self.file().folder;
-        let deleted = Vec::from_iter(self.list()?.deleted());
+        let deleted = BTreeSet::from_iter(self.list()?.deleted());
         if deleted.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         // First the marks have to be durable, whoever has written them. Then an earlier removal, too.
         folder.dir.sync()?;
         for (_, path) in folder.list()?.iter().filter(|(id, _)| deleted.contains(id)) {
-            folder.remove(path)?;
+            folder.remove_unsynced(path)?;
         }
         folder.dir.sync()?;
-        self.file().change_all(&Vec::from_iter(deleted.into_iter().map(Change::Forget))).map(drop)
+        Ok(deleted.into_iter().map(Change::Forget).collect())
     }
 
     /// Opens a named log for writing, with its settings.

@@ -68,7 +68,7 @@ pub(crate) use format::checksum::extend as extend_checksum;
 pub(crate) use format::reserved_headers::Reserved;
 #[cfg(feature = "program")]
 pub(crate) use {
-    catalog::{Change, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS},
+    catalog::{CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS},
     format::producer::ProducerStamp,
     writing::writer::WriteBuffer,
 };

@@ -6,6 +6,7 @@
 mod config;
 mod direct;
 mod directory;
+mod served_catalog;
 mod slots;
 
 use std::io;
@@ -52,7 +53,7 @@ impl LocalLogSet {
         let storage = Arc::new(Storage::start(&config.queue, config.dedup_bytes)?);
         let sync = log_config.sync;
         let retention = config.retention;
-        let directory = Arc::new(Directory::new(logs, log_config, config));
+        let directory = Arc::new(Directory::new(logs, log_config, config)?);
         report(&directory);
         let default = Slot::of_default(log, Meter::new(metrics), Some(Arc::clone(&directory) as _));
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));

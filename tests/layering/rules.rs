@@ -36,8 +36,8 @@ const LAYERS: [(&str, &[&str]); 14] = [
 ];
 
 /// The crates that `log` may use.
-const CRATES_OF_LOG: [&str; 7] =
-    ["thiserror", "tracing", "crc_fast", "memmap2", "arc_swap", "rustix", "memchr"];
+const CRATES_OF_LOG: [&str; 8] =
+    ["thiserror", "tracing", "crc_fast", "memmap2", "arc_swap", "rustix", "memchr", "rpds"];
 
 pub(crate) fn upward_imports(source: &Source) -> Vec<String> {
     let module = source.module();

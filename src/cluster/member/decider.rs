@@ -10,13 +10,14 @@ use std::sync::Arc;
 
 use super::config::NodeLimits;
 use super::outcome::Outcome;
-use super::request::{LogRef, Request};
+use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo};
 use crate::service::{
-    Batch, Content, Decision, NewRecord, Producer, ProducerTable, kept_for_hold, rebuild_producers,
+    Batch, Content, Decision, LogRef, NewRecord, Producer, ProducerTable, kept_for_hold,
+    rebuild_producers,
 };
 
 /// The decisions of one leader, until one of its rounds fails.

@@ -4,13 +4,10 @@ use crate::log::{
     Change, CursorUpdate, Expected, LogId, LogName, Offset, ProducerStamp, SegmentInfo,
     SettingsChange,
 };
-use crate::service::{Batch, NewRecord, Producer};
+use crate::service::{Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
 use crate::wire::peers::{self, cursor_update};
 use crate::wire::v1;
-
-/// A log by name and id, so that a request never reaches one that was created again.
-pub(crate) type LogRef = (LogName, LogId);
 
 #[derive(Debug)]
 pub(crate) enum Request {

@@ -1,6 +1,6 @@
-//! The bytes of the catalog: one item, as `docs/format.md` specifies it.
+//! The bytes of the catalog's first item, as `docs/format.md` specifies it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::cursor::Cursor;
@@ -14,7 +14,7 @@ use crate::log::types::{LogError, LogId, LogName, Offset};
 pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
         write_logs(message, catalog);
-        for id in &catalog.deleted {
+        for id in catalog.deleted() {
             message.message(4, |message| message.fixed_64(1, id.0));
         }
         write_groups(message, 5, catalog);
@@ -84,11 +84,8 @@ pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor)
     message.number(5, cursor.hold.into());
 }
 
-/// Accepts only what [`encode`] can have written.
-pub(in crate::log) fn decode(bytes: &[u8]) -> Result<Catalog, DecodeError> {
-    let Some((message, [])) = item::split(bytes) else {
-        return Err(DecodeError::Damage("its checksum is wrong"));
-    };
+/// Decodes the message of the first item. Accepts only what [`encode`] can have written.
+pub(super) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
     item::decode(FileKind::Catalog, message, |message| {
         let logs = read_logs(message)?;
         let deleted = repeated(message, 4, |message| message.fixed_64(1).map(LogId))?;
@@ -103,7 +100,7 @@ pub(super) fn catalog_of(logs: Vec<LogEntry>, deleted: Vec<LogId>) -> Result<Cat
         && deleted.is_sorted()
         && ids.len() == logs.len() + deleted.len()
         && logs.iter().any(|log| log.name.is_default());
-    is_valid.then(|| Catalog::of(logs, deleted.into_iter().collect())).ok_or(MALFORMED)
+    is_valid.then(|| Catalog::of(logs, deleted)).ok_or(MALFORMED)
 }
 
 pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>, DecodeError> {
@@ -114,9 +111,7 @@ pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>
         let cursors = repeated(message, 7, read_cursor)?;
         let is_valid = name.is_default() == (id == LogId::default())
             && cursors.is_sorted_by(|one, next| one.name < next.name);
-        let by_name = |cursor: Cursor| (cursor.name.clone(), cursor);
-        let cursors: BTreeMap<_, _> = cursors.into_iter().map(by_name).collect();
-        is_valid.then_some(LogEntry { name, id, settings, cursors }).ok_or(MALFORMED)
+        is_valid.then(|| LogEntry::new(name, id, settings).with_cursors(cursors)).ok_or(MALFORMED)
     })
 }
 

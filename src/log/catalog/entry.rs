@@ -1,6 +1,6 @@
 //! The catalog's entry for one log.
 
-use std::collections::BTreeMap;
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::cursor::Cursor;
 use super::settings::LogSettings;
@@ -16,21 +16,22 @@ pub struct LogEntry {
     pub id: LogId,
     /// The log's settings. The default log has none.
     pub settings: LogSettings,
-    pub(super) cursors: BTreeMap<String, Cursor>,
+    cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
+    /// The offsets and names of the holding cursors.
+    holds: RedBlackTreeSetSync<(Offset, String)>,
 }
 
 impl LogEntry {
     /// A log without cursors.
-    #[cfg(feature = "program")]
     pub(crate) fn new(name: LogName, id: LogId, settings: LogSettings) -> LogEntry {
-        LogEntry { name, id, settings, cursors: BTreeMap::new() }
+        LogEntry { name, id, settings, ..LogEntry::default() }
     }
 
     /// The same log with other cursors.
-    #[cfg(feature = "directory")]
     pub(crate) fn with_cursors(&self, cursors: impl IntoIterator<Item = Cursor>) -> LogEntry {
-        let cursors = cursors.into_iter().map(|cursor| (cursor.name.clone(), cursor)).collect();
-        LogEntry { name: self.name.clone(), cursors, ..*self }
+        let mut log = LogEntry::new(self.name.clone(), self.id, self.settings);
+        cursors.into_iter().for_each(|cursor| log.put_cursor(cursor));
+        log
     }
 
     /// The log's cursors, sorted by name.
@@ -52,6 +53,25 @@ impl LogEntry {
     /// The lowest offset of a holding cursor.
     #[must_use]
     pub fn hold(&self) -> Option<Offset> {
-        self.cursors().filter(|cursor| cursor.hold).map(|cursor| cursor.offset).min()
+        self.holds.first().map(|(offset, _)| *offset)
+    }
+
+    pub(super) fn put_cursor(&mut self, cursor: Cursor) {
+        self.release_hold(&cursor.name);
+        if cursor.hold {
+            self.holds.insert_mut((cursor.offset, cursor.name.clone()));
+        }
+        self.cursors.insert_mut(cursor.name.as_str().into(), cursor);
+    }
+
+    pub(super) fn remove_cursor(&mut self, name: &str) {
+        self.release_hold(name);
+        self.cursors.remove_mut(name);
+    }
+
+    fn release_hold(&mut self, name: &str) {
+        if let Some(cursor) = self.cursors.get(name).filter(|cursor| cursor.hold) {
+            self.holds.remove_mut(&(cursor.offset, cursor.name.clone()));
+        }
     }
 }

@@ -1,20 +1,26 @@
-//! The file `logs/catalog`. Any process may change it, under a lock on its folder: read, compare, replace.
+//! The file `logs/catalog`. Any process may change it, under a lock on its folder: read, compare, replace. A server may
+//! append instead.
+//!
+//! Invariant: this process never sees a change of its own before that is durable, and lookups never wait for a sync.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwapOption;
+
+use super::change::Change;
 use super::checkpoint::Checkpoint;
-use super::codec;
 use super::cursor::Cursor;
 use super::folder::LogsFolder;
-use super::state::{Catalog, Change};
-use crate::locks::Mutex;
-use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::DecodeError;
+use super::state::Catalog;
+use super::tail::{self, Edit};
+use super::version::Version;
+use crate::locks::{Mutex, MutexGuard};
+use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
-use crate::log::system::fs::{self, Access, DirLock, LockKind};
+use crate::log::system::fs::{Access, DirLock, LockKind, StorageFile};
 use crate::log::types::{CatalogError, LogError};
 
 /// How long a change waits for those of other processes, and how often it tries the lock.
@@ -28,77 +34,121 @@ pub(crate) type Changed = Result<Vec<Cursor>, LogError>;
 #[derive(Debug)]
 pub(crate) struct CatalogFile {
     pub(in crate::log) folder: LogsFolder,
-    /// The bytes that were last read or written, so that only others need decoding. Locked during a change, so that
-    /// this process never sees a change of its own before that is durable.
-    last: Mutex<(Vec<u8>, Arc<Catalog>)>,
+    /// Held during a change. Locked first.
+    changing: Mutex<()>,
+    /// Held while the file is read, but never while it is written.
+    seen: Mutex<Seen>,
+    /// The content of `seen`, for callers that must not block. `None` if the last read has failed.
+    cached: ArcSwapOption<Catalog>,
+}
+
+#[derive(Debug, Default)]
+struct Seen {
+    /// `None` if there is no file, or it can't be read.
+    version: Option<Version>,
+    /// Whether this process is writing. It has the folder's lock then, so `version` is the newest durable one.
+    is_frozen: bool,
+}
+
+/// A change in progress. Dropping it shows `version` to lookups, and releases the locks.
+struct Transaction<'a> {
+    file: &'a CatalogFile,
+    version: Option<Version>,
+    _lock: DirLock,
+    _changing: MutexGuard<'a, ()>,
 }
 
 impl CatalogFile {
     pub(in crate::log) fn new(folder: LogsFolder) -> CatalogFile {
-        CatalogFile { folder, last: Mutex::default() }
+        CatalogFile {
+            folder,
+            changing: Mutex::default(),
+            seen: Mutex::default(),
+            cached: ArcSwapOption::empty(),
+        }
     }
 
     fn path(&self) -> PathBuf {
         self.folder.dir.path.join(FileKind::Catalog.name())
     }
 
-    /// Reads the catalog. A directory without one has only the default log. That of a node is in its checkpoint.
+    /// The catalog as it was last read or written; `None` if reading it has failed. Never blocks.
+    #[cfg(feature = "program")]
+    pub(crate) fn cached(&self) -> Option<Arc<Catalog>> {
+        self.cached.load_full()
+    }
+
+    /// The catalog as it is now. The file is read only if it has changed. A directory without one has only the default
+    /// log. The catalog of a node is in its checkpoint.
     pub(crate) fn load(&self) -> Result<Arc<Catalog>, LogError> {
         let raft = RaftDir::of(&self.folder.root);
         if raft.has_checkpoint()? {
             return Ok(Checkpoint::load(&raft)?.catalog);
         }
-        let mut last = self.last.lock();
-        let read = self.read(&mut last);
+        let read = self.refresh(&mut self.seen.lock());
         // A node that has lost `raft/id` or its checkpoint has no catalog file either, and must not be told to make one.
         let is_node = match &read {
             Ok(Some(_)) => false,
             Ok(None) => raft.has(FileKind::Checkpoint)?,
             Err(_) => {
                 let wal = RaftDir::of(&self.folder.root.wal());
-                self.read_bytes()?.is_none()
+                self.open()?.is_none()
                     && (raft.has(FileKind::Checkpoint)? || raft.is_member()? || wal.is_member()?)
             }
         };
         if is_node {
             return Ok(Checkpoint::load(&raft)?.catalog);
         }
-        Ok(read?.unwrap_or_default())
+        Ok(read?.map(|version| version.catalog).unwrap_or_default())
     }
 
-    fn read(&self, last: &mut (Vec<u8>, Arc<Catalog>)) -> Result<Option<Arc<Catalog>>, LogError> {
-        let damaged = |reason| CatalogError::Damaged { path: self.path(), reason }.into();
-        let bytes = match self.read_bytes()? {
-            Some(bytes) => bytes,
+    /// Brings `seen` up to date, and returns its version.
+    fn refresh(&self, seen: &mut Seen) -> Result<Option<Version>, LogError> {
+        if seen.is_frozen {
+            return Ok(seen.version.clone());
+        }
+        let read = self.read(seen.version.as_ref());
+        match &read {
+            Ok(version) => self.publish(seen, version.clone()),
+            Err(error) => {
+                // After an I/O error the version may still be that of the file.
+                seen.version.take_if(|_| matches!(error, LogError::Catalog(_)));
+                self.cached.store(None);
+            }
+        }
+        read
+    }
+
+    fn publish(&self, seen: &mut Seen, version: Option<Version>) {
+        let catalog = version.as_ref().map(|version| Arc::clone(&version.catalog));
+        self.cached.store(Some(catalog.unwrap_or_default()));
+        seen.version = version;
+    }
+
+    fn read(&self, last: Option<&Version>) -> Result<Option<Version>, LogError> {
+        let path = self.path();
+        let missing = || CatalogError::Damaged { path: path.clone(), reason: "it is missing" };
+        let file = match self.open()? {
+            Some(file) => file,
             None if self.folder.list()?.is_empty() => return Ok(None),
             // It is written before the first directory, which may have been just now.
-            None => self.read_bytes()?.ok_or_else(|| damaged("it is missing"))?,
+            None => self.open()?.ok_or_else(missing)?,
         };
-        if bytes.is_empty() || bytes != last.0 {
-            let catalog = codec::decode(&bytes).map_err(|error| match error {
-                DecodeError::Newer => LogError::NewerFormat { path: self.path() },
-                DecodeError::Damage(reason) => damaged(reason),
-            })?;
-            *last = (bytes, Arc::new(catalog));
+        let failed = |error| LogError::io("stat", &path, error);
+        match last {
+            Some(last) if last.is_in(&*file).map_err(failed)? => Ok(Some(last.clone())),
+            _ => Version::read(file, &path).map(Some),
         }
-        Ok(Some(Arc::clone(&last.1)))
     }
 
-    fn read_bytes(&self) -> Result<Option<Vec<u8>>, LogError> {
+    fn open(&self) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
         if !self.folder.exists()? {
             return Ok(None);
         }
-        let file = match self.folder.dir.open_file(&self.path(), Access::Read) {
-            Err(error) if error.is_not_found() => return Ok(None),
-            opened => opened?,
-        };
-        let read = file.len().and_then(|len| {
-            let mut bytes = vec![0; len.min(item::MAX_BYTES as u64 + 1) as usize];
-            let n_read = fs::read_full(&*file, &mut bytes, 0)?;
-            bytes.truncate(n_read);
-            Ok(bytes)
-        });
-        read.map(Some).map_err(|error| LogError::io("read", &self.path(), error))
+        match self.folder.dir.open_file(&self.path(), Access::Read) {
+            Err(error) if error.is_not_found() => Ok(None),
+            opened => opened.map(Some),
+        }
     }
 
     /// Applies one change durably.
@@ -108,6 +158,17 @@ impl CatalogFile {
 
     /// Applies independent changes in order, with one write. Creates the file if there is none, even for no change.
     pub(crate) fn change_all(&self, changes: &[Change]) -> Result<Vec<Changed>, LogError> {
+        self.apply(changes, false)
+    }
+
+    /// Like [`CatalogFile::change_all`], but may append to the file. The caller has to [fold](CatalogFile::fold) the
+    /// tail when it starts and when it stops.
+    #[cfg(feature = "program")]
+    pub(crate) fn append_all(&self, changes: &[Change]) -> Result<Vec<Changed>, LogError> {
+        self.apply(changes, true)
+    }
+
+    fn apply(&self, changes: &[Change], may_append: bool) -> Result<Vec<Changed>, LogError> {
         let apply = |catalog: &mut Catalog| -> Vec<Changed> {
             changes.iter().map(|change| Ok(catalog.apply(change)?)).collect()
         };
@@ -118,38 +179,43 @@ impl CatalogFile {
                 return Ok(results);
             }
         }
-        self.update(|catalog| {
-            let results = apply(catalog);
-            let has_changed = results.iter().any(Result::is_ok);
-            (results, has_changed)
-        })
+        let mut transaction = self.begin()?;
+        let mut catalog = transaction.catalog();
+        let results = apply(&mut catalog);
+        if transaction.version.is_none() || results.iter().any(Result::is_ok) {
+            let item = may_append.then(|| tail_item(changes, &results)).flatten();
+            transaction.write(catalog, item)?;
+        }
+        Ok(results)
     }
 
-    /// Reads the catalog, and replaces it if there is none, or if `change` returns that it has changed it.
-    pub(in crate::log) fn update<T>(
-        &self,
-        change: impl FnOnce(&mut Catalog) -> (T, bool),
-    ) -> Result<T, LogError> {
-        let mut last = self.last.lock();
+    /// Replaces the file by a changed catalog. No rule applies.
+    #[cfg(feature = "directory")]
+    pub(in crate::log) fn update(&self, change: impl FnOnce(&mut Catalog)) -> Result<(), LogError> {
+        let mut transaction = self.begin()?;
+        let mut catalog = transaction.catalog();
+        change(&mut catalog);
+        transaction.write(catalog, None)
+    }
+
+    /// Replaces a file that has a tail by one without. Afterwards all that the tail had is durable, and version 0.1.1
+    /// can read the file.
+    #[cfg(feature = "program")]
+    pub(crate) fn fold(&self) -> Result<(), LogError> {
+        let version = self.refresh(&mut self.seen.lock())?;
+        if version.is_some_and(|version| version.has_tail()) { self.update(|_| {}) } else { Ok(()) }
+    }
+
+    fn begin(&self) -> Result<Transaction<'_>, LogError> {
+        let changing = self.changing.lock();
         if !self.folder.exists()? {
             self.folder.create(&self.folder.dir)?;
         }
-        let _lock = self.lock()?;
-        let stored = self.read(&mut last)?;
-        let mut catalog = stored.as_deref().cloned().unwrap_or_default();
-        let (result, has_changed) = change(&mut catalog);
-        if stored.is_none() {
-            // Whoever created the folder may not have synced its name.
-            self.folder.root.sync()?;
-        }
-        if stored.is_none() || has_changed {
-            let bytes = codec::encode(&catalog)?;
-            self.folder
-                .dir
-                .replace_file(&self.path(), |file| fs::write_full(&**file, &bytes, 0))?;
-            *last = (bytes, Arc::new(catalog));
-        }
-        Ok(result)
+        let lock = self.lock()?;
+        let mut seen = self.seen.lock();
+        let version = self.refresh(&mut seen)?;
+        seen.is_frozen = true;
+        Ok(Transaction { file: self, version, _lock: lock, _changing: changing })
     }
 
     fn lock(&self) -> Result<DirLock, LogError> {
@@ -161,5 +227,50 @@ impl CatalogFile {
                 None => return Err(LogError::InUse { dir: self.folder.dir.path.clone() }),
             }
         }
+    }
+}
+
+/// The item with the results of the changes that were applied; `None` unless the tail can hold all of them.
+fn tail_item(changes: &[Change], results: &[Changed]) -> Option<Vec<u8>> {
+    let mut edits = Vec::new();
+    for (change, result) in changes.iter().zip(results) {
+        if let Ok(cursors) = result {
+            edits.extend(Edit::of(change, cursors)?);
+        }
+    }
+    tail::encode(&edits).ok()
+}
+
+impl Transaction<'_> {
+    fn catalog(&self) -> Catalog {
+        self.version.as_ref().map(|version| Catalog::clone(&version.catalog)).unwrap_or_default()
+    }
+
+    /// Makes `catalog` durable: by appending `item`, which leads to it, or else by replacing the file.
+    fn write(&mut self, catalog: Catalog, item: Option<Vec<u8>>) -> Result<(), LogError> {
+        let folder = &self.file.folder;
+        let path = self.file.path();
+        match (&mut self.version, item) {
+            (Some(version), Some(item)) if version.may_append(&item) => {
+                return version.append(&path, &item, catalog);
+            }
+            (Some(version), _) if version.is_torn => tracing::warn!(
+                path = %path.display(),
+                "dropping a torn change of the catalog that was never acknowledged"
+            ),
+            (Some(_), _) => {}
+            // Whoever created the folder may not have synced its name.
+            (None, _) => folder.root.sync()?,
+        }
+        self.version = Some(Version::write(&folder.dir, &path, catalog)?);
+        Ok(())
+    }
+}
+
+impl Drop for Transaction<'_> {
+    fn drop(&mut self) {
+        let mut seen = self.file.seen.lock();
+        seen.is_frozen = false;
+        self.file.publish(&mut seen, self.version.take());
     }
 }

@@ -65,11 +65,16 @@ impl LogsFolder {
 
     /// Removes the directory of a log with all in it, durably. A link is removed, but not its target.
     pub(in crate::log) fn remove(&self, path: &Path) -> Result<(), LogError> {
-        match self.dir.fs.read_link(path) {
-            Ok(_) => self.dir.remove_if_there(path)?,
-            Err(_) => self.remove_tree(path)?,
-        }
+        self.remove_unsynced(path)?;
         self.dir.sync()
+    }
+
+    /// Like [`LogsFolder::remove`], without the sync of this folder.
+    pub(in crate::log) fn remove_unsynced(&self, path: &Path) -> Result<(), LogError> {
+        match self.dir.fs.read_link(path) {
+            Ok(_) => self.dir.remove_if_there(path),
+            Err(_) => self.remove_tree(path),
+        }
     }
 
     /// Removes any directory with all in it, without a sync.

@@ -1,8 +1,9 @@
 //! The catalog of a directory: its named logs, their settings, and the cursors of all logs.
 //!
 //! - `settings`, `cursor`, `entry`, `status`: what it says about one log
-//! - `state`: all of it, and the rules for changes; pure
-//! - `codec`, `folder`, `file`: its bytes, the folder `logs/`, and atomic updates
+//! - `change`, `state`: all of it in memory, and the rules for changes; pure
+//! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
+//! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
 //! - `checkpoint`: the file in which a cluster node keeps it
 //! - `hold`: how far a holding cursor keeps records
 //!
@@ -10,6 +11,7 @@
 //! - A listed log has a directory with a segment: that is created first, and removed last.
 //! - A directory is removed only if the catalog marks its id as deleted.
 
+mod change;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node sends one"))]
 mod checkpoint;
 pub(in crate::log) mod codec;
@@ -22,11 +24,16 @@ mod hold;
 mod settings;
 mod state;
 mod status;
+pub(in crate::log) mod tail;
+mod version;
 
+pub(crate) use change::Change;
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
 pub use cursor::{Cursor, CursorUpdate, Expected};
 pub use entry::LogEntry;
 pub(crate) use file::CatalogFile;
+#[cfg(feature = "program")]
+pub(crate) use file::Changed;
 pub(in crate::log) use folder::LogsFolder;
 #[cfg(feature = "program")]
 pub(crate) use hold::DEFAULT_HOLD_BYTES;
@@ -35,5 +42,5 @@ pub(crate) use hold::held_before;
 pub use settings::LogSettings;
 pub(crate) use settings::SettingsChange;
 pub use state::Catalog;
-pub(crate) use state::{Change, DEFAULT_MAX_LOGS};
+pub(crate) use state::DEFAULT_MAX_LOGS;
 pub use status::{CursorStatus, LogSummary};

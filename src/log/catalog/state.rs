@@ -1,18 +1,22 @@
 //! The catalog in memory, and the rules for its changes.
+//!
+//! All collections are persistent: a copy shares them, and a change copies only the path to what it touches.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::cursor::{Cursor, CursorUpdate, Expected};
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+
+use super::change::Change;
+use super::cursor::{Cursor, CursorUpdate};
 use super::entry::LogEntry;
-use super::settings::{LogSettings, SettingsChange};
+use super::settings::LogSettings;
 use crate::log::types::{CatalogError, LogId, LogName};
 
 /// The default limit on the number of named logs.
 pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;
 
-/// The limit on the size of the catalog, which each change rewrites.
+/// The limit on the size of the catalog, which is written as one item.
 const MAX_BYTES: u64 = 32 << 20;
 
 /// Upper bounds on the encoding of a log and of a cursor, without their text.
@@ -22,95 +26,39 @@ const BYTES_PER_CURSOR: u64 = 32;
 /// The logs of a directory at one moment, with their settings and cursors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Catalog {
-    /// With the default log. Entries are shared, since each change copies the catalog.
-    logs: BTreeMap<LogName, Arc<LogEntry>>,
+    /// With the default log.
+    logs: RedBlackTreeMapSync<LogName, LogEntry>,
+    /// For each name of a cursor, the logs that have one.
+    logs_by_cursor: RedBlackTreeMapSync<Box<str>, RedBlackTreeSetSync<LogName>>,
     /// Deleted logs whose directories may still exist.
-    pub(super) deleted: BTreeSet<LogId>,
+    deleted: RedBlackTreeSetSync<LogId>,
     /// The members of Kafka's consumer groups, as the server has encoded them.
-    groups: BTreeMap<String, Arc<[u8]>>,
+    groups: RedBlackTreeMapSync<String, Arc<[u8]>>,
     /// An upper bound on the size of the encoded logs and groups.
     n_bytes: u64,
 }
 
-/// A change of the catalog. It names a log by name and id, so that it never reaches a re-created one.
-#[derive(Clone, Debug)]
-pub(crate) enum Change {
-    Create {
-        name: LogName,
-        id: LogId,
-        settings: LogSettings,
-        max_logs: u64,
-    },
-    Configure {
-        name: LogName,
-        id: LogId,
-        change: SettingsChange,
-    },
-    Delete {
-        name: LogName,
-        id: LogId,
-    },
-    /// Drops the mark of a deleted log whose directory is gone.
-    Forget(LogId),
-    /// All or none.
-    SetCursors(Vec<(LogName, LogId, CursorUpdate)>),
-    DeleteCursor {
-        name: LogName,
-        id: LogId,
-        cursor: String,
-        expected: Expected,
-    },
-    /// Stores the state of a consumer group, or removes it.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has groups"))]
-    SetGroup(String, Option<Arc<[u8]>>),
-}
-
-impl Change {
-    /// Rejects what no state of the catalog can make acceptable.
-    pub(crate) fn validate(&self) -> Result<(), CatalogError> {
-        match self {
-            Change::Create { settings, .. } => settings.validate(),
-            Change::Configure { name, change, .. } => {
-                reject_default(name, "the default log has the settings of its writer's flags")?;
-                LogSettings::default().changed(*change).validate()
-            }
-            Change::Delete { name, .. } => {
-                reject_default(name, "the default log can't be deleted, only truncated")
-            }
-            Change::Forget(_) => Ok(()),
-            Change::SetCursors(updates) => {
-                let mut seen = BTreeSet::new();
-                updates.iter().try_for_each(|(_, id, update)| {
-                    match seen.insert((id, &update.name)) {
-                        true => update.validate(),
-                        false => {
-                            Err(CatalogError::bad_cursor(&update.name, "the request sets it twice"))
-                        }
-                    }
-                })
-            }
-            Change::DeleteCursor { cursor: name, .. } | Change::SetGroup(name, _) => {
-                Cursor::check_name(name)
-            }
-        }
-    }
-}
-
 impl Default for Catalog {
     fn default() -> Catalog {
-        Catalog::of([], BTreeSet::new())
+        Catalog::of([LogEntry::default()], [])
     }
 }
 
 impl Catalog {
+    /// `logs` has to include the default log.
     pub(super) fn of(
         logs: impl IntoIterator<Item = LogEntry>,
-        deleted: BTreeSet<LogId>,
+        deleted: impl IntoIterator<Item = LogId>,
     ) -> Catalog {
-        let logs = [LogEntry::default()].into_iter().chain(logs);
-        let logs: BTreeMap<_, _> = logs.map(|log| (log.name.clone(), Arc::new(log))).collect();
-        let n_bytes = logs.values().map(|log| log_bytes(log)).sum();
-        Catalog { logs, deleted, groups: BTreeMap::new(), n_bytes }
+        let mut catalog = Catalog {
+            logs: RedBlackTreeMapSync::new_sync(),
+            logs_by_cursor: RedBlackTreeMapSync::new_sync(),
+            deleted: deleted.into_iter().collect(),
+            groups: RedBlackTreeMapSync::new_sync(),
+            n_bytes: 0,
+        };
+        logs.into_iter().for_each(|log| catalog.put_entry(log));
+        catalog
     }
 
     /// All logs, the default one too, sorted by name.
@@ -119,14 +67,36 @@ impl Catalog {
     }
 
     pub(crate) fn logs_after(&self, name: Option<&LogName>) -> impl Iterator<Item = &LogEntry> {
-        let start = name.map_or(Bound::Unbounded, Bound::Excluded);
-        self.logs.range((start, Bound::Unbounded)).map(|(_, log)| &**log)
+        let start = name.cloned().map_or(Bound::Unbounded, Bound::Excluded);
+        self.logs.range((start, Bound::Unbounded)).map(|(_, log)| log)
+    }
+
+    /// The logs `TOPIC` and `TOPIC~N`, also those behind a missing one, sorted by name.
+    #[cfg(feature = "program")]
+    pub(crate) fn logs_of_topic(&self, topic: &LogName) -> impl Iterator<Item = &LogEntry> {
+        let others = topic.partition(1).into_iter().flat_map(|second| self.logs.range(second..));
+        let others = others.map(|(_, log)| log);
+        let others = others.take_while(|log| log.name.topic() == topic.as_str());
+        self.logs.get(topic).into_iter().chain(others)
+    }
+
+    /// The logs that have a cursor of this name, sorted by name.
+    #[cfg(feature = "program")]
+    pub(crate) fn logs_with_cursor(&self, cursor: &str) -> impl Iterator<Item = &LogEntry> {
+        let names = self.logs_by_cursor.get(cursor).into_iter().flatten();
+        names.filter_map(|name| self.logs.get(name))
+    }
+
+    /// The distinct names of all cursors, sorted.
+    #[cfg(feature = "program")]
+    pub(crate) fn cursor_names(&self) -> impl Iterator<Item = &str> {
+        self.logs_by_cursor.keys().map(|name| &**name)
     }
 
     /// The number of logs besides the default one.
     #[must_use]
     pub fn n_named(&self) -> u64 {
-        self.logs.len() as u64 - 1
+        self.logs.size() as u64 - 1
     }
 
     /// The log of this name.
@@ -175,9 +145,9 @@ impl Catalog {
             Change::Delete { name, id } => {
                 self.find(name, Some(*id))?;
                 self.remove_log(name);
-                self.deleted.insert(*id);
+                self.deleted.insert_mut(*id);
             }
-            Change::Forget(id) => drop(self.deleted.remove(id)),
+            Change::Forget(id) => drop(self.deleted.remove_mut(id)),
             Change::SetCursors(updates) => return self.set_cursors(updates),
             Change::DeleteCursor { name, id, cursor, expected } => {
                 let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
@@ -230,52 +200,75 @@ impl Catalog {
 
     /// The same without the marks of deleted logs, which a cluster doesn't need.
     pub(in crate::log) fn without_marks(&self) -> Catalog {
-        Catalog { deleted: BTreeSet::new(), ..self.clone() }
+        Catalog { deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
     }
 
     /// Adds a log. Like the next six methods it applies no rule, since a cluster's leader has done that.
     pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
-        let log = LogEntry { name: name.clone(), id, settings, ..LogEntry::default() };
-        self.n_bytes += log_bytes(&log);
-        self.logs.insert(name, Arc::new(log));
+        self.put_entry(LogEntry::new(name, id, settings));
     }
 
-    #[cfg(feature = "directory")]
     pub(in crate::log) fn put_entry(&mut self, log: LogEntry) {
         self.remove_log(&log.name);
         self.n_bytes += log_bytes(&log);
-        self.logs.insert(log.name.clone(), Arc::new(log));
+        log.cursors().for_each(|cursor| self.index_cursor(&log.name, &cursor.name));
+        self.logs.insert_mut(log.name.clone(), log);
     }
 
     pub(in crate::log) fn put_settings(&mut self, name: &LogName, settings: LogSettings) {
-        self.update(name, |log| log.settings = settings);
+        if let Some(log) = self.logs.get_mut(name) {
+            log.settings = settings;
+        }
     }
 
     pub(in crate::log) fn remove_log(&mut self, name: &LogName) {
-        self.n_bytes -= self.logs.remove(name).map_or(0, |log| log_bytes(&log));
+        let Some(log) = self.logs.get(name).cloned() else { return };
+        self.n_bytes -= log_bytes(&log);
+        log.cursors().for_each(|cursor| self.unindex_cursor(name, &cursor.name));
+        self.logs.remove_mut(name);
     }
 
     pub(in crate::log) fn put_cursor(&mut self, name: &LogName, cursor: Cursor) {
-        self.remove_cursor(name, &cursor.name);
-        self.n_bytes += cursor_bytes(&cursor);
-        self.update(name, |log| drop(log.cursors.insert(cursor.name.clone(), cursor)));
+        let Some(log) = self.logs.get_mut(name) else { return };
+        let old_bytes = log.cursor(&cursor.name).map(cursor_bytes);
+        self.n_bytes = self.n_bytes + cursor_bytes(&cursor) - old_bytes.unwrap_or(0);
+        let new = old_bytes.is_none().then(|| (log.name.clone(), cursor.name.clone()));
+        log.put_cursor(cursor);
+        if let Some((log, cursor)) = new {
+            self.index_cursor(&log, &cursor);
+        }
     }
 
     pub(in crate::log) fn remove_cursor(&mut self, name: &LogName, cursor: &str) {
-        let mut removed = None;
-        self.update(name, |log| removed = log.cursors.remove(cursor));
-        self.n_bytes -= removed.as_ref().map_or(0, cursor_bytes);
+        let Some(log) = self.logs.get_mut(name) else { return };
+        self.n_bytes -= log.cursor(cursor).map_or(0, cursor_bytes);
+        log.remove_cursor(cursor);
+        self.unindex_cursor(name, cursor);
     }
 
     pub(in crate::log) fn put_group(&mut self, name: &str, state: Option<Arc<[u8]>>) {
         self.n_bytes += group_bytes(name, state.as_ref());
-        self.n_bytes -= group_bytes(name, self.groups.remove(name).as_ref());
-        self.groups.extend(state.map(|state| (name.to_owned(), state)));
+        self.n_bytes -= group_bytes(name, self.groups.get(name));
+        match state {
+            Some(state) => self.groups.insert_mut(name.to_owned(), state),
+            None => drop(self.groups.remove_mut(name)),
+        }
     }
 
-    fn update(&mut self, name: &LogName, change: impl FnOnce(&mut LogEntry)) {
-        if let Some(log) = self.logs.get_mut(name) {
-            change(Arc::make_mut(log));
+    fn index_cursor(&mut self, log: &LogName, cursor: &str) {
+        match self.logs_by_cursor.get_mut(cursor) {
+            Some(logs) => logs.insert_mut(log.clone()),
+            None => {
+                self.logs_by_cursor.insert_mut(cursor.into(), [log.clone()].into_iter().collect());
+            }
+        }
+    }
+
+    fn unindex_cursor(&mut self, log: &LogName, cursor: &str) {
+        let Some(logs) = self.logs_by_cursor.get_mut(cursor) else { return };
+        logs.remove_mut(log);
+        if logs.is_empty() {
+            self.logs_by_cursor.remove_mut(cursor);
         }
     }
 
@@ -287,10 +280,6 @@ impl Catalog {
         }
         Ok(())
     }
-}
-
-fn reject_default(name: &LogName, reason: &'static str) -> Result<(), CatalogError> {
-    if name.is_default() { Err(CatalogError::bad_log_name(name.as_str(), reason)) } else { Ok(()) }
 }
 
 fn log_bytes(log: &LogEntry) -> u64 {
@@ -306,41 +295,4 @@ fn cursor_bytes(cursor: &Cursor) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::log::catalog::codec::{decode, encode};
-    use crate::log::types::Offset;
-
-    fn set(updates: impl IntoIterator<Item = CursorUpdate>) -> Change {
-        let of_default = |update| (LogName::default(), LogId::default(), update);
-        Change::SetCursors(updates.into_iter().map(of_default).collect())
-    }
-
-    #[test]
-    fn cursors_are_set_all_or_none() {
-        let mut catalog = Catalog::default();
-        let a = CursorUpdate::new("a", Offset(1));
-        let b = CursorUpdate::new("b", Offset(2));
-        for bad in [b.clone().expecting(Expected::At(Offset(0))), a.clone()] {
-            catalog.apply(&set([a.clone(), bad])).expect_err("the second one fails");
-            assert_eq!(catalog, Catalog::default());
-        }
-        assert_eq!(catalog.apply(&set([a, b.expecting(Expected::Absent)])).expect("both").len(), 2);
-    }
-
-    #[test]
-    fn a_full_catalog_fits_its_limit_and_still_moves_cursors() {
-        let mut catalog = Catalog::default();
-        let long = |n: u64| CursorUpdate {
-            note: Some("x".repeat(4096)),
-            hold: Some(true),
-            ..CursorUpdate::new(format!("{n:0255}"), Offset(u64::MAX))
-        };
-        let full = (0..).find_map(|n| catalog.apply(&set([long(n)])).err());
-        assert_eq!(full, Some(CatalogError::Full { max: MAX_BYTES }));
-        catalog.apply(&set([long(0)])).expect("the same size");
-        let bytes = encode(&catalog).expect("bytes");
-        assert!((MAX_BYTES - 16384..=MAX_BYTES).contains(&(bytes.len() as u64)), "{}", bytes.len());
-        assert!(decode(&bytes).is_ok_and(|decoded| decoded == catalog));
-    }
-}
+mod tests;

@@ -18,3 +18,4 @@ pub(in crate::log) mod record;
 )]
 pub(in crate::log) mod reserved_headers;
 mod tag;
+pub(in crate::log) mod torn_tail;

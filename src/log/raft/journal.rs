@@ -8,7 +8,6 @@
 pub(super) mod control_item;
 pub(super) mod control_log;
 mod replay;
-mod torn_tail;
 
 #[cfg(test)]
 mod tests;

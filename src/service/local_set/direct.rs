@@ -6,16 +6,20 @@ use tokio::sync::Semaphore;
 
 use super::slots::Slots;
 use crate::log::{
-    Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
+    Catalog, Change, Changed, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName,
+    LogSettings, Offset,
 };
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
 use crate::service::{
-    Backend, Limits, LocalLog, LogHandle, LogInfo, LogTable, Reply, ServiceError,
+    Backend, Limits, LocalLog, LogHandle, LogInfo, LogRef, LogTable, Outcomes, Reply, ServiceError,
 };
 
 /// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.
 const MAX_BLOCKING: usize = 64;
+
+/// The logs that are created or deleted with one write of the catalog. A crash leaves at most this many unlisted.
+const LOGS_PER_BATCH: usize = 256;
 
 #[derive(Debug)]
 pub(super) struct Direct {
@@ -76,7 +80,7 @@ impl Direct {
         if self.blocking.is_closed() {
             return Err(ServiceError::Closed);
         }
-        Ok(self.slots.directory.commit(change).await.unwrap_or(Err(LogError::Closed))?)
+        Ok(self.slots.directory.served.commit(change).await?)
     }
 
     pub(super) async fn close(&self) -> Result<(), ServiceError> {
@@ -95,7 +99,11 @@ impl Backend for Direct {
     fn limits(&self) -> Limits {
         let directory = &self.slots.directory;
         let max_record_bytes = directory.log_config.max_record_bytes;
-        Limits { max_record_bytes, max_logs: directory.config.max_logs }
+        Limits {
+            max_record_bytes,
+            max_logs: directory.config.max_logs,
+            logs_per_batch: LOGS_PER_BATCH,
+        }
     }
 
     fn cached_catalog(&self) -> Option<Arc<Catalog>> {
@@ -116,20 +124,31 @@ impl Backend for Direct {
         Box::pin(async move {
             match change {
                 Change::Create { name, id, settings, .. } => {
-                    self.storage.disk.borrow().rejection.clone().map_or(Ok(()), Err)?;
-                    self.with_slots(move |slots| slots.create((name, id), settings)).await?;
+                    self.create_all(vec![(name, id)], settings).await?.pop().transpose()?;
                 }
                 Change::Configure { name, id, change } => {
                     self.with_slots(move |slots| slots.configure((name, id), change)).await?;
                 }
                 Change::Delete { name, id } => {
-                    self.with_slots(move |slots| slots.delete((name, id))).await?;
+                    self.delete_all(vec![(name, id)]).await?.pop().transpose()?;
                 }
                 Change::SetCursors(updates) => return self.set_cursors(updates).await,
                 change => drop(self.write(change).await?),
             }
             Ok(Vec::new())
         })
+    }
+
+    fn create_all(&self, logs: Vec<LogRef>, settings: LogSettings) -> Reply<'_, Outcomes> {
+        Box::pin(async move {
+            self.storage.disk.borrow().rejection.clone().map_or(Ok(()), Err)?;
+            self.with_slots(move |slots| Ok(outcomes(slots.directory.create_all(&logs, settings))))
+                .await
+        })
+    }
+
+    fn delete_all(&self, logs: Vec<LogRef>) -> Reply<'_, Outcomes> {
+        Box::pin(self.with_slots(move |slots| Ok(outcomes(slots.delete_all(&logs)))))
     }
 
     fn commit_as_leader(&self, _term: u64, change: Change) -> Reply<'_, ()> {
@@ -156,4 +175,8 @@ impl Backend for Direct {
             Ok(())
         }))
     }
+}
+
+fn outcomes(results: Vec<Changed>) -> Outcomes {
+    results.into_iter().map(|result| Ok(result.map(drop)?)).collect()
 }

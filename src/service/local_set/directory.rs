@@ -1,24 +1,22 @@
-//! A server's directory: its view of the catalog, changes that share a write, and which named logs are open.
+//! A server's directory: its catalog, and which named logs are open.
 
+use std::panic::resume_unwind;
 use std::sync::Arc;
-
-use arc_swap::ArcSwapOption;
-use tokio::sync::oneshot;
-use tokio::task;
+use std::{io, thread};
 
 use super::config::LocalLogSetConfig;
-use crate::locks::Mutex;
+use super::served_catalog::ServedCatalog;
 use crate::log::open_logs::OpenLogs;
 use crate::log::{
-    Catalog, Change, Cursor, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
+    Catalog, Change, Changed, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
     SyncPolicy,
 };
-use crate::service::kept_for_hold;
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
+use crate::service::{LogRef, kept_for_hold};
 
-type Changed = Result<Vec<Cursor>, LogError>;
-type Waiting = (Change, oneshot::Sender<Changed>);
+/// How many directories one thread creates. More logs get more threads, so that their syncs overlap.
+const LOGS_PER_THREAD: usize = 32;
 
 /// What slots need of the directory. It doesn't own them.
 #[derive(Debug)]
@@ -27,75 +25,59 @@ pub(super) struct Directory {
     /// That of the default log.
     pub(super) log_config: LogConfig,
     pub(super) config: LocalLogSetConfig,
-    /// The catalog when it was last read. Other processes change only its cursors. `None` if reading it failed.
-    catalog: ArcSwapOption<Catalog>,
-    /// Makes reading the catalog and storing it one step, so that an old one never replaces a newer one.
-    refreshing: Mutex<()>,
-    /// The changes that wait for the next write; `None` while nothing is being written.
-    changes: Mutex<Option<Vec<Waiting>>>,
+    pub(super) served: ServedCatalog,
     open: OpenLogs<Slot>,
 }
 
 impl Directory {
-    pub(super) fn new(logs: LogSet, log_config: LogConfig, config: LocalLogSetConfig) -> Directory {
-        let catalog = ArcSwapOption::empty();
-        let refreshing = Mutex::default();
-        let changes = Mutex::default();
+    pub(super) fn new(
+        logs: LogSet,
+        log_config: LogConfig,
+        config: LocalLogSetConfig,
+    ) -> io::Result<Directory> {
+        let served = ServedCatalog::start(Arc::clone(&logs.catalog().file))?;
         let open = OpenLogs::new(config.max_open_logs);
-        Directory { logs, log_config, config, catalog, refreshing, changes, open }
+        Ok(Directory { logs, log_config, config, served, open })
     }
 
     /// The catalog in memory. Never blocks.
     pub(super) fn cached(&self) -> Option<Arc<Catalog>> {
-        self.catalog.load_full()
+        self.served.cached()
     }
 
-    /// The catalog with all logs, but maybe with old cursors.
+    /// The catalog with all logs, but maybe with old cursors: other processes change only those.
     pub(super) fn catalog(&self) -> Result<Arc<Catalog>, LogError> {
         self.cached().map_or_else(|| self.refresh(), Ok)
     }
 
-    /// Reads the catalog, with the cursors that other processes have set.
+    /// The catalog with the cursors that other processes have set.
     pub(super) fn refresh(&self) -> Result<Arc<Catalog>, LogError> {
-        let _refreshing = self.refreshing.lock();
-        let read = self.logs.list();
-        self.catalog.store(read.as_ref().ok().cloned());
-        read
+        self.served.latest()
     }
 
-    /// Applies a change durably. Those that wait together share one write.
-    pub(super) fn commit(self: &Arc<Self>, change: Change) -> oneshot::Receiver<Changed> {
-        let (sender, result) = oneshot::channel();
-        let mut changes = self.changes.lock();
-        if changes.is_none() {
-            let directory = Arc::clone(self);
-            task::spawn_blocking(move || while directory.write_changes() {});
-        }
-        changes.get_or_insert_default().push((change, sender));
-        result
+    /// Creates empty logs durably, with one write of the catalog. Returns a result for each. Blocks.
+    pub(super) fn create_all(&self, logs: &[LogRef], settings: LogSettings) -> Vec<Changed> {
+        let prepare = |(name, id): &LogRef| self.logs.prepare((name, *id), settings, Offset(0));
+        let prepare_all = |share: &[LogRef]| Vec::from_iter(share.iter().map(prepare));
+        let prepared = thread::scope(|scope| {
+            let shares = logs.chunks(LOGS_PER_THREAD);
+            let threads = Vec::from_iter(shares.map(|share| scope.spawn(|| prepare_all(share))));
+            let joined = threads.into_iter().map(|thread| thread.join());
+            Vec::from_iter(joined.flat_map(|it| it.unwrap_or_else(|panic| resume_unwind(panic))))
+        });
+        let changes = prepared.iter().flatten().cloned().collect();
+        let mut committed = self.served.commit_all(changes).into_iter();
+        let finish = |((name, id), prepared): (&LogRef, Result<Change, LogError>)| {
+            let created = prepared.and_then(|_| committed.next().unwrap_or(Err(LogError::Closed)));
+            created.inspect_err(|_| self.logs.abandon(name, *id))
+        };
+        logs.iter().zip(prepared).map(finish).collect()
     }
 
-    pub(super) fn commit_blocking(self: &Arc<Self>, change: Change) -> Result<(), LogError> {
-        self.commit(change).blocking_recv().unwrap_or(Err(LogError::Closed)).map(drop)
-    }
-
-    /// Writes the changes that wait. Returns whether there were any.
-    fn write_changes(&self) -> bool {
-        let mut waiting = self.changes.lock();
-        let (changes, senders): (Vec<_>, Vec<_>) = waiting.take().into_iter().flatten().unzip();
-        if changes.is_empty() {
-            return false;
-        }
-        *waiting = Some(Vec::new());
-        drop(waiting);
-        let results = self.logs.catalog().file.change_all(&changes);
-        let results = results.unwrap_or_else(|error| vec![Err(error); changes.len()]);
-        // After a failure the next call reads it again.
-        let _ = self.refresh();
-        for (sender, result) in senders.into_iter().zip(results) {
-            let _ = sender.send(result);
-        }
-        true
+    /// Removes the directories of the deleted logs, and then their marks. Blocks.
+    pub(super) fn remove_deleted(&self) -> Result<(), LogError> {
+        let forgotten = self.served.commit_all(self.logs.remove_directories()?);
+        forgotten.into_iter().try_for_each(|result| result.map(drop))
     }
 
     /// The configuration of a named log. The limit on requests follows from the default log's records, so no other

@@ -10,11 +10,11 @@ use tokio::sync::watch;
 use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
-    Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    Catalog, CatalogError, Change, Changed, LogEntry, LogError, LogId, LogName, LogReader,
     SettingsChange,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
-use crate::service::{DiskLevel, LogTable, ServedLog};
+use crate::service::{DiskLevel, LogRef, LogTable, ServedLog};
 
 /// The slots of the default log, and of the named logs that have been used.
 #[derive(Debug)]
@@ -51,13 +51,14 @@ impl Slots {
         self.named.lock().as_ref()?.get(&id).cloned()
     }
 
-    /// The slot of a log. The first call looks at its files, but opens it only if it needs recovery.
+    /// The slot of a log. The first call looks at its files, but opens it only if it is damaged.
     pub(super) fn get(&self, entry: &LogEntry) -> Result<Arc<Slot>, LogError> {
         if let Some(slot) = self.existing(entry.id) {
             return Ok(slot);
         }
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
+        let needs_opening = peeked.as_ref().is_ok_and(|log| !is_durable(log));
         let mut named = self.named.lock();
         // Under this lock, so that a later deletion or new setting finds the slot.
         let catalog = directory.catalog()?;
@@ -77,19 +78,10 @@ impl Slots {
         });
         let slot = Arc::clone(slot);
         drop(named);
-        if !log.recovery().is_clean() {
+        if needs_opening {
             slot.with_log(|_| Ok(()))?;
         }
         Ok(slot)
-    }
-
-    pub(super) fn create(
-        &self,
-        (name, id): (LogName, LogId),
-        settings: LogSettings,
-    ) -> Result<(), LogError> {
-        let commit = |change| self.directory.commit_blocking(change);
-        self.directory.logs.create_at((&name, id), settings, Offset(0), commit)
     }
 
     pub(super) fn configure(
@@ -98,26 +90,35 @@ impl Slots {
         change: SettingsChange,
     ) -> Result<(), LogError> {
         let _altering = self.altering.lock();
-        self.directory.commit_blocking(Change::Configure { name: name.clone(), id, change })?;
+        let change = Change::Configure { name: name.clone(), id, change };
+        self.directory.served.commit_all(vec![change]).pop().transpose()?;
         let catalog = self.directory.catalog()?;
         let entry = catalog.find(&name, Some(id))?;
         let Some(slot) = self.existing(entry.id) else { return Ok(()) };
         slot.reconfigure(&self.directory.config_of(&entry.settings, &slot.meter))
     }
 
-    pub(super) fn delete(&self, (name, id): (LogName, LogId)) -> Result<(), LogError> {
+    /// Deletes logs durably, all with the same writes of the catalog. Returns a result for each.
+    pub(super) fn delete_all(&self, logs: &[LogRef]) -> Vec<Changed> {
         let _altering = self.altering.lock();
-        self.directory.commit_blocking(Change::Delete { name: name.clone(), id })?;
-        let slot = self.named.lock().as_mut().and_then(|named| named.remove(&id));
-        if let Some(slot) = slot {
-            slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
-            // Its records no longer matter.
-            let _ = slot.close();
+        let changes = logs.iter().cloned().map(|(name, id)| Change::Delete { name, id });
+        let results = self.directory.served.commit_all(changes.collect());
+        // A write that has failed may have marked the logs all the same. Their slots are open, so their files stay.
+        if !results.iter().any(Result::is_ok) {
+            return results;
         }
-        if let Err(error) = self.directory.logs.remove_deleted() {
-            tracing::warn!(log = name.as_str(), %error, "the log is deleted, but its files stay until the next start");
+        for ((name, id), _) in logs.iter().zip(&results).filter(|(_, result)| result.is_ok()) {
+            let slot = self.named.lock().as_mut().and_then(|named| named.remove(id));
+            if let Some(slot) = slot {
+                slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
+                // Its records no longer matter.
+                let _ = slot.close();
+            }
         }
-        Ok(())
+        if let Err(error) = self.directory.remove_deleted() {
+            tracing::warn!(%error, "the files of a deleted log stay until the next start");
+        }
+        results
     }
 
     /// Syncs the named logs that are open. After a failure, a log rejects appends.
@@ -134,7 +135,10 @@ impl Slots {
             slot.end(LogError::Closed);
             slot.close()
         };
-        [&self.default].into_iter().chain(named.values()).map(close).fold(Ok(()), Result::and)
+        let slots = [&self.default].into_iter().chain(named.values());
+        let closed = slots.map(close).fold(Ok(()), Result::and);
+        self.directory.served.close();
+        closed
     }
 }
 
@@ -162,4 +166,11 @@ impl LogTable for Slots {
     fn enforces_retention(&self) -> bool {
         self.named.lock().is_some()
     }
+}
+
+/// Whether a closed log is intact and all its records are durable. After a crash that takes one sync. Recovery takes
+/// four, and finds the same offsets, so it waits until the log is used.
+fn is_durable(log: &LogReader) -> bool {
+    let recovery = log.recovery();
+    recovery.is_clean() || recovery.damage.is_empty() && log.sync_before(log.next_offset()).is_ok()
 }

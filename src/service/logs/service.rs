@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
-use super::backend::{Backend, LogTable};
+use super::backend::{Backend, LogRef, LogTable};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
@@ -105,6 +105,25 @@ impl Logs {
         Ok(LogSummary::of_new(name.clone(), id, settings))
     }
 
+    /// Creates those of these logs that don't exist, in batches. After a failure, some may have been created.
+    pub(crate) async fn create_missing(
+        &self,
+        names: &[LogName],
+        settings: LogSettings,
+    ) -> Result<(), ServiceError> {
+        self.check_record_limit(&settings)?;
+        for names in names.chunks(self.backend.limits().logs_per_batch) {
+            let logs = Vec::from_iter(names.iter().map(|name| (name.clone(), LogId::random())));
+            let outcomes = self.backend.create_all(logs.clone(), settings).await?;
+            for ((name, id), _) in logs.iter().zip(&outcomes).filter(|(_, it)| it.is_ok()) {
+                tracing::info!(log = name.as_str(), %id, "a log was created");
+            }
+            let mut failures = outcomes.into_iter().filter_map(Result::err);
+            failures.find(|error| error.code() != "log_exists").map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn configure(
         &self,
         name: &LogName,
@@ -130,6 +149,18 @@ impl Logs {
         let id = self.resolve(name, id).await?;
         self.commit(Change::Delete { name: name.clone(), id }).await?;
         tracing::info!(log = name.as_str(), %id, "a log was deleted");
+        Ok(())
+    }
+
+    /// Deletes logs in order, in batches. After a failure, some may have been deleted.
+    pub(crate) async fn delete_all(&self, logs: &[LogRef]) -> Result<(), ServiceError> {
+        for logs in logs.chunks(self.backend.limits().logs_per_batch) {
+            let outcomes = self.backend.delete_all(logs.to_vec()).await?;
+            for ((name, id), _) in logs.iter().zip(&outcomes).filter(|(_, it)| it.is_ok()) {
+                tracing::info!(log = name.as_str(), %id, "a log was deleted");
+            }
+            outcomes.into_iter().collect::<Result<(), _>>()?;
+        }
         Ok(())
     }
 

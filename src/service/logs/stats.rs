@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
-use crate::log::LogEntry;
+use crate::log::{Cursor, LogEntry};
 use crate::telemetry::{CursorStats, LogFigures, LogSetStats, Metrics, NamedLogStats};
 
 /// The most logs, and the most cursors, that get series of their own.
@@ -43,15 +43,17 @@ fn stats(table: &dyn LogTable) -> LogSetStats {
     let mut cursors = Vec::new();
     for entry in catalog.logs().filter(|entry| entry.cursors().next().is_some()) {
         let Ok(next) = table.log(entry).map(|log| log.offsets().end) else { continue };
-        cursors.extend(entry.cursors().map(|cursor| CursorStats {
-            log: (!entry.name.is_default()).then(|| entry.name.to_string()),
-            name: cursor.name.clone(),
-            offset: cursor.offset.0,
-            lag_records: next.0.saturating_sub(cursor.offset.0),
-        }));
+        let lag = |cursor: &Cursor| next.0.saturating_sub(cursor.offset.0);
+        cursors.extend(entry.cursors().map(|cursor| (lag(cursor), &entry.name, cursor)));
     }
-    cursors.sort_by_key(|cursor| Reverse(cursor.lag_records));
-    cursors.truncate(MAX_LABELLED);
+    cursors.sort_by_key(|(lag, ..)| Reverse(*lag));
+    let cursors = cursors.into_iter().take(MAX_LABELLED);
+    let cursors = Vec::from_iter(cursors.map(|(lag_records, log, cursor)| CursorStats {
+        log: (!log.is_default()).then(|| log.to_string()),
+        name: cursor.name.clone(),
+        offset: cursor.offset.0,
+        lag_records,
+    }));
     let accepts_appends = table.accepts_appends();
     let of_log = |entry: &LogEntry| {
         let log = table.log(entry).ok();

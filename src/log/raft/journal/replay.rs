@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use super::control_item::ControlItem;
 use super::control_log::ControlLog;
-use super::torn_tail::is_torn;
 use crate::log::format::item;
 use crate::log::format::message::DecodeError;
+use crate::log::format::torn_tail::is_torn;
 
 /// Reads a journal. Returns what it says and where its last intact item lies; a torn one may follow.
 pub(super) fn replay(bytes: &[u8]) -> Result<(ControlLog, Range<usize>), DecodeError> {

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 
 use super::metadata::NO_OPERATIONS;
 use super::offsets::catalog_for;
-use crate::log::{Catalog, Expected, LogEntry};
+use crate::log::Expected;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
@@ -17,19 +17,12 @@ use crate::server::kafka::protocol::writer::Writer;
 /// The protocol type of a group without members.
 const CONSUMER: &str = "consumer";
 
-fn logs_with_cursor<'a>(
-    catalog: &'a Catalog,
-    group: &'a str,
-) -> impl Iterator<Item = &'a LogEntry> {
-    catalog.logs().filter(move |log| log.cursor(group).is_some())
-}
-
 pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
     out.throttle(1).count(groups.len());
     for name in groups {
         let described = async {
             let has_cursors =
-                logs_with_cursor(&*catalog_for(call, &name).await?, &name).next().is_some();
+                catalog_for(call, &name).await?.logs_with_cursor(&name).next().is_some();
             call.broker
                 .groups
                 .with(&name, |group| write_group(out, &name, group, has_cursors))
@@ -79,8 +72,8 @@ pub(super) async fn list(call: &Call<'_>, out: &mut Writer) {
             groups => groups?,
         };
         let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
-        for cursor in catalog.logs().flat_map(LogEntry::cursors) {
-            groups.entry(cursor.name.clone()).or_insert_with(|| CONSUMER.to_owned());
+        for name in catalog.cursor_names() {
+            groups.entry(name.to_owned()).or_insert_with(|| CONSUMER.to_owned());
         }
         groups.retain(|name, _| call.caller.may_see_group(name));
         Ok::<_, Failure>(groups)
@@ -105,7 +98,7 @@ async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
     if !call.broker.groups.with(group, |group| group.members.is_empty()).await? {
         return Err(code::NON_EMPTY_GROUP.into());
     }
-    let logs = Vec::from_iter(logs_with_cursor(&catalog, group));
+    let logs = Vec::from_iter(catalog.logs_with_cursor(group));
     if logs.is_empty() {
         return Err(code::GROUP_ID_NOT_FOUND.into());
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::log::{Catalog, Change, CursorUpdate, Expected, LogId, LogName, Offset};
 use crate::server::admission::Action;
-use crate::server::kafka::call::{Call, Resource, partition_entry, partitions, topics};
+use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::Topics;
@@ -161,7 +161,10 @@ pub(super) async fn fetch(
 
 /// The partitions in which the group has an offset that the caller may see.
 fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
-    let with_cursors = topics(catalog).filter_map(|topic| {
+    let topics = BTreeSet::from_iter(catalog.logs_with_cursor(group).map(|log| log.name.topic()));
+    let with_cursors = topics.into_iter().filter_map(|topic| {
+        // The default log's name is none that Kafka allows.
+        let topic = &LogName::new(topic).ok().filter(|topic| !topic.is_default())?;
         let logs = (0..).zip(partitions(catalog, topic));
         let indexes = Vec::from_iter(
             logs.filter(|(_, log)| log.cursor(group).is_some()).map(|(index, _)| index),

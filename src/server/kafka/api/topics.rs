@@ -7,8 +7,6 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use futures_util::{StreamExt, TryStreamExt, stream};
-
 use super::configs::to_settings;
 use super::nodes::Nodes;
 use crate::log::{Catalog, LogEntry, LogName, LogSettings, Offset};
@@ -20,9 +18,6 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::{Topics, repeated};
 use crate::server::kafka::protocol::request::NewTopic;
 use crate::server::kafka::protocol::writer::Writer;
-
-/// How many logs are created at a time. They share writes of the catalog.
-const CONCURRENT_CREATES: usize = 32;
 
 pub(super) async fn create(
     call: &Call<'_>,
@@ -133,22 +128,13 @@ pub(super) async fn add_partitions(
     if validate_only {
         return Ok(());
     }
-    let create = async |index| {
-        let name = topic
-            .partition(index)
-            .ok_or(code::INVALID_PARTITIONS.because("the default log has one partition"))?;
-        call.set.create(&name, settings).await.map(drop).map_err(of_controller)
-    };
-    let others = stream::iter(indexes.start + 1..indexes.end).map(|index| {
-        let created = create(index);
-        async move {
-            created
-                .await
-                .or_else(|it| if it.code == code::TOPIC_ALREADY_EXISTS { Ok(()) } else { Err(it) })
-        }
-    });
-    others.buffer_unordered(CONCURRENT_CREATES).try_collect::<()>().await?;
-    create(indexes.start).await
+    let names: Option<Vec<_>> = indexes.map(|index| topic.partition(index)).collect();
+    let (first, others) = names
+        .as_deref()
+        .and_then(<[_]>::split_first)
+        .ok_or(code::INVALID_PARTITIONS.because("the default log has one partition"))?;
+    call.set.create_missing(others, settings).await.map_err(of_controller)?;
+    call.set.create(first, settings).await.map(drop).map_err(of_controller)
 }
 
 /// The failure for a log that would become a partition, but isn't what the request asks for.
@@ -164,16 +150,14 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
     out.throttle(0).count(names.len());
     for name in names {
         let deleted = async {
-            call.existing_topic(&name, Action::Admin)?;
+            let topic = call.existing_topic(&name, Action::Admin)?;
             let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
-            let mut logs = Vec::from_iter(catalog.logs().filter(|log| log.name.topic() == name));
+            let mut logs = Vec::from_iter(catalog.logs_of_topic(&topic));
             logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
             // Sort by partition index: the catalog sorts by name, which puts `~10` before `~2`.
             logs.sort_by_key(|log| log.name.as_str().len());
-            for log in logs.into_iter().rev() {
-                call.set.delete(&log.name, Some(log.id)).await.map_err(of_controller)?;
-            }
-            Ok::<_, Failure>(())
+            let logs = Vec::from_iter(logs.iter().rev().map(|log| (log.name.clone(), log.id)));
+            call.set.delete_all(&logs).await.map_err(of_controller)
         };
         let deleted = deleted.await;
         out.string(&name).outcome(Resource::Topic(&name), &deleted);

@@ -3,13 +3,13 @@
 //! A power cut leaves any of the sectors that were being written. Those that it has lost are missing at the end of the
 //! file, or hold zeros.
 
-use crate::log::format::item;
+use super::item;
 
 const SECTOR_BYTES: usize = 512;
 
 /// Whether the end of a journal, from the first invalid item on, is what a crash left of a single write. `position` is
 /// where it lies in the file.
-pub(super) fn is_torn(rest: &[u8], position: usize) -> bool {
+pub(in crate::log) fn is_torn(rest: &[u8], position: usize) -> bool {
     // Whatever follows was written after a sync.
     let is_followed = (4..rest.len()).step_by(4).any(|start| item::split(&rest[start..]).is_some());
     !is_followed && (lacks_a_sector(rest, position) || is_cut_short(rest))

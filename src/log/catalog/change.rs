@@ -1,0 +1,76 @@
+//! A request to change the catalog.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::cursor::{Cursor, CursorUpdate, Expected};
+use super::settings::{LogSettings, SettingsChange};
+use crate::log::types::{CatalogError, LogId, LogName};
+
+/// A change of the catalog. It names a log by name and id, so that it never reaches a re-created one.
+#[derive(Clone, Debug)]
+pub(crate) enum Change {
+    Create {
+        name: LogName,
+        id: LogId,
+        settings: LogSettings,
+        max_logs: u64,
+    },
+    Configure {
+        name: LogName,
+        id: LogId,
+        change: SettingsChange,
+    },
+    Delete {
+        name: LogName,
+        id: LogId,
+    },
+    /// Drops the mark of a deleted log whose directory is gone.
+    Forget(LogId),
+    /// All or none.
+    SetCursors(Vec<(LogName, LogId, CursorUpdate)>),
+    DeleteCursor {
+        name: LogName,
+        id: LogId,
+        cursor: String,
+        expected: Expected,
+    },
+    /// Stores the state of a consumer group, or removes it.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has groups"))]
+    SetGroup(String, Option<Arc<[u8]>>),
+}
+
+impl Change {
+    /// Rejects what no state of the catalog can make acceptable.
+    pub(crate) fn validate(&self) -> Result<(), CatalogError> {
+        match self {
+            Change::Create { settings, .. } => settings.validate(),
+            Change::Configure { name, change, .. } => {
+                reject_default(name, "the default log has the settings of its writer's flags")?;
+                LogSettings::default().changed(*change).validate()
+            }
+            Change::Delete { name, .. } => {
+                reject_default(name, "the default log can't be deleted, only truncated")
+            }
+            Change::Forget(_) => Ok(()),
+            Change::SetCursors(updates) => {
+                let mut seen = BTreeSet::new();
+                updates.iter().try_for_each(|(_, id, update)| {
+                    match seen.insert((id, &update.name)) {
+                        true => update.validate(),
+                        false => {
+                            Err(CatalogError::bad_cursor(&update.name, "the request sets it twice"))
+                        }
+                    }
+                })
+            }
+            Change::DeleteCursor { cursor: name, .. } | Change::SetGroup(name, _) => {
+                Cursor::check_name(name)
+            }
+        }
+    }
+}
+
+fn reject_default(name: &LogName, reason: &'static str) -> Result<(), CatalogError> {
+    if name.is_default() { Err(CatalogError::bad_log_name(name.as_str(), reason)) } else { Ok(()) }
+}

@@ -1,0 +1,119 @@
+//! One version of the file `logs/catalog`: its content, and how to tell whether the file has changed since.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::codec;
+use super::state::Catalog;
+use super::tail;
+use crate::log::format::item;
+use crate::log::format::message::DecodeError;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{self, FileId, StorageFile};
+use crate::log::types::{CatalogError, LogError};
+
+/// Up to this size, replacing the file is cheap. Such a file never has a tail, so version 0.1.1 always reads it.
+const MAX_REPLACED_BYTES: u64 = 64 << 10;
+
+/// The tail stays shorter than the first item.
+const MAX_FILE_BYTES: u64 = 2 * item::MAX_BYTES as u64;
+
+/// The file as this process has last read or written it.
+#[derive(Clone, Debug)]
+pub(super) struct Version {
+    pub(super) catalog: Arc<Catalog>,
+    /// Stays open, so that no later file gets its inode number.
+    file: Arc<dyn StorageFile>,
+    id: Option<FileId>,
+    n_bytes: u64,
+    /// The length of the first item.
+    first_bytes: u64,
+    pub(super) is_torn: bool,
+    /// Whether this process has written and synced all of the file. Only then may it append: an item must never
+    /// follow one that may not be durable.
+    is_own: bool,
+}
+
+impl Version {
+    pub(super) fn read(file: Arc<dyn StorageFile>, path: &Path) -> Result<Version, LogError> {
+        let failed = |error| LogError::io("read", path, error);
+        let damaged = |reason| CatalogError::Damaged { path: path.to_owned(), reason }.into();
+        let n_bytes = file.len().map_err(failed)?;
+        if n_bytes > MAX_FILE_BYTES {
+            return Err(damaged("it is too long"));
+        }
+        let mut bytes = vec![0; n_bytes as usize];
+        let n_read = fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
+        let replayed = tail::replay(&bytes[..n_read]).map_err(|error| match error {
+            DecodeError::Newer => LogError::NewerFormat { path: path.to_owned() },
+            DecodeError::Damage(reason) => damaged(reason),
+        })?;
+        Ok(Version {
+            catalog: Arc::new(replayed.catalog),
+            id: file.id().map_err(failed)?,
+            file,
+            n_bytes: n_read as u64,
+            first_bytes: replayed.first_bytes as u64,
+            is_torn: replayed.is_torn,
+            is_own: false,
+        })
+    }
+
+    /// Replaces the file atomically by one without a tail.
+    pub(super) fn write(dir: &LogDir, path: &Path, catalog: Catalog) -> Result<Version, LogError> {
+        let bytes = codec::encode(&catalog)?;
+        let file = dir.replace_file(path, |file| fs::write_full(&**file, &bytes, 0))?;
+        Ok(Version {
+            catalog: Arc::new(catalog),
+            // Without an id, the next lookup reads the file.
+            id: file.id().unwrap_or_default(),
+            file,
+            n_bytes: bytes.len() as u64,
+            first_bytes: bytes.len() as u64,
+            is_torn: false,
+            is_own: true,
+        })
+    }
+
+    /// Whether `file` is still this version. Writers replace the file or append to it, but never overwrite it.
+    pub(super) fn is_in(&self, file: &dyn StorageFile) -> io::Result<bool> {
+        Ok(self.id.is_some() && self.id == file.id()? && self.n_bytes == file.len()?)
+    }
+
+    pub(super) const fn has_tail(&self) -> bool {
+        self.n_bytes > self.first_bytes
+    }
+
+    pub(super) const fn may_append(&self, item: &[u8]) -> bool {
+        let tail_bytes = self.n_bytes - self.first_bytes + item.len() as u64;
+        self.is_own && self.first_bytes > MAX_REPLACED_BYTES && tail_bytes < self.first_bytes
+    }
+
+    /// Appends the item that leads to `catalog`, and syncs it.
+    ///
+    /// After a failure this version keeps its old content, and the next change replaces the file. If lookups showed
+    /// the item, the retry of a commit would seem to change nothing, and be acknowledged without being durable.
+    pub(super) fn append(
+        &mut self,
+        path: &Path,
+        item: &[u8],
+        catalog: Catalog,
+    ) -> Result<(), LogError> {
+        if let Err(error) = self.write_item(path, item) {
+            self.is_own = false;
+            self.n_bytes = self.file.len().unwrap_or(self.n_bytes);
+            return Err(error);
+        }
+        self.n_bytes += item.len() as u64;
+        self.catalog = Arc::new(catalog);
+        Ok(())
+    }
+
+    fn write_item(&self, path: &Path, item: &[u8]) -> Result<(), LogError> {
+        let written = fs::write_full(&*self.file, item, self.n_bytes);
+        written.map_err(|error| LogError::io("write", path, error))?;
+        let synced = self.file.sync_data();
+        synced.map_err(|error| LogError::io("sync", path, error).into_unknown())
+    }
+}
