@@ -11,6 +11,7 @@
 //! - `messages`: foreign text, typos, and advice
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
+//! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `filters`: searches by key, header and pattern
 //! - `backup`: copies of a directory and of a server
 //! - `kafka`: requests that stock clients don't send on demand
@@ -23,6 +24,7 @@
 //! `support` gives each test a directory, `http` sends requests.
 
 mod backup;
+mod catalog;
 mod cluster;
 mod cursors;
 mod damage;

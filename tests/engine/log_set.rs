@@ -1,15 +1,18 @@
 //! Named logs and cursors under power cuts, races and stray directories.
 
+mod appended;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use proglog::log::{
-    CatalogReader, CursorUpdate, Expected, LogConfig, LogError, LogName, LogSet, LogSettings,
+    CatalogReader, CursorUpdate, Expected, Log, LogConfig, LogError, LogName, LogSet, LogSettings,
     Offset, SyncPolicy,
 };
+use proglog::service::{CommitLog, LocalLogSet, LocalLogSetConfig};
 
-use crate::disk::{Disk, Fault};
+use crate::disk::{Call, Disk, Fault};
 use crate::power_cuts::for_each_outcome;
 use crate::support::{LogDir, append, seed, small_segments};
 
@@ -184,4 +187,31 @@ fn an_unlisted_directory_is_reported_and_never_removed() {
     std::fs::create_dir(&unlisted).expect("a directory");
     logs.delete(&name).expect("deleted");
     assert_eq!(logs.catalog().unlisted().expect("a list"), [unlisted], "REMOVED");
+}
+
+#[tokio::test]
+async fn after_a_kill_a_server_shows_durable_offsets_and_recovers_a_log_only_at_its_first_use() {
+    let dir = LogDir::quick();
+    let disk = Disk::default();
+    let name = LogName::new("a").expect("a name");
+    let logs = LogSet::open_on(Arc::new(disk.clone()), &dir.path(), config()).expect("logs");
+    logs.create(&name, LogSettings::default()).expect("created");
+    let log = logs.get(&name).expect("a log");
+    append(&log, &[b"unsynced"]).expect("appended");
+    // After a failed write, closing leaves the files as a kill does.
+    disk.fail_next(Call::Write, 5);
+    append(&log, &[b"failed"]).expect_err("the disk has failed");
+    drop((log, logs));
+
+    let default = Log::open_on(Arc::new(disk.clone()), &dir.path(), config()).expect("a log");
+    let server = LocalLogSet::start(default, LocalLogSetConfig::default(), None).expect("a server");
+    let served = server.get(&name, None).await.expect("a log");
+    assert_eq!(served.info().committed, Offset(1));
+    for_each_outcome(&disk.content(), &dir, seed(), |after, outcome| {
+        assert_eq!(state_of(&after.path()).expect("logs")["a"].0, [b"unsynced"], "LOST: {outcome}");
+    });
+    let reader = CatalogReader::open(&dir.path()).expect("a reader");
+    let files = reader.read(reader.load().expect("a catalog").get(&name).expect("a log"));
+    assert!(!files.expect("a reader").has_writer(), "the log was opened");
+    assert_eq!(&served.read(Offset(0)).await.expect("a record").value[..], b"unsynced");
 }

@@ -1,7 +1,10 @@
 //! Power cuts under a server with several logs. Its clients retry blindly, move cursors, and create and delete logs.
 //! Each acknowledged batch has to be there exactly once, and nothing that was deleted may come back.
+//!
+//! Most directories get a large catalog, to which the server appends its commits.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::Path;
 use std::thread;
 
@@ -71,7 +74,9 @@ impl Producer {
                 return Err(Stop::Wrong(format!("TWICE or LOST: {path}, {first}: {appended}")));
             }
             self.n_acknowledged = batch + 1;
-            let body = format!("{{\"offset\":{}}}", first + 2);
+            // With its note, a commit takes up to four sectors.
+            let note = "x".repeat(batch as usize % 4 * 500);
+            let body = format!("{{\"offset\":{},\"note\":\"{note}\"}}", first + 2);
             call(connection, &format!("PUT {path}/cursors/c"), JSON, &body, &[200])?;
             self.cursor = first + 2;
         }
@@ -163,6 +168,24 @@ fn create_and_delete(
     Ok(())
 }
 
+/// Makes the catalog longer than 64 KiB.
+fn pad_catalog(address: &str) -> Result<(), Stop> {
+    let connection = &mut Connection::open(address).map_err(|_| Stop::Cut)?;
+    call(connection, "PUT /v1/logs/padding", "", "", &[201])?;
+    let body = format!("{{\"offset\":0,\"note\":\"{}\"}}", "x".repeat(4000));
+    for number in 0..17 {
+        call(connection, &format!("PUT /v1/logs/padding/cursors/{number}"), JSON, &body, &[200])?;
+    }
+    Ok(())
+}
+
+/// Whether anything follows the first item of the catalog.
+fn has_tail(program: &Program) -> bool {
+    let bytes = fs::read(program.dir.join("logs/catalog")).unwrap_or_default();
+    let message_bytes = bytes.first_chunk().map_or(0, |prefix| u32::from_be_bytes(*prefix));
+    bytes.len() > 8 + message_bytes.next_multiple_of(4) as usize
+}
+
 /// Cuts the power `n_cuts` times, and prints what was checked.
 pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Result<(), String> {
     let program = Program::new(mount);
@@ -171,17 +194,26 @@ pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Res
     let mut n_amid_work = 0;
     let mut n_batches = 0;
     let mut n_deleted = 0;
+    let mut n_tails = 0;
     for round in 0..n_cuts {
-        if numbers.one_in(8) {
+        let is_new = numbers.one_in(8);
+        let needs_padding = round == 0 || is_new && !numbers.one_in(3);
+        if is_new {
             disk = Disk::empty();
             clients = Clients::new();
         }
         let failed = |error| format!("with many logs, in round {round}:\n{error}");
         let device = Device::new(disk);
         let session = fuse::mount(&device, mount)?;
-        device.arm(CutPlan { after_ops: Some(numbers.below(400)), late_writes: numbers.one_in(2) });
-        let flags = ["--segment-bytes", "1KiB"];
-        let ran = with_server(&program, &device, &flags, |address| clients.run(address, round));
+        let plan = CutPlan { after_ops: Some(numbers.below(400)), late_writes: numbers.one_in(2) };
+        device.arm(if needs_padding { CutPlan::NEVER } else { plan });
+        let ran = with_server(&program, &device, &["--segment-bytes", "1KiB"], |address| {
+            if needs_padding {
+                pad_catalog(address).map_err(|_| "the catalog can't be padded")?;
+                device.arm(plan);
+            }
+            clients.run(address, round)
+        });
         fuse::unmount(session)?;
         ran.and_then(|ran| ran.unwrap_or(Ok(()))).map_err(failed)?;
         n_amid_work += u64::from(device.is_cut());
@@ -189,6 +221,7 @@ pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Res
 
         let session = fuse::mount(&Device::new(disk.clone()), mount)?;
         let checked = clients.check(&program);
+        n_tails += u64::from(has_tail(&program));
         fuse::unmount(session)?;
         checked.map_err(failed)?;
         n_batches += clients.producers.iter().map(|producer| producer.n_acknowledged).sum::<u64>();
@@ -196,9 +229,10 @@ pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Res
     }
     println!(
         "{n_cuts} power cuts with many logs, {n_amid_work} of them amid work: {n_batches} times an acknowledged \
-         batch was there exactly once, {n_deleted} times a deleted log was still gone"
+         batch was there exactly once, {n_deleted} times a deleted log was still gone, {n_tails} times the catalog had \
+         a tail"
     );
-    if n_cuts >= 20 && (n_batches == 0 || n_deleted == 0) {
+    if n_cuts >= 20 && (n_batches == 0 || n_deleted == 0 || n_tails == 0) {
         return Err("too little was acknowledged to test many logs".to_owned());
     }
     Ok(())
