@@ -4,7 +4,8 @@
 //! `reporting/failure.rs` turns them into one report.
 //!
 //! `entry` parses the `args` and dispatches. Each folder imports only those listed after it: `commands` (the
-//! subcommands), `parsing` (flags, configuration, help), `system` (signals, files), `reporting` (output, errors).
+//! subcommands), `parsing` (flags, configuration, help), `target` (a directory or a server), `system` (signals, files),
+//! `reporting` (output, errors).
 //!
 //! Invariants
 //! - `read`, `dump-index`, `info`, `top` and `verify` never write to a log and hold no lock, apart from the
@@ -19,6 +20,7 @@ mod entry;
 mod parsing;
 mod reporting;
 mod system;
+mod target;
 
 #[cfg(feature = "program")]
 mod server_commands;

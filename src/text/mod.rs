@@ -4,6 +4,8 @@
 
 mod byte_order_mark;
 mod calendar_time;
+#[cfg(feature = "directory")]
+pub(crate) mod catalog_json;
 pub(crate) mod decode;
 #[cfg(feature = "directory")]
 pub(crate) mod filter;
@@ -18,6 +20,8 @@ pub(crate) mod pieces;
 pub(crate) mod printable;
 pub(crate) mod read_range;
 pub(crate) mod settings;
+#[cfg(feature = "directory")]
+pub(crate) mod settings_json;
 pub(crate) mod template;
 #[cfg(test)]
 mod testing;

@@ -8,7 +8,7 @@ use super::source::Source;
 const LOOSE: &str = "";
 
 /// What each folder of a layer may import from the rest of that layer.
-const FOLDERS: [(&str, &str, &[&str]); 25] = [
+const FOLDERS: [(&str, &str, &[&str]); 26] = [
     ("log", "types", &[]),
     ("log", "system", &["types"]),
     ("log", "format", &["types"]),
@@ -36,8 +36,9 @@ const FOLDERS: [(&str, &str, &[&str]); 25] = [
     ("server", "grpc", &[LOOSE, "limits", "connection"]),
     ("cli", "reporting", &[]),
     ("cli", "system", &["reporting"]),
-    ("cli", "parsing", &["reporting", "system"]),
-    ("cli", "commands", &["reporting", "system", "parsing"]),
+    ("cli", "target", &["reporting", "system"]),
+    ("cli", "parsing", &["reporting", "system", "target"]),
+    ("cli", "commands", &["reporting", "system", "target", "parsing"]),
 ];
 
 /// Each module with the modules that define what it imports, tests aside.

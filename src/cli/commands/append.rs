@@ -22,7 +22,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure::RAISE_RECORD_LIMIT;
-use crate::cli::reporting::output::print_json;
+use crate::cli::reporting::output::print_result;
 use crate::cli::reporting::recovery_notes;
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{Log, LogConfig, LogError, LogSet, MAX_RECORD_BYTES_LIMIT, Offset};
@@ -148,7 +148,7 @@ fn open_soon(context: &Context, config: &LogConfig) -> Result<(Log, Option<LogSe
     let deadline = Instant::now() + WRITER_WAIT;
     loop {
         // This waits a little by itself.
-        match named_log::open(context, config) {
+        match named_log::open(&context.root, &context.log, config) {
             Err(LogError::InUse { .. }) if Instant::now() < deadline => {}
             opened => return opened,
         }
@@ -178,12 +178,7 @@ fn not_closed(error: &LogError, tally: &Tally) -> Failure {
 }
 
 fn summarize(tally: &Tally, context: &Context, out: &mut impl Write) -> std::io::Result<()> {
-    if context.is_json() {
-        print_json(out, &tally.document())
-    } else {
-        writeln!(out, "{}", tally.sentence())?;
-        out.flush()
-    }
+    print_result(out, context.output, &tally.sentence(), &tally.document())
 }
 
 /// Ignores a standard output that was closed: its reader doesn't want the summary.

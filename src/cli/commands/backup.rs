@@ -1,14 +1,10 @@
 //! `proglog backup`: copies logs with their settings and cursors into a standalone directory, incrementally.
 
 mod destination;
-mod directory;
 mod mismatch;
 mod outcome;
 mod pass;
-#[cfg(feature = "program")]
-mod server;
 mod source;
-mod stop;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -18,17 +14,16 @@ use std::time::Duration;
 use clap::Args;
 use rustix::fs::Mode;
 
-use self::directory::DirectorySource;
 use self::outcome::{Outcome, is_of_one_log};
 use self::pass::{Options, Pass};
-use self::source::Source;
-use self::stop::Stop;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::system::stop::Stop;
+use crate::cli::target::Target;
 use crate::log::backup::{self, BackupDir};
 use crate::log::fs::OsFileSystem;
 use crate::log::{LogName, Offset};
@@ -43,6 +38,9 @@ Examples:
   proglog backup /backup/orders --log orders --server a:8400,b:8400,c:8400
   proglog backup /backup/proglog --exclude debug --exclude metrics
   proglog backup /standby --follow --prune";
+
+const OLD_SERVER: &str =
+    "back up its directory with --dir instead, which works beside a running server";
 
 /// The pause between two passes of `--follow`.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -97,13 +95,21 @@ pub(crate) fn run(
     let mut back_up = || {
         destination::check_local(&args.destination)?;
         let path = &home::directory(&args.destination);
-        let source = &*open_source(args, context, path, stop)?;
+        if args.server.server.is_some() {
+            destination::check_outside_servers(path)?;
+        } else {
+            source::check_node(&context.root, context, args.prune)?;
+            destination::check_apart(&context.root, path)?;
+        }
+        let source = &args.server.lasting_target(&context.root, args.follow, stop)?;
         let backup = &open_destination(path, source, options, context)?;
         run_passes(&Pass { source, backup, path, options, context, stop }, args.follow, out)
     };
-    match back_up() {
-        Err(error) if args.follow && error.downcast_ref().is_some_and(is_signal) => Ok(Exit::Done),
-        result => result.map(|()| Exit::Done),
+    let Err(error) = back_up() else { return Ok(Exit::Done) };
+    match error.downcast::<Failure>()? {
+        failure if args.follow && is_signal(&failure) => Ok(Exit::Done),
+        failure if failure.code == "upgrade_needed" => Err(failure.hint(OLD_SERVER).into()),
+        failure => Err(failure.into()),
     }
 }
 
@@ -119,7 +125,8 @@ pub(super) fn restore(from: &Path, context: &Context, out: &mut impl Write) -> a
         let hint = "stop its server and move its files aside, or name a new directory with --dir";
         return Err(Failure::new(Exit::Precondition, "not_empty", message).hint(hint).into());
     }
-    let source = &DirectorySource::open(from, context, false)?;
+    source::check_node(from, context, false)?;
+    let source = &Target::directory(from);
     let options = &Options { is_restore: true, ..Options::default() };
     let backup = &open_destination(path, source, options, context)?;
     run_passes(&Pass { source, backup, path, options, context, stop }, false, out)
@@ -132,11 +139,11 @@ fn is_signal(failure: &Failure) -> bool {
 /// Opens the destination. It is created only if the source has something to copy.
 fn open_destination(
     path: &Path,
-    source: &dyn Source,
+    source: &Target,
     options: &Options,
     context: &Context,
 ) -> Result<BackupDir, Failure> {
-    let logs = source.logs(options.only.as_ref())?;
+    let logs = source::logs(source, options.only.as_ref())?;
     if !logs.iter().any(|log| options.selects(&log.name)) {
         return Err(Failure::usage("--exclude leaves no log to copy"));
     }
@@ -189,31 +196,6 @@ fn run_passes(pass: &Pass<'_>, follows: bool, out: &mut impl Write) -> anyhow::R
         outcome.report_failures(&previous.failures, context);
         failure.map_or(Ok(()), Err)?;
         return Ok(printed?);
-    }
-}
-
-#[cfg_attr(
-    not(feature = "program"),
-    allow(unused_variables, reason = "only a server is waited for")
-)]
-fn open_source(
-    args: &BackupArgs,
-    context: &Context,
-    destination: &Path,
-    stop: &Stop,
-) -> Result<Box<dyn Source>, Failure> {
-    match &args.server.server {
-        #[cfg(feature = "program")]
-        Some(address) => {
-            destination::check_outside_servers(destination)?;
-            let server = args.server.connect(address, &LogName::default(), args.follow, &[])?.0;
-            Ok(Box::new(server::ServerSource::new(server, stop.clone())))
-        }
-        _ => {
-            let source = DirectorySource::open(&context.root, context, args.prune)?;
-            destination::check_apart(&context.root, destination)?;
-            Ok(Box::new(source))
-        }
     }
 }
 

@@ -17,8 +17,7 @@ use self::recover::RecoverArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{grouped, print_json};
+use crate::cli::reporting::output::{grouped, print_json, print_result};
 use crate::cluster::parse_name;
 use crate::service::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 
@@ -116,23 +115,16 @@ pub(crate) fn run(
             (server, ClusterChange::Lead(name), format!("{next} leads now"))
         }
     };
-    let (runtime, client) = server.client(DEFAULT_SERVER)?;
+    let server = server.client(DEFAULT_SERVER)?;
     let done = match &change {
         ClusterChange::Remove(name) => {
-            let before = runtime.block_on(client.cluster());
-            let before = before.map_err(|error| Failure::from(&error))?;
+            let before = server.call(server.client.cluster())?;
             format!("{done}; {}", quorum_without(name, &before))
         }
         _ => done,
     };
-    let changed = runtime.block_on(client.change_cluster(change));
-    changed.map_err(|error| Failure::from(&error))?;
-    if context.is_json() {
-        print_json(out, &json!({ "done": done }))?;
-    } else {
-        writeln!(out, "{done}")?;
-        out.flush()?;
-    }
+    server.call(server.client.change_cluster(change))?;
+    print_result(out, context.output, &done, &json!({ "done": done }))?;
     Ok(Exit::Done)
 }
 
@@ -150,8 +142,8 @@ fn status(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let (runtime, client) = server.client(DEFAULT_SERVER)?;
-    let cluster = runtime.block_on(client.cluster()).map_err(|error| Failure::from(&error))?;
+    let server = server.client(DEFAULT_SERVER)?;
+    let cluster = server.call(server.client.cluster())?;
     if context.is_json() {
         print_json(out, &to_json(&cluster))?;
     } else {

@@ -10,9 +10,12 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{print_json, print_table};
-use crate::cli::system::cursor_store::CursorStore;
-use crate::log::{CatalogError, Cursor, CursorStatus, CursorUpdate, Expected, LogError, Offset};
+use crate::cli::reporting::output::{print_json, print_result, print_table};
+use crate::cli::target::Target;
+use crate::log::{
+    CatalogError, Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogError, Offset,
+};
+use crate::text::catalog_json::CursorDocument;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::display_time;
 
@@ -71,7 +74,7 @@ struct SetArgs {
     /// The next offset to read: N, start, end, -N (before the end), +N (after the cursor), @TIME
     #[arg(value_name = "OFFSET", allow_negative_numbers = true, value_parser = position)]
     #[arg(required_unless_present_any = ["hold", "no_hold", "note"])]
-    position: Option<Target>,
+    position: Option<Position>,
 
     /// Only if it is at this offset, or with `none` if it doesn't exist; else exit with 5
     #[arg(long, value_name = "OFFSET|none", value_parser = expected)]
@@ -95,21 +98,21 @@ struct SetArgs {
 
 /// Where a cursor is to be.
 #[derive(Clone, Copy, Debug)]
-enum Target {
+enum Position {
     At(OffsetSpec),
     /// This many offsets after the cursor's current offset.
     Ahead(u64),
 }
 
-fn position(text: &str) -> Result<Target, String> {
+fn position(text: &str) -> Result<Position, String> {
     if let Some(number) = text.strip_prefix('+') {
-        return number.parse().map(Target::Ahead).map_err(|_| "use a number after +".to_owned());
+        return number.parse().map(Position::Ahead).map_err(|_| "use a number after +".to_owned());
     }
     match local_time::offset_spec(text)? {
         OffsetSpec::Range { .. } | OffsetSpec::Times { to: Some(_), .. } => {
             Err("a cursor is at one offset, not a range".into())
         }
-        spec => Ok(Target::At(spec)),
+        spec => Ok(Position::At(spec)),
     }
 }
 
@@ -136,39 +139,44 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let store = open(args.server_mut(), context)?;
+    let target = args.server_mut().target(&context.root)?;
+    let log = &target.log_for_cursors(&context.log)?;
     match args.command {
-        CursorsCommand::List { .. } => print(&store.list(None)?, context, out)?,
-        CursorsCommand::Set(args) => print(&[set(&store, &args, context)?], context, out)?,
+        CursorsCommand::List { .. } => print(target.cursors(log, None)?, context, out)?,
+        CursorsCommand::Set(args) => print(vec![set(&target, log, &args, context)?], context, out)?,
         CursorsCommand::Delete { name, expect, .. } => {
-            store.delete(&name, expect.map(Offset))?;
-            match context.is_json() {
-                true => print_json(out, &json!({"name": name, "deleted": true}))?,
-                false => writeln!(out, "deleted cursor {name}").and_then(|()| out.flush())?,
-            }
+            target.delete_cursor(log, &name, expect.map(Offset))?;
+            let document = json!({"name": name, "deleted": true});
+            print_result(out, context.output, &format!("deleted cursor {name}"), &document)?;
         }
     }
     Ok(Exit::Done)
 }
 
-fn set(store: &CursorStore, args: &SetArgs, context: &Context) -> Result<CursorStatus, Failure> {
+fn set(
+    target: &Target,
+    log: &LogEntry,
+    args: &SetArgs,
+    context: &Context,
+) -> Result<CursorStatus, Failure> {
     let set_to = |offset, expected| {
         let hold = (args.hold || args.no_hold).then_some(args.hold);
         let note = args.note.clone();
-        store.set(CursorUpdate { name: args.name.clone(), offset, expected, note, hold })
+        target
+            .set_cursor(log, CursorUpdate { name: args.name.clone(), offset, expected, note, hold })
     };
     let n_ahead = match args.position {
-        Some(Target::At(spec)) => {
+        Some(Position::At(spec)) => {
             local_time::note(context, spec.time_points());
-            return set_to(store.resolve(spec)?.from, args.expect.unwrap_or_default());
+            return set_to(target.resolve(log, spec)?.from, args.expect.unwrap_or_default());
         }
-        Some(Target::Ahead(n_ahead)) => n_ahead,
+        Some(Position::Ahead(n_ahead)) => n_ahead,
         None => 0,
     };
     // A consumer may move the cursor meanwhile. Then another record would be skipped, but a hold or a note is as right.
     let mut n_retries = if n_ahead == 0 && args.expect.is_none() { Cursor::MAX_RETRIES } else { 0 };
     loop {
-        let Some(CursorStatus { cursor, .. }) = store.list(Some(&args.name))?.pop() else {
+        let Some(CursorStatus { cursor, .. }) = target.cursors(log, Some(&args.name))?.pop() else {
             let missing = LogError::from(CatalogError::NoSuchCursor { name: args.name.clone() });
             return Err(
                 Failure::from(&missing).hint("an offset such as `start` or `end` creates it")
@@ -183,37 +191,16 @@ fn set(store: &CursorStore, args: &SetArgs, context: &Context) -> Result<CursorS
     }
 }
 
-fn open(server: &ServerArgs, context: &Context) -> Result<CursorStore, Failure> {
-    match &server.server {
-        #[cfg(feature = "program")]
-        Some(address) => {
-            let (runtime, client) = server.client(address)?;
-            let client = client.log(&context.log);
-            Ok(CursorStore::Server(crate::cli::system::blocking_client::BlockingClient::new(
-                runtime, client,
-            )))
-        }
-        _ => CursorStore::in_directory(context),
-    }
-}
-
-/// Prints a table, or one object for each cursor, with the fields of HTTP.
-fn print(cursors: &[CursorStatus], context: &Context, out: &mut impl Write) -> io::Result<()> {
+/// Prints a table, or one object for each cursor, with the fields of HTTP sorted by name.
+fn print(cursors: Vec<CursorStatus>, context: &Context, out: &mut impl Write) -> io::Result<()> {
+    let mut cursors = cursors.into_iter();
     if context.is_json() {
-        return cursors.iter().try_for_each(|CursorStatus { cursor, lag }| {
-            let Cursor { name, offset, note, updated_us, hold } = cursor;
-            let updated = display_time(*updated_us);
-            print_json(out, &json!({"name": name, "offset": offset.0, "lag": lag, "note": note, "hold": hold, "updated": updated}))
-        });
+        return cursors.try_for_each(|it| print_json(out, &json!(CursorDocument::from(it))));
     }
-    let row = |CursorStatus { cursor, lag }: &CursorStatus| {
-        let Cursor { name, offset, note, updated_us, hold } = cursor.clone();
+    let row = |CursorStatus { cursor, lag }| {
+        let Cursor { name, offset, note, updated_us, hold } = cursor;
         let hold = if hold { "yes" } else { "no" }.to_owned();
         [name, offset.to_string(), lag.to_string(), hold, display_time(updated_us), note]
     };
-    print_table(
-        out,
-        ["NAME", " OFFSET", " LAG", "HOLD", "UPDATED", "NOTE"],
-        cursors.iter().map(row),
-    )
+    print_table(out, ["NAME", " OFFSET", " LAG", "HOLD", "UPDATED", "NOTE"], cursors.map(row))
 }

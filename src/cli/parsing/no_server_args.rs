@@ -1,9 +1,14 @@
 //! Replaces `server_args` in a build with only the feature `directory`. The flags are hidden and reject every address.
 //! Without them, `PROGLOG_SERVER` would be ignored and records would go to a directory instead.
 
+use std::path::Path;
+
 use clap::Args;
 
 use super::missing::sentence;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::stop::Stop;
+use crate::cli::target::Target;
 
 /// An address of a server. There is none.
 #[derive(Clone, Debug)]
@@ -14,6 +19,16 @@ pub(crate) struct ServerArgs {
     #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", hide = true)]
     #[arg(value_parser = reject_server)]
     pub(crate) server: Option<Address>,
+}
+
+impl ServerArgs {
+    pub(crate) fn target(&self, root: &Path) -> Result<Target, Failure> {
+        Ok(Target::directory(root))
+    }
+
+    pub(crate) fn lasting_target(&self, root: &Path, _: bool, _: &Stop) -> Result<Target, Failure> {
+        self.target(root)
+    }
 }
 
 pub(crate) use ServerArgs as CallArgs;

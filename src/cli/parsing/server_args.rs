@@ -1,17 +1,18 @@
 //! Flags that name a server to use instead of a directory, and that say how to reach it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use tokio::runtime::Runtime;
 
 use super::flag_requirements;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::blocking_client::{BlockingClient, runtime};
-use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig, Token};
+use crate::cli::system::blocking_client::BlockingClient;
+use crate::cli::system::stop::Stop;
+use crate::cli::target::Target;
+use crate::client::{ClientConfig, ClientError, LogStatus, RetryConfig, Token};
 use crate::log::LogName;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
 use crate::text::time::parse_duration;
@@ -121,15 +122,32 @@ impl AuthArgs {
 }
 
 impl ServerArgs {
-    /// A client of the server that the flags name, or else of the one at `default`, and the runtime for its calls.
-    pub(crate) fn client(&self, default: &str) -> Result<(Runtime, Client), Failure> {
+    /// The server that the flags name, or else the directory at `root`.
+    pub(crate) fn target(&self, root: &Path) -> Result<Target, Failure> {
+        let Some(address) = &self.server else { return Ok(Target::directory(root)) };
+        self.client(address).map(Target::Server)
+    }
+
+    /// Like [`ServerArgs::target`], for a long command: connects as [`ServerArgs::connect`] does, and `stop` interrupts
+    /// later calls.
+    pub(crate) fn lasting_target(
+        &self,
+        root: &Path,
+        follows: bool,
+        stop: &Stop,
+    ) -> Result<Target, Failure> {
+        let Some(address) = &self.server else { return Ok(Target::directory(root)) };
+        let mut server = self.connect(address, &LogName::default(), follows, &[])?.0;
+        server.stop = stop.clone();
+        Ok(Target::Server(server))
+    }
+
+    /// A client of the server that the flags name, or else of the one at `default`.
+    pub(crate) fn client(&self, default: &str) -> Result<BlockingClient, Failure> {
         let total = self.retry_for.unwrap_or(SHORT_RETRY_TIMEOUT);
         let retry = RetryConfig { total, ..RetryConfig::default() };
         let config = ClientConfig { retry, ..self.auth.config()? };
-        let runtime = runtime()?;
-        let address = self.server.as_deref().unwrap_or(default);
-        let client = runtime.block_on(async { Client::lazy(address, config) });
-        Ok((runtime, client.map_err(|error| Failure::from(&error))?))
+        BlockingClient::lazy(self.server.as_deref().unwrap_or(default), config)
     }
 
     /// Connects to the server at `address`, as [`BlockingClient::connect`] says. With `follows`, later calls are

@@ -33,6 +33,12 @@ impl From<&LogError> for Failure {
     }
 }
 
+impl From<LogError> for Failure {
+    fn from(error: LogError) -> Failure {
+        Failure::from(&error)
+    }
+}
+
 /// The exit code for a failure of a log, which a directory and a server name by the same codes.
 pub(crate) fn exit_by_code(code: &str) -> Exit {
     match code {

@@ -39,6 +39,19 @@ pub(crate) fn print_json(out: &mut impl Write, document: &impl Serialize) -> io:
     out.flush()
 }
 
+/// Prints a result: one line for people, or one document.
+pub(crate) fn print_result(
+    out: &mut impl Write,
+    format: OutputFormat,
+    sentence: &str,
+    document: &impl Serialize,
+) -> io::Result<()> {
+    match format {
+        OutputFormat::Json => print_json(out, document),
+        OutputFormat::Text => writeln!(out, "{sentence}").and_then(|()| out.flush()),
+    }
+}
+
 /// For fields that are left out of JSON if they are 0.
 pub(crate) const fn is_zero(number: &u64) -> bool {
     *number == 0

@@ -1,25 +1,33 @@
 //! A gRPC client for subcommands, which aren't async: its calls block.
 
 use std::future::Future;
+use std::pin::pin;
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Runtime};
 
+use super::stop::{CHECK_INTERVAL, Stop};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
-use crate::log::{LogError, LogName, Offset};
+use crate::log::{LogEntry, LogError, LogName, Offset};
 use crate::text::read_range::Extent;
 
 /// A client and the runtime that its calls run on.
 pub(crate) struct BlockingClient {
     runtime: Runtime,
     pub(crate) client: Client,
+    /// Interrupts [`BlockingClient::call`].
+    pub(crate) stop: Stop,
 }
 
 impl BlockingClient {
-    pub(crate) const fn new(runtime: Runtime, client: Client) -> BlockingClient {
-        BlockingClient { runtime, client }
+    /// A client that connects with its first call.
+    pub(crate) fn lazy(address: &str, config: ClientConfig) -> Result<BlockingClient, Failure> {
+        let runtime = runtime()?;
+        let client = runtime.block_on(async { Client::lazy(address, config) });
+        let client = client.map_err(|error| Failure::from(&error))?;
+        Ok(BlockingClient { runtime, client, stop: Stop::default() })
     }
 
     /// Connects, and requests the state of the log and its offsets at `times`. The inner result is the server's
@@ -33,16 +41,15 @@ impl BlockingClient {
         retry_for: Duration,
         times: &[u64],
     ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
-        let runtime = runtime()?;
         let is_hasty = retry_for < config.retry.total;
         let retry = RetryConfig { total: retry_for, ..config.retry.clone() };
-        let client = runtime.block_on(async { Client::lazy(address, config) });
-        let client = client.map_err(|error| Failure::from(&error))?.log(log);
-        let hasty = client.with_retry(retry);
-        let mut response = runtime.block_on(hasty.info(times));
+        let mut server = BlockingClient::lazy(address, config)?;
+        server.client = server.client.log(log);
+        let hasty = server.client.with_retry(retry);
+        let mut response = server.block_on(hasty.info(times));
         // The node that was reached may have stopped just then, while the others run.
         if address.contains(',') && matches!(response, Err(ClientError::Unavailable { .. })) {
-            response = runtime.block_on(hasty.info(times));
+            response = server.block_on(hasty.info(times));
         }
         // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
         // retry timeout applies.
@@ -50,29 +57,39 @@ impl BlockingClient {
             && let Err(ClientError::Refused(refusal)) = &response
             && refusal.retry_after.is_some()
         {
-            response = runtime.block_on(client.info(times));
+            response = server.block_on(server.client.info(times));
         }
         if let Err(error) = &response
             && !matches!(error, ClientError::Refused(_))
         {
             return Err(Failure::from(error));
         }
-        Ok((BlockingClient { runtime, client }, response))
+        Ok((server, response))
     }
 
     pub(crate) fn block_on<F: Future>(&self, future: F) -> F::Output {
         self.runtime.block_on(future)
     }
 
+    /// A client of the log with this id.
+    pub(crate) fn of(&self, log: &LogEntry) -> Client {
+        self.client.log_with_id(&log.name, log.id)
+    }
+
+    /// Waits for a call, or for a signal.
     pub(crate) fn call<T>(
         &self,
         call: impl Future<Output = Result<T, ClientError>>,
     ) -> Result<T, Failure> {
-        self.block_on(call).map_err(|error| Failure::from(&error))
-    }
-
-    pub(crate) fn bounds(&self, times: Vec<u64>) -> Result<ServerBounds, Failure> {
-        Ok(ServerBounds { status: self.call(self.client.info(&times))?, times })
+        self.block_on(async {
+            let mut call = pin!(call);
+            loop {
+                match tokio::time::timeout(CHECK_INTERVAL, &mut call).await {
+                    Ok(response) => return response.map_err(|error| Failure::from(&error)),
+                    Err(_) => self.stop.check()?,
+                }
+            }
+        })
     }
 }
 

@@ -1,15 +1,15 @@
 //! The process and its surroundings.
 //!
-//! - `signals` handles SIGINT and SIGTERM, and `file_limit` the limit on open files.
+//! - `signals` handles SIGINT and SIGTERM, `stop` ends a copy at one, and `file_limit` raises the limit on open files.
 //! - `log_dir` recognizes a log directory; `log_files` keeps a log's files from being used as input or output.
 //! - `blocking_client` wraps the async gRPC client for synchronous commands.
 
-pub(super) mod cursor_store;
 pub(super) mod file_limit;
 pub(super) mod log_dir;
 pub(super) mod log_files;
 pub(super) mod named_log;
 pub(super) mod signals;
+pub(super) mod stop;
 
 #[cfg(feature = "program")]
 pub(super) mod blocking_client;

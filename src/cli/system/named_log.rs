@@ -1,27 +1,31 @@
 //! Finds the log that `--log` names in a directory.
 
+use std::path::Path;
+
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
-use crate::log::{CatalogError, CatalogReader, Log, LogConfig, LogEntry, LogError, LogSet};
+use crate::log::{
+    CatalogError, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet,
+};
 
 /// Points the context at the segments of its log.
 pub(crate) fn locate(context: &mut Context) -> anyhow::Result<()> {
     if !context.log.is_default() {
-        let (catalog, entry) = find(context)?;
+        let (catalog, entry) = find(&context.root, &context.log)?;
         context.dir = catalog.locate(&entry)?;
     }
     Ok(())
 }
 
 /// The catalog of the directory, and the log in it.
-pub(crate) fn find(context: &Context) -> Result<(CatalogReader, LogEntry), LogError> {
-    let catalog = match CatalogReader::open(&context.root) {
-        Err(LogError::NoSuchLog { .. }) if !context.log.is_default() => {
-            return Err(CatalogError::NoSuchLog { name: context.log.to_string() }.into());
+pub(crate) fn find(root: &Path, name: &LogName) -> Result<(CatalogReader, LogEntry), LogError> {
+    let catalog = match CatalogReader::open(root) {
+        Err(LogError::NoSuchLog { .. }) if !name.is_default() => {
+            return Err(CatalogError::NoSuchLog { name: name.to_string() }.into());
         }
         opened => opened?,
     };
-    let entry = catalog.load()?.get(&context.log)?.clone();
+    let entry = catalog.load()?.get(name)?.clone();
     Ok((catalog, entry))
 }
 
@@ -30,15 +34,17 @@ pub(crate) fn lock(context: &Context, config: &LogConfig) -> Result<Option<LogSe
     (!context.log.is_default()).then(|| LogSet::open(&context.root, config.clone())).transpose()
 }
 
-/// Opens the log for writing, with its own settings, and the lock to keep meanwhile.
+/// Opens a log for writing, with its own settings, and the lock to keep meanwhile.
 pub(crate) fn open(
-    context: &Context,
+    root: &Path,
+    name: &LogName,
     config: &LogConfig,
 ) -> Result<(Log, Option<LogSet>), LogError> {
-    match lock(context, config)? {
-        Some(logs) => Ok((logs.get(&context.log)?, Some(logs))),
-        None => Ok((Log::open(&context.dir, config.clone())?, None)),
+    if name.is_default() {
+        return Ok((Log::open(root, config.clone())?, None));
     }
+    let logs = LogSet::open(root, config.clone())?;
+    Ok((logs.get(name)?, Some(logs)))
 }
 
 /// The number of named logs, for a command that is about the default one; otherwise 0.

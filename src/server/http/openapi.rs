@@ -13,6 +13,8 @@ use super::problem::Problem;
 use super::query::Query;
 use super::schemas::{JsonHeader, JsonKey, JsonRecord, Missing, NewRecords, Page, RawBytes};
 use super::{original, v1};
+use crate::text::catalog_json::{CursorDocument, ListedLog};
+use crate::text::settings_json::Settings;
 
 /// All of the document but its operations.
 #[derive(OpenApi)]
@@ -33,8 +35,8 @@ use super::{original, v1};
     components(schemas(
         Problem, JsonRecord, JsonKey, JsonHeader, RawBytes, NewRecords, Page, Missing,
         v1::Appended, v1::About, v1::Refusal, v1::Truncate, v1::Truncated, v1::Servers,
-        v1::LogServer, v1::NodeStatus, v1::Logs, v1::ListedLog, v1::Settings,
-        v1::Cursors, v1::CursorDocument, v1::SetCursor,
+        v1::LogServer, v1::NodeStatus, v1::Logs, ListedLog, Settings,
+        v1::Cursors, CursorDocument, v1::SetCursor,
         original::ProduceRequest, original::ProduceRecord, original::ProduceResponse,
         original::ConsumeRequest, original::ConsumeResponse, original::ConsumedRecord,
     )),

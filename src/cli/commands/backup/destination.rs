@@ -6,6 +6,8 @@ use std::path::{self, Component, Path, PathBuf};
 
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::system::log_dir::is_log;
+use crate::log::{CatalogReader, LogReader};
 
 /// Rejects a URL, and a remote of rclone or scp, which would become a folder on the local disk.
 pub(super) fn check_local(path: &Path) -> Result<(), Failure> {
@@ -44,11 +46,7 @@ pub(super) fn check_apart(source: &Path, destination: &Path) -> Result<(), Failu
 }
 
 /// Rejects a destination in the directory of a running server or of a node. A server doesn't tell its directory.
-#[cfg(feature = "program")]
 pub(super) fn check_outside_servers(destination: &Path) -> Result<(), Failure> {
-    use crate::cli::system::log_dir::is_log;
-    use crate::log::{CatalogReader, LogReader};
-
     let has_writer = |dir| LogReader::open(dir).is_ok_and(|log| log.has_writer());
     let is_node = |dir| CatalogReader::open(dir).is_ok_and(|logs| logs.check_standalone().is_err());
     let resolved = resolve(destination);

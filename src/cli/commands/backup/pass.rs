@@ -12,14 +12,14 @@ use std::path::Path;
 
 use indicatif::ProgressBar;
 
-use super::mismatch;
 use super::outcome::{Copied, Outcome, is_of_one_log};
-use super::source::{Bounds, Source};
-use super::stop::Stop;
+use super::{mismatch, source};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
+use crate::cli::system::stop::Stop;
+use crate::cli::target::{Bounds, Target};
 use crate::log::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
 
@@ -40,7 +40,7 @@ impl Options {
 }
 
 pub(super) struct Pass<'a> {
-    pub(super) source: &'a dyn Source,
+    pub(super) source: &'a Target,
     pub(super) backup: &'a BackupDir,
     pub(super) path: &'a Path,
     pub(super) options: &'a Options,
@@ -73,7 +73,7 @@ impl Pass<'_> {
     /// Fails if no log can be copied any further. The failures of single logs go to `outcome`.
     pub(super) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
         let catalog = self.own(self.backup.catalog())?;
-        let mut logs = self.source.logs(self.options.only.as_ref())?;
+        let mut logs = source::logs(self.source, self.options.only.as_ref())?;
         logs.retain(|log| self.options.selects(&log.name));
         // The backup's default log exists already, so retention must not get ahead of it.
         logs.sort_by_key(|log| !log.name.is_default());
@@ -118,7 +118,7 @@ impl Pass<'_> {
         let mut failure = match result {
             Ok(value) => return Ok(Some(value)),
             Err(failure) if !is_of_one_log(&failure) => return Err(failure),
-            Err(_) if self.options.only.is_none() && self.source.has_deleted(log) => {
+            Err(_) if self.options.only.is_none() && source::has_deleted(self.source, log) => {
                 return Ok(None);
             }
             Err(failure) => failure,
@@ -141,7 +141,7 @@ impl Pass<'_> {
     ) -> Result<Vec<LogName>, Failure> {
         let selected = catalog.logs().filter(|own| self.options.selects(&own.name));
         let unlisted = selected.filter(|own| listed.iter().all(|log| log.id != own.id));
-        let lacking = unlisted.filter(|own| self.source.has_deleted(own));
+        let lacking = unlisted.filter(|own| source::has_deleted(self.source, own));
         let mut lacking = Vec::from_iter(lacking.map(|own| own.name.clone()));
         let mismatch = outcome.find_mismatch();
         if (mismatch.is_some() || !lacking.is_empty()) && !self.recognizes_source(catalog)? {

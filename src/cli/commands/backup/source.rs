@@ -1,38 +1,48 @@
-//! What a backup needs of its source, a directory or a server.
+//! The checks that a backup makes of its source.
 
-use std::ops::Range;
+use std::path::Path;
 
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::log::{Cursor, Frames, LogEntry, LogName, Offset};
+use crate::cli::system::log_dir;
+use crate::cli::target::Target;
+use crate::log::{CatalogReader, LogEntry, LogName};
 
-/// The records that a log holds now.
-pub(super) struct Bounds {
-    pub(super) offsets: Range<Offset>,
-    /// Damage that opening the log has found.
-    pub(super) damage: Option<Failure>,
+/// Warns of a node's directory, which may be stale. Rejects it if the backup `prunes`.
+pub(super) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure> {
+    if CatalogReader::open(dir)?.check_standalone().is_ok() {
+        return Ok(());
+    }
+    if prunes {
+        let message = "--prune is unsafe on a node's directory: it would delete the backups of logs that \
+                       this node hasn't received yet";
+        return Err(Failure::usage(message).hint("back up the cluster with --server"));
+    }
+    context.note(
+        "this is a node of a cluster: its directory may lack the newest records, logs and cursors, \
+         which --server gets",
+    );
+    Ok(())
 }
 
-/// The logs to be copied. An entry stands for the log with its id, never for one that was created in its place.
-pub(super) trait Source: Sync {
-    /// The logs that the caller may see; with `only`, just that one, or `no_such_log`.
-    fn logs(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure>;
-
-    fn cursors(&self, log: &LogEntry) -> Result<Vec<Cursor>, Failure>;
-
-    /// The offsets of a log, of which the records before `copied` were read earlier.
-    fn bounds(&self, log: &LogEntry, copied: Offset) -> Result<Bounds, Failure>;
-
-    /// The first frames of a range within the bounds: at least one, unless it is empty.
-    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, Failure>;
-
-    /// Whether the log is certainly gone. One that the caller may not see isn't.
-    fn has_deleted(&self, log: &LogEntry) -> bool {
-        !log.name.is_default()
-            && match self.logs(Some(&log.name)) {
-                Ok(found) => found.iter().all(|found| found.id != log.id),
-                Err(failure) => {
-                    failure.code == "no_such_log" && !failure.fields.contains_key("dir")
-                }
-            }
+/// Like [`Target::logs`], but fails for a source that would pass for a whole one and isn't.
+pub(super) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
+    source.root().map_or(Ok(()), log_dir::check_complete)?;
+    let logs = source.logs(only)?;
+    if logs.is_empty() {
+        let message = "the server shows no log to this caller";
+        return Err(Failure::new(Exit::Failed, "permission_denied", message)
+            .hint("ask its administrator for the permission `consume`"));
     }
+    Ok(logs)
+}
+
+/// Whether the log is certainly gone. One that the caller may not see isn't.
+pub(super) fn has_deleted(source: &Target, log: &LogEntry) -> bool {
+    !log.name.is_default()
+        && match logs(source, Some(&log.name)) {
+            Ok(found) => found.iter().all(|found| found.id != log.id),
+            Err(failure) => failure.code == "no_such_log" && !failure.fields.contains_key("dir"),
+        }
 }

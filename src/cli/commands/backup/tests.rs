@@ -18,13 +18,13 @@ use std::sync::Arc;
 
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
-use super::directory::DirectorySource;
 use super::outcome::Outcome;
 use super::pass::{Options, Pass};
-use super::stop::Stop;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::OutputFormat;
+use crate::cli::system::stop::Stop;
+use crate::cli::target::Target;
 use crate::log::backup::BackupDir;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{
@@ -57,7 +57,7 @@ fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
     let log = LogName::default();
     let output = OutputFormat::default();
     let context = &Context { dir: root.clone(), root, log, output, progress: false, quiet: true };
-    let source = &DirectorySource::open(dir, context, false)?;
+    let source = &Target::directory(dir);
     let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
     let backup = backup.map_err(|error| Failure::from(&error))?;

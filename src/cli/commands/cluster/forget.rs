@@ -8,7 +8,7 @@ use super::hints::not_done;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json};
+use crate::cli::reporting::output::{counted, print_result};
 use crate::cluster::StoppedServer;
 
 pub(super) fn run(context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
@@ -17,13 +17,9 @@ pub(super) fn run(context: &Context, out: &mut impl Write) -> anyhow::Result<Exi
     if !StoppedServer::forget(&context.dir)? {
         return Err(has_begun(&found, &cluster).into());
     }
-    if context.is_json() {
-        print_json(out, &json!({ "forgotten": cluster }))?;
-    } else {
-        let dir = context.dir.display();
-        writeln!(out, "{dir} belongs to no cluster any more; it was promised to {cluster}")?;
-        out.flush()?;
-    }
+    let dir = context.dir.display();
+    let sentence = format!("{dir} belongs to no cluster any more; it was promised to {cluster}");
+    print_result(out, context.output, &sentence, &json!({ "forgotten": cluster }))?;
     Ok(Exit::Done)
 }
 

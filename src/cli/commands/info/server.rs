@@ -34,10 +34,9 @@ pub(super) fn unconfirmed(
     log: &LogName,
     args: &ServerArgs,
 ) -> Result<Info, Failure> {
-    let (runtime, client) = args.client(address)?;
-    let status = runtime.block_on(client.log(log).unconfirmed_info());
-    let status = status.map_err(|error| Failure::from(&error))?;
-    let responder = runtime.block_on(client.server());
+    let server = args.client(address)?;
+    let status = server.call(server.client.log(log).unconfirmed_info())?;
+    let responder = server.block_on(server.client.server());
     Ok(Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true))
 }
 

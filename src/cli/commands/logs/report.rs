@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{binary_bytes, exact_bytes, print_json, print_table};
-use crate::log::{LogName, LogSummary};
+use crate::log::LogSummary;
+use crate::text::catalog_json::ListedLog;
 use crate::text::settings::{UNLIMITED, age_text};
 
 /// Prints a table, or one object for each log.
@@ -23,24 +24,6 @@ pub(super) fn print(
         context.note(&format!("{log}: {problem}"));
     }
     Ok(())
-}
-
-/// Says that a log was created or deleted.
-pub(super) fn done(
-    verb: &str,
-    name: &LogName,
-    log: Option<&LogSummary>,
-    context: &Context,
-    out: &mut impl Write,
-) -> io::Result<()> {
-    if context.is_json() {
-        return print_json(
-            out,
-            &log.map_or_else(|| json!({"name": name.as_str(), verb: true}), document),
-        );
-    }
-    writeln!(out, "{verb} log {name}")?;
-    out.flush()
 }
 
 fn row(log: &LogSummary) -> [String; 5] {
@@ -62,23 +45,7 @@ fn row(log: &LogSummary) -> [String; 5] {
     ]
 }
 
-/// The fields are those of `GET /v1/logs`.
-fn document(log: &LogSummary) -> Value {
-    let size = |bytes| if bytes == Some(u64::MAX) { json!(UNLIMITED) } else { json!(bytes) };
-    let [age_ms, retain_bytes, segment_bytes, max_record_bytes] = log.settings.to_numbers();
-    json!({
-        "name": log.name.as_str(),
-        "log_id": log.id.to_string(),
-        "settings": {
-            "retain_age": age_ms.map(age_text),
-            "retain_bytes": size(retain_bytes),
-            "segment_bytes": size(segment_bytes),
-            "max_record_bytes": size(max_record_bytes),
-        },
-        "lowest_offset": log.lowest.0,
-        "next_offset": log.next.0,
-        "segments": log.n_segments,
-        "bytes": log.size_bytes,
-        "problem": log.problem,
-    })
+/// The fields of `GET /v1/logs`, sorted by name.
+pub(super) fn document(log: &LogSummary) -> Value {
+    json!(ListedLog::of(log, None))
 }

@@ -18,9 +18,9 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
-use crate::cli::system::cursor_store::CursorStore;
 use crate::cli::system::signals::stop_flag;
-use crate::log::{CursorUpdate, Expected, Offset};
+use crate::cli::target::Target;
+use crate::log::{CursorUpdate, Expected, LogEntry, Offset};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::ReadRange;
@@ -32,7 +32,8 @@ struct Consumer<'a> {
     args: &'a ReadArgs,
     format: RecordFormat,
     context: &'a Context,
-    store: CursorStore,
+    target: Target,
+    log: LogEntry,
     /// Where the cursor is stored; `None` until it is created.
     stored: Option<Offset>,
     /// The range that is left to read.
@@ -53,17 +54,18 @@ pub(super) fn read(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let store = match &args.server.server {
+    let target = match &args.server.server {
         #[cfg(feature = "program")]
         Some(address) => {
-            CursorStore::Server(super::server::connect(address, args, &format, context, &[])?.0)
+            Target::Server(super::server::connect(address, args, &format, context, &[])?.0)
         }
-        _ => CursorStore::in_directory(context)?,
+        _ => Target::directory(&context.root),
     };
-    let stored = store.list(Some(name))?.pop().map(|status| status.cursor.offset);
+    let log = target.log_for_cursors(&context.log)?;
+    let stored = target.cursors(&log, Some(name))?.pop().map(|status| status.cursor.offset);
     // The start of `--offset` may be gone by now.
-    let range =
-        store.resolve(if stored.is_some() { without_start(args.offset) } else { args.offset })?;
+    let range = target
+        .resolve(&log, if stored.is_some() { without_start(args.offset) } else { args.offset })?;
     let range = ReadRange { from: stored.unwrap_or(range.from), ..range };
     let start_time_us = start_time(args.offset, now_us()).filter(|_| stored.is_none());
     let mut consumer = Consumer {
@@ -71,7 +73,8 @@ pub(super) fn read(
         args,
         format,
         context,
-        store,
+        target,
+        log,
         stored,
         range,
         remaining: args.count,
@@ -184,7 +187,8 @@ impl Consumer<'_> {
         let has_started = self.start_time_us.is_none_or(|time_us| time_us <= now_us());
         if has_started && self.stored != Some(self.range.from) {
             let update = CursorUpdate::new(self.name, self.range.from);
-            self.store.set(update.expecting(Expected::unchanged(self.stored)))?;
+            self.target
+                .set_cursor(&self.log, update.expecting(Expected::unchanged(self.stored)))?;
             self.stored = Some(self.range.from);
         }
         Ok(())
@@ -192,14 +196,14 @@ impl Consumer<'_> {
 
     /// Where this round ends. Fails if the cursor isn't in the log: it is never moved silently.
     fn end(&self) -> Result<Offset, Failure> {
-        self.store.resolve(OffsetSpec::From(self.range.from.0)).map_err(|failure| match failure.exit {
+        self.target.resolve(&self.log, OffsetSpec::From(self.range.from.0)).map_err(|failure| match failure.exit {
             Exit::NotInLog => failure.hint(format!(
                 "that is where the cursor is; to give up what is gone, move it: `proglog cursors set {} start`",
                 quoted(self.name.as_ref())
             )),
             _ => failure,
         })?;
-        let next = self.store.resolve(OffsetSpec::End)?.from;
+        let next = self.target.resolve(&self.log, OffsetSpec::End)?.from;
         Ok(self.range.to.map_or(next, |to| to.min(next)).max(self.range.from))
     }
 
@@ -220,15 +224,14 @@ impl Consumer<'_> {
         let batch_records = self.args.batch_records.filter(|_| is_divisible);
         printer.remaining = self.remaining.into_iter().chain(batch_records).min();
         printer.start_time_us = self.start_time_us;
-        let printed = match &self.store {
-            CursorStore::Directory { log, .. } => log
+        let printed = match &self.target {
+            Target::Directory(dir) => dir
+                .reader(&self.log)?
                 .scan(range.from)
                 .map_err(Into::into)
                 .and_then(|mut scan| printer.print(&mut scan).map(drop)),
             #[cfg(feature = "program")]
-            CursorStore::Server(server) => {
-                super::server::print_range(server, self.args, &mut printer)
-            }
+            Target::Server(server) => super::server::print_range(server, self.args, &mut printer),
         };
         printer.progress.finish_and_clear();
         // Records at the end may be missing, so that nothing was printed for them.
@@ -250,10 +253,10 @@ impl Consumer<'_> {
         {
             return Ok(false);
         }
-        match &self.store {
-            CursorStore::Directory { log, .. } => follow::wait_for(log, from, stopping),
+        match &self.target {
+            Target::Directory(dir) => follow::wait_for(&*dir.reader(&self.log)?, from, stopping),
             #[cfg(feature = "program")]
-            CursorStore::Server(server) => Ok(super::server::wait_for(server, from, stopping)?),
+            Target::Server(server) => Ok(super::server::wait_for(server, from, stopping)?),
         }
     }
 }

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::key_error::bad_key;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::output::print_json;
+use crate::cli::reporting::output::print_result;
 use crate::security::{NewToken, SigningKey, check_subject, issue};
 use crate::text::time::{display_time, now_us, parse_duration};
 
@@ -84,13 +84,9 @@ pub(super) fn run(
         issuer: args.iss,
     };
     let token = issue(&key, &new).map_err(|error| bad_key(&error))?;
-    if context.is_json() {
-        let expires = display_time(new.expires_at_s.saturating_mul(1_000_000));
-        print_json(out, &json!({"token": token, "subject": new.subject, "expires": expires}))?;
-    } else {
-        writeln!(out, "{token}")?;
-        out.flush()?;
-    }
+    let expires = display_time(new.expires_at_s.saturating_mul(1_000_000));
+    let document = json!({"token": token, "subject": new.subject, "expires": expires});
+    print_result(out, context.output, &token, &document)?;
     Ok(Exit::Done)
 }
 

@@ -9,9 +9,9 @@ use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::{Query, truth};
-use super::settings::Settings;
 use crate::log::LogSettings;
 use crate::service::{Checksums, ServiceError};
+use crate::text::settings_json::Settings;
 use crate::text::time::display_time;
 
 const ALLOW_UNCONFIRMED: &str = "allow_unconfirmed";

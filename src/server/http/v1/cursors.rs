@@ -13,9 +13,9 @@ use super::super::problem::Problem;
 use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::json_body;
-use crate::log::{Cursor, CursorStatus, CursorUpdate, Expected, Offset};
+use crate::log::{Cursor, CursorUpdate, Expected, Offset};
 use crate::server::admission::Action;
-use crate::text::time::display_time;
+use crate::text::catalog_json::CursorDocument;
 
 const EXPECT: &str = "expect_offset";
 const SET_BODY: &str = r#"one JSON object, such as {"offset":7}"#;
@@ -25,36 +25,6 @@ const SET_BODY: &str = r#"one JSON object, such as {"offset":7}"#;
 pub(in crate::server::http) struct Cursors {
     /// Sorted by name.
     cursors: Vec<CursorDocument>,
-}
-
-/// A consumer's committed offset.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Cursor)]
-pub(in crate::server::http) struct CursorDocument {
-    name: String,
-    /// The next offset to read.
-    offset: u64,
-    /// The number of records from the cursor to the end of the log.
-    lag: u64,
-    note: String,
-    /// Whether retention and truncation keep the records from `offset` on.
-    hold: bool,
-    /// When it was last set, in RFC 3339.
-    updated: String,
-}
-
-impl From<CursorStatus> for CursorDocument {
-    fn from(CursorStatus { cursor, lag }: CursorStatus) -> CursorDocument {
-        let Cursor { name, offset, note, updated_us, hold } = cursor;
-        CursorDocument {
-            name,
-            offset: offset.0,
-            lag,
-            note,
-            hold,
-            updated: display_time(updated_us),
-        }
-    }
 }
 
 /// Where to move a cursor. What is left out stays as it is.

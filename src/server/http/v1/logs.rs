@@ -12,9 +12,10 @@ use super::super::problem::Problem;
 use super::super::query::{Query, positive};
 use super::super::request_error::RequestError;
 use super::json_body;
-use super::settings::Settings;
 use crate::log::{LogName, LogSummary, SettingsChange};
 use crate::server::admission::Caller;
+use crate::text::catalog_json::ListedLog;
+use crate::text::settings_json::Settings;
 
 const SETTINGS: &str = r#"one JSON object, such as {"retain_age":"7d"}"#;
 
@@ -27,38 +28,8 @@ pub(in crate::server::http) struct Logs {
     next_after: Option<String>,
 }
 
-/// A log in a list.
-#[derive(Serialize, ToSchema)]
-pub(in crate::server::http) struct ListedLog {
-    name: String,
-    /// A log that is deleted and created again has another id.
-    log_id: String,
-    settings: Settings,
-    /// The caller's permissions on the log: `produce`, `consume`, `admin`.
-    permissions: Vec<String>,
-    lowest_offset: u64,
-    next_offset: u64,
-    /// 0 if the log can't be read, and its offsets are unknown.
-    segments: u64,
-    bytes: u64,
-    /// Why the log can't be read, or rejects appends; `null` if all is well.
-    problem: Option<String>,
-}
-
-impl ListedLog {
-    fn of(log: LogSummary, caller: &Caller) -> ListedLog {
-        ListedLog {
-            permissions: caller.permissions(&log.name),
-            name: log.name.to_string(),
-            log_id: log.id.to_string(),
-            settings: log.settings.into(),
-            lowest_offset: log.lowest.0,
-            next_offset: log.next.0,
-            segments: log.n_segments,
-            bytes: log.size_bytes,
-            problem: log.problem,
-        }
-    }
+fn listed(log: &LogSummary, caller: &Caller) -> ListedLog {
+    ListedLog::of(log, Some(caller.permissions(&log.name)))
 }
 
 /// List the logs
@@ -90,7 +61,7 @@ pub(super) async fn list_logs(context: Context, request: Request) -> Result<Resp
             && viewer.may_see(name)
     };
     let (logs, next_after) = app.logs.page(after, limit, is_listed).await?;
-    let logs = logs.into_iter().map(|log| ListedLog::of(log, &caller)).collect();
+    let logs = logs.iter().map(|log| listed(log, &caller)).collect();
     Ok(document(&Logs { logs, next_after: next_after.map(|name| name.to_string()) })?)
 }
 
@@ -120,7 +91,7 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
         if body.is_empty() { Settings::default() } else { json_body::parse(&body, SETTINGS)? };
     let settings = SettingsChange::from(settings).settings();
     let created = context.app.logs.set()?.create(context.name(), settings).await?;
-    Ok((StatusCode::CREATED, document(&ListedLog::of(created, &context.caller))?).into_response())
+    Ok((StatusCode::CREATED, document(&listed(&created, &context.caller))?).into_response())
 }
 
 /// Change the settings of a log
@@ -142,7 +113,7 @@ pub(super) async fn configure_log(context: Context, request: Request) -> Result<
     let body = json_body::read(&context, request, &[]).await?.0;
     let change = json_body::parse::<Settings>(&body, SETTINGS)?.into();
     let log = context.app.logs.set()?.configure(context.name(), context.log_id, change).await?;
-    Ok(document(&ListedLog::of(log, &context.caller))?)
+    Ok(document(&listed(&log, &context.caller))?)
 }
 
 /// Delete a log

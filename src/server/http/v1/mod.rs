@@ -2,7 +2,7 @@
 //!
 //! - `routes`: all routes and their permissions
 //! - `append`, `single`, `list`, `about`, `servers`, `truncate`: one handler each
-//! - `logs`, `cursors`, `settings`, `json_body`: named logs and cursors
+//! - `logs`, `cursors`, `json_body`: named logs and cursors
 //! - `body_type`, `charset`, `batch`, `split`, `labels`, `header_count`: parse an append
 //! - `list_query`, `offset_lookup`, `tag`, `range_reader`: resolve and read a range
 //! - `ndjson`, `page`, `events`, `entity`, `chunk`, `list_response`: write responses
@@ -36,7 +36,6 @@ mod page;
 mod range_reader;
 mod routes;
 mod servers;
-mod settings;
 mod single;
 mod split;
 mod tag;
@@ -44,9 +43,8 @@ mod truncate;
 
 pub(super) use self::about::{About, Refusal};
 pub(super) use self::append::Appended;
-pub(super) use self::cursors::{CursorDocument, Cursors, SetCursor};
-pub(super) use self::logs::{ListedLog, Logs};
+pub(super) use self::cursors::{Cursors, SetCursor};
+pub(super) use self::logs::Logs;
 pub(super) use self::routes::resources;
 pub(super) use self::servers::{LogServer, NodeStatus, Servers};
-pub(super) use self::settings::Settings;
 pub(super) use self::truncate::{Truncate, Truncated};

@@ -3,7 +3,7 @@
 use std::iter;
 use std::ops::Range;
 
-use super::super::mismatch;
+use super::super::{mismatch, source};
 use super::{Checked, Pass};
 use crate::cli::reporting::failure::Failure;
 use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
@@ -12,7 +12,7 @@ use crate::log::{Catalog, Frames, LogEntry, Offset};
 impl Pass<'_> {
     /// Fails unless the backup's log with this id, if there is one, is a prefix of the source's.
     pub(super) fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, Failure> {
-        let entry = log.with_cursors(self.source.cursors(log)?);
+        let entry = self.source.with_cursors(log)?;
         if catalog.find(&log.name, Some(log.id)).is_ok() {
             return self.check_copy(entry);
         }
@@ -44,7 +44,7 @@ impl Pass<'_> {
     /// that aren't to be copied count, too.
     pub(super) fn recognizes_source(&self, catalog: &Catalog) -> Result<bool, Failure> {
         let (default, named): (Vec<_>, Vec<_>) =
-            self.source.logs(None)?.into_iter().partition(|log| log.name.is_default());
+            source::logs(self.source, None)?.into_iter().partition(|log| log.name.is_default());
         let has_common_record =
             |log| self.check(log, catalog).is_ok_and(|log| log.has_common_record);
         Ok(named.iter().any(|log| catalog.find(&log.name, Some(log.id)).is_ok())

@@ -5,26 +5,26 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use super::signals::on_stop;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::signals::on_stop;
 
 /// How often a wait looks for a signal.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The signal that has asked the program to stop, or 0.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Stop(Arc<AtomicI32>);
+pub(crate) struct Stop(Arc<AtomicI32>);
 
 impl Stop {
-    pub(super) fn watch() -> Result<Stop, Failure> {
+    pub(crate) fn watch() -> Result<Stop, Failure> {
         let stop = Stop::default();
         let seen = Arc::clone(&stop.0);
         on_stop(move |signal| seen.store(signal, Ordering::SeqCst)).map(|()| stop)
     }
 
     /// Fails after a signal.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    pub(crate) fn check(&self) -> Result<(), Failure> {
         match self.0.load(Ordering::SeqCst) {
             0 => Ok(()),
             signal => {
@@ -35,7 +35,7 @@ impl Stop {
         }
     }
 
-    pub(super) fn sleep(&self, time: Duration) -> Result<(), Failure> {
+    pub(crate) fn sleep(&self, time: Duration) -> Result<(), Failure> {
         (0..time.as_millis().div_ceil(CHECK_INTERVAL.as_millis())).try_for_each(|_| {
             thread::sleep(CHECK_INTERVAL);
             self.check()

@@ -3,31 +3,31 @@
 use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use utoipa::ToSchema;
 
+use super::settings::{UNLIMITED, age_text, parse_retain_age, parse_retain_bytes};
+use super::values::parse_bytes;
 use crate::log::{LogSettings, SettingsChange};
-use crate::text::settings::{UNLIMITED, age_text, parse_retain_age, parse_retain_bytes};
-use crate::text::values::parse_bytes;
 
 /// The settings of a named log. Where one is `null`, the server's flag applies. A change keeps those that it leaves out.
-#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(feature = "program", derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
-pub(in crate::server::http) struct Settings {
+pub(crate) struct Settings {
     /// The age at which records are removed, such as `7d`; or `unlimited`.
     #[serde(deserialize_with = "age", serialize_with = "write_age")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "program", schema(value_type = Option<String>))]
     retain_age: Setting,
     /// The size beyond which the oldest segments are removed: a number, text such as `10GiB`, or `unlimited`.
     #[serde(deserialize_with = "retained_bytes", serialize_with = "write_bytes")]
-    #[schema(value_type = Option<Value>)]
+    #[cfg_attr(feature = "program", schema(value_type = Option<Value>))]
     retain_bytes: Setting,
     /// The size at which a new segment is started: a number, or text such as `64MiB`.
     #[serde(deserialize_with = "bytes", serialize_with = "write_bytes")]
-    #[schema(value_type = Option<Value>)]
+    #[cfg_attr(feature = "program", schema(value_type = Option<Value>))]
     segment_bytes: Setting,
     /// The longest record, at most the server's own limit: a number, or text such as `64KiB`.
     #[serde(deserialize_with = "bytes", serialize_with = "write_bytes")]
-    #[schema(value_type = Option<Value>)]
+    #[cfg_attr(feature = "program", schema(value_type = Option<Value>))]
     max_record_bytes: Setting,
 }
 

@@ -1,0 +1,89 @@
+//! Lists, sets and deletes the cursors of a target's logs.
+
+use super::Target;
+use super::directory::Directory;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::named_log;
+use crate::log::{CursorStatus, CursorUpdate, Expected, LogEntry, LogError, LogName, Offset};
+
+impl Target {
+    /// Finds a log in order to use its cursors. Rejects the directory of a node, where they may be stale.
+    pub(crate) fn log_for_cursors(&self, name: &LogName) -> Result<LogEntry, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let (catalog, log) = named_log::find(&dir.root, name)?;
+                catalog.check_standalone().map_err(Directory::rejected)?;
+                dir.existing(&log)?;
+                Ok(log)
+            }
+            #[cfg(feature = "program")]
+            Target::Server(_) if name.is_default() => Ok(LogEntry::default()),
+            #[cfg(feature = "program")]
+            Target::Server(_) => Ok(self.logs(Some(name))?.remove(0)),
+        }
+    }
+
+    /// A listed log with its cursors. Unlike [`Target::cursors`], this doesn't read a directory's catalog again.
+    pub(crate) fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, Failure> {
+        match self {
+            Target::Directory(_) => Ok(log.clone()),
+            #[cfg(feature = "program")]
+            Target::Server(_) => {
+                Ok(log.with_cursors(self.cursors(log, None)?.into_iter().map(|it| it.cursor)))
+            }
+        }
+    }
+
+    /// All cursors of a log as they are now; with `only`, just that one if it exists.
+    pub(crate) fn cursors(
+        &self,
+        log: &LogEntry,
+        only: Option<&str>,
+    ) -> Result<Vec<CursorStatus>, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let catalog = dir.catalog()?.load()?;
+                let next = dir.refreshed(log)?.next_offset();
+                let log = catalog.find(&log.name, Some(log.id)).map_err(LogError::from)?;
+                let cursors = log.cursors().filter(|it| only.is_none_or(|only| it.name == only));
+                Ok(cursors.map(|cursor| CursorStatus::of(cursor.clone(), next)).collect())
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => match only {
+                Some(name) => server.call(server.of(log).cursor(name)).map(Vec::from_iter),
+                None => server.call(server.of(log).cursors()),
+            },
+        }
+    }
+
+    pub(crate) fn set_cursor(
+        &self,
+        log: &LogEntry,
+        update: CursorUpdate,
+    ) -> Result<CursorStatus, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let cursor = dir.catalog()?.set_cursor(log, update).map_err(Directory::rejected)?;
+                Ok(CursorStatus::of(cursor, dir.reader(log)?.next_offset()))
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.of(log).set_cursor(update)),
+        }
+    }
+
+    pub(crate) fn delete_cursor(
+        &self,
+        log: &LogEntry,
+        name: &str,
+        expected: Option<Offset>,
+    ) -> Result<(), Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let expected = expected.map_or(Expected::Any, Expected::At);
+                dir.catalog()?.delete_cursor(log, name, expected).map_err(Directory::rejected)
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.of(log).delete_cursor(name, expected)),
+        }
+    }
+}

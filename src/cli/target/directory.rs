@@ -1,0 +1,69 @@
+//! The readers of a directory. They need no lock, so a writer or a server may run meanwhile.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::log_dir;
+use crate::locks::Mutex;
+use crate::log::{CatalogReader, LogEntry, LogError, LogId, LogName, LogReader};
+
+pub(crate) struct Directory {
+    pub(super) root: PathBuf,
+    catalog: OnceLock<CatalogReader>,
+    /// The log that was last read.
+    last: Mutex<Option<(LogId, Arc<LogReader>)>>,
+}
+
+impl Directory {
+    pub(super) fn new(root: &Path) -> Directory {
+        Directory { root: root.to_owned(), catalog: OnceLock::new(), last: Mutex::default() }
+    }
+
+    pub(super) fn catalog(&self) -> Result<&CatalogReader, LogError> {
+        match self.catalog.get() {
+            Some(catalog) => Ok(catalog),
+            None => CatalogReader::open(&self.root).map(|new| self.catalog.get_or_init(|| new)),
+        }
+    }
+
+    /// The log of this name, as the catalog has it now.
+    pub(super) fn entry(&self, name: &LogName) -> Result<LogEntry, LogError> {
+        Ok(self.catalog()?.load()?.get(name)?.clone())
+    }
+
+    /// A reader of a log, as of its last refresh.
+    pub(crate) fn reader(&self, log: &LogEntry) -> Result<Arc<LogReader>, LogError> {
+        let mut last = self.last.lock();
+        if let Some((_, reader)) = last.as_ref().filter(|(id, _)| *id == log.id) {
+            return Ok(Arc::clone(reader));
+        }
+        let reader = Arc::new(self.catalog()?.read(log)?);
+        *last = Some((log.id, Arc::clone(&reader)));
+        Ok(reader)
+    }
+
+    /// A reader of a log as it is now.
+    pub(super) fn refreshed(&self, log: &LogEntry) -> Result<Arc<LogReader>, LogError> {
+        let reader = self.reader(log)?;
+        reader.refresh()?;
+        Ok(reader)
+    }
+
+    /// Like [`Directory::refreshed`], but fails if the directory holds no log.
+    pub(super) fn existing(&self, log: &LogEntry) -> Result<Arc<LogReader>, Failure> {
+        let reader = self.refreshed(log)?;
+        log_dir::check(&reader, &self.catalog()?.path_of(log))?;
+        Ok(reader)
+    }
+
+    /// The failure of a change of logs or cursors, which a node's directory rejects.
+    pub(super) fn rejected(error: LogError) -> Failure {
+        match error {
+            LogError::ClusterMember { .. } => {
+                Failure::from(error).hint("start the node, and add --server HOST:PORT")
+            }
+            _ => error.into(),
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Lists, creates, configures and deletes the logs of a target.
+
+use super::Target;
+use super::directory::Directory;
+use crate::cli::reporting::failure::Failure;
+use crate::log::{
+    CatalogReader, LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary,
+    SettingsChange,
+};
+
+const THROUGH_SERVER: &str = "if a server has the directory, ask it, with --server; otherwise wait until the default log's writer ends";
+
+impl Target {
+    /// The logs that the caller may see; with `only`, just that one, or `no_such_log`. No log is opened for this.
+    pub(crate) fn logs(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
+        match self {
+            Target::Directory(dir) => Ok(match only {
+                Some(name) => vec![dir.entry(name)?],
+                None => dir.catalog()?.load()?.logs().cloned().collect(),
+            }),
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                let logs = match only {
+                    Some(name) => vec![server.call(server.client.describe_log(name))?],
+                    None => self.summaries()?,
+                };
+                let entry = |log: LogSummary| LogEntry::new(log.name, log.id, log.settings);
+                Ok(logs.into_iter().map(entry).collect())
+            }
+        }
+    }
+
+    /// The logs that the caller may see, with their offsets and sizes.
+    pub(crate) fn summaries(&self) -> Result<Vec<LogSummary>, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let reader = dir.catalog()?;
+                Ok(reader.load()?.logs().map(|entry| summary(reader, entry)).collect())
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.list_logs()),
+        }
+    }
+
+    /// Creates a log. A server has its own `max_logs`.
+    pub(crate) fn create_log(
+        &self,
+        name: &LogName,
+        settings: LogSettings,
+        max_logs: u64,
+    ) -> Result<LogSummary, Failure> {
+        match self {
+            Target::Directory(dir) => dir.change(None, |logs| {
+                let id = logs.with_max_logs(max_logs).create(name, settings)?;
+                Ok(LogSummary::of_new(name.clone(), id, settings))
+            }),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.create_log(name, settings)),
+        }
+    }
+
+    pub(crate) fn configure_log(
+        &self,
+        name: &LogName,
+        change: SettingsChange,
+    ) -> Result<LogSummary, Failure> {
+        match self {
+            Target::Directory(dir) => dir.change(Some(name), |logs| {
+                logs.change_settings(name, change)?;
+                Ok(summary(logs.catalog(), logs.list()?.get(name)?))
+            }),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.change_settings(name, change)),
+        }
+    }
+
+    pub(crate) fn delete_log(&self, name: &LogName) -> Result<(), Failure> {
+        match self {
+            Target::Directory(dir) => dir.change(Some(name), |logs| logs.delete(name)),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.delete_log(name)),
+        }
+    }
+}
+
+impl Directory {
+    /// Makes a change under the writer's lock. The log that it `needs` is looked for first, because locking would create
+    /// a directory that doesn't exist.
+    fn change<T>(
+        &self,
+        needs: Option<&LogName>,
+        change: impl FnOnce(LogSet) -> Result<T, LogError>,
+    ) -> Result<T, Failure> {
+        needs.map(|name| self.entry(name)).transpose()?;
+        let changed = LogSet::open(&self.root, LogConfig::default()).and_then(change);
+        changed.map_err(|error| match &error {
+            LogError::InUse { dir } if *dir == self.root => {
+                Failure::from(error).hint(THROUGH_SERVER)
+            }
+            _ => Directory::rejected(error),
+        })
+    }
+}
+
+fn summary(reader: &CatalogReader, entry: &LogEntry) -> LogSummary {
+    match reader.read(entry) {
+        Ok(log) => {
+            let damage = log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
+            LogSummary::of(entry, &log.segments(), damage)
+        }
+        Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
+    }
+}

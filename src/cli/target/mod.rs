@@ -1,0 +1,44 @@
+//! The directory or the server that a command works on. Commands call a [`Target`], and so are written once for both.
+//!
+//! Each operation is one method with an arm for each: `logs` manages logs, `cursors` their cursors, `records` has
+//! offsets and frames, and `truncation` removes segments. `directory` keeps a directory's files open between calls.
+//!
+//! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
+
+mod cursors;
+mod directory;
+mod logs;
+mod records;
+mod truncation;
+
+use std::path::Path;
+
+use self::directory::Directory;
+pub(super) use self::records::Bounds;
+pub(super) use self::truncation::{Removal, RemovedSegments, Truncation};
+#[cfg(feature = "program")]
+use super::system::blocking_client::BlockingClient;
+
+/// A directory or a server, with all its logs.
+pub(crate) enum Target {
+    Directory(Directory),
+    /// A server or a cluster. The client retries and fails over.
+    #[cfg(feature = "program")]
+    Server(BlockingClient),
+}
+
+impl Target {
+    /// The directory at `root`. Nothing is opened or created yet.
+    pub(crate) fn directory(root: &Path) -> Target {
+        Target::Directory(Directory::new(root))
+    }
+
+    /// The path of the directory, if the target is one.
+    pub(crate) fn root(&self) -> Option<&Path> {
+        match self {
+            Target::Directory(dir) => Some(&dir.root),
+            #[cfg(feature = "program")]
+            Target::Server(_) => None,
+        }
+    }
+}

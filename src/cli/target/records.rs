@@ -1,0 +1,73 @@
+//! The offsets and the frames of a target's logs.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::Target;
+use crate::cli::reporting::failure::Failure;
+#[cfg(feature = "program")]
+use crate::cli::{reporting::exit::Exit, system::blocking_client::ServerBounds};
+use crate::log::{Frames, LogEntry, LogError, Offset};
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::{ReadRange, resolve};
+use crate::text::time::now_us;
+
+/// How long a writer may take to recover the last records after a crash. Readers don't see them meanwhile.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The records that a log holds now.
+pub(crate) struct Bounds {
+    pub(crate) offsets: Range<Offset>,
+    /// Damage that opening the log has found.
+    pub(crate) damage: Option<Failure>,
+}
+
+impl Target {
+    /// The offsets that `spec` stands for now.
+    pub(crate) fn resolve(&self, log: &LogEntry, spec: OffsetSpec) -> Result<ReadRange, Failure> {
+        let now_us = now_us();
+        Ok(match self {
+            Target::Directory(dir) => resolve(spec, &*dir.refreshed(log)?, true, now_us)?,
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                let times = spec.times(now_us);
+                let status = server.call(server.of(log).info(&times))?;
+                resolve(spec, &ServerBounds { times, status }, true, now_us)?
+            }
+        })
+    }
+
+    /// The offsets of a log, of which the records before `seen` were read earlier.
+    pub(crate) fn bounds(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let reader = dir.existing(log)?;
+                if reader.has_writer() && reader.next_offset() < seen {
+                    reader.wait_for(Offset(seen.0 - 1), RECOVERY_TIMEOUT)?;
+                }
+                let damage = reader.recovery().damage.into_iter().next();
+                let damage = damage.map(|damage| LogError::Corrupt(damage).into());
+                Ok(Bounds { offsets: reader.lowest_offset()..reader.next_offset(), damage })
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                let status = server.call(server.of(log).info(&[]))?;
+                let damage = status.refusal.filter(|(code, _)| code == "damaged");
+                let damage = damage.map(|(code, message)| {
+                    Failure::new(Exit::Damaged, code, message)
+                        .hint("stop the server and run `proglog repair` on its directory")
+                });
+                Ok(Bounds { offsets: status.lowest..status.next, damage })
+            }
+        }
+    }
+
+    /// The first frames of a range within the bounds: at least one, unless the range is empty.
+    pub(crate) fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, Failure> {
+        match self {
+            Target::Directory(dir) => Ok(dir.reader(log)?.frames(range)?),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.of(log).frames(range)),
+        }
+    }
+}

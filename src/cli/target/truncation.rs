@@ -1,0 +1,197 @@
+//! Removes the oldest segments of a target's log.
+
+use std::ops::Range;
+
+use super::Target;
+use super::directory::Directory;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::recovery_notes;
+use crate::cli::system::named_log;
+use crate::log::{LogConfig, LogEntry, LogError, LogName, Offset, SegmentInfo, held_before};
+
+/// A request to remove the segments whose records are all before an offset.
+pub(crate) struct Truncation {
+    pub(crate) before: Offset,
+    /// How much holding cursors may keep in a directory. A server has its own limit.
+    pub(crate) hold_bytes: u64,
+    pub(crate) is_dry_run: bool,
+}
+
+/// The records that were removed, or would be.
+pub(crate) struct Removal {
+    pub(crate) records: u64,
+    pub(crate) lowest: Offset,
+    /// `None` for a server, which doesn't tell where its segments begin. Its dry run therefore gives upper limits.
+    pub(crate) segments: Option<RemovedSegments>,
+}
+
+pub(crate) struct RemovedSegments {
+    pub(crate) count: u64,
+    pub(crate) bytes: u64,
+}
+
+impl Target {
+    /// Finds a log and its offsets. Unlike [`Target::bounds`], this needs no permission to consume.
+    pub(crate) fn describe(&self, name: &LogName) -> Result<(LogEntry, Range<Offset>), Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let log = if name.is_default() { LogEntry::default() } else { dir.entry(name)? };
+                let reader = dir.existing(&log)?;
+                Ok((log, reader.lowest_offset()..reader.next_offset()))
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                let log = server.call(server.client.describe_log(name))?;
+                Ok((LogEntry::new(log.name, log.id, log.settings), log.lowest..log.next))
+            }
+        }
+    }
+
+    /// Truncates a log whose `offsets` are known.
+    pub(crate) fn truncate(
+        &self,
+        log: &LogEntry,
+        offsets: &Range<Offset>,
+        request: &Truncation,
+        context: &Context,
+    ) -> Result<Removal, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                request.check(offsets)?;
+                if !request.is_dry_run {
+                    return request.execute(dir, &log.name, context);
+                }
+                let segments = dir.reader(log)?.segments();
+                let before = request.unheld(dir, &log.name, &segments, context)?;
+                Ok(Removal::predict(&segments, before))
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                let mut lowest = request.before;
+                if request.is_dry_run {
+                    request.check(offsets)?;
+                } else {
+                    lowest = server.call(server.of(log).truncate_before(request.before))?;
+                }
+                if lowest < request.before {
+                    context.note("only whole segments are removed, and none that a cursor holds");
+                }
+                let records = lowest.0.saturating_sub(offsets.start.0);
+                Ok(Removal { records, lowest, segments: None })
+            }
+        }
+    }
+}
+
+impl Truncation {
+    /// Rejects an offset past the end of the log. It is probably a typing error, and would remove more than was meant.
+    fn check(&self, &Range { start: lowest, end: next }: &Range<Offset>) -> Result<(), LogError> {
+        if self.before > next {
+            return Err(LogError::OutOfRange { offset: self.before, lowest, next });
+        }
+        Ok(())
+    }
+
+    /// Lowers `before` as far as cursors hold records.
+    fn unheld(
+        &self,
+        dir: &Directory,
+        name: &LogName,
+        segments: &[SegmentInfo],
+        context: &Context,
+    ) -> Result<Offset, LogError> {
+        let hold = dir.entry(name)?.hold();
+        let held = held_before(segments, self.before, hold, self.hold_bytes);
+        if let Some(hold) = hold.filter(|_| held < self.before) {
+            context.note(&format!(
+                "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
+            ));
+        }
+        Ok(held)
+    }
+
+    fn execute(
+        &self,
+        dir: &Directory,
+        name: &LogName,
+        context: &Context,
+    ) -> Result<Removal, Failure> {
+        let opened = named_log::open(&dir.root, name, &LogConfig::default());
+        let (log, _lock) = opened.map_err(|error| self.explain(error))?;
+        recovery_notes::print(context, log.recovery());
+        let segments = log.segments();
+        let trimmed = self
+            .check(&(log.lowest_offset()..log.next_offset()))
+            .and_then(|()| log.trim(self.unheld(dir, name, &segments, context)?));
+        let closed = log.close();
+        let lowest = trimmed?;
+        closed?;
+        Ok(Removal::between(&segments, lowest))
+    }
+
+    /// Adds a hint if a server has the log open, because then only that server can remove segments.
+    fn explain(&self, error: LogError) -> Failure {
+        let LogError::InUse { dir } = &error else { return error.into() };
+        let dir = dir.display();
+        let message =
+            format!("{dir} is in use by another writer, and only that can remove segments");
+        let hint = format!(
+            "if that is a server, ask it: `proglog truncate --before {} --server HOST:PORT`; if it is another \
+             command, wait until it ends",
+            self.before
+        );
+        Failure { message, ..Failure::from(&error) }.hint(hint)
+    }
+}
+
+impl Removal {
+    /// The removal that truncating before `before` would make.
+    fn predict(segments: &[SegmentInfo], before: Offset) -> Removal {
+        let gone = segments.iter().take_while(|segment| segment.next_offset <= before);
+        let lowest = gone.last().map(|segment| segment.next_offset);
+        let first = segments.first().map(|segment| segment.base_offset);
+        Removal::between(segments, lowest.or(first).unwrap_or_default())
+    }
+
+    /// The segments that lie before the lowest offset.
+    fn between(segments: &[SegmentInfo], lowest: Offset) -> Removal {
+        let gone = || segments.iter().take_while(|segment| segment.base_offset < lowest);
+        let records = gone().map(|segment| segment.next_offset.since(segment.base_offset)).sum();
+        let bytes = gone().map(|segment| segment.store_bytes + segment.index_bytes).sum();
+        let segments = RemovedSegments { count: gone().count() as u64, bytes };
+        Removal { records, lowest, segments: Some(segments) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_segments_wholly_before_it_go() {
+        let segments = [(10, 20), (20, 30), (30, 35)].map(|(base, next)| SegmentInfo {
+            base_offset: Offset(base),
+            next_offset: Offset(next),
+            store_bytes: 100,
+            index_bytes: 12,
+        });
+        for (before, lowest, n_segments) in [
+            (0, 10, 0),
+            (10, 10, 0),
+            (19, 10, 0),
+            (20, 20, 1),
+            (29, 20, 1),
+            (30, 30, 2),
+            (34, 30, 2),
+        ] {
+            let removed = Removal::predict(&segments, Offset(before));
+            let RemovedSegments { count, bytes } = removed.segments.expect("of a directory");
+            assert_eq!((removed.lowest.0, count), (lowest, n_segments), "{before}");
+            assert_eq!(bytes, 112 * n_segments);
+            assert_eq!(removed.records, 10 * n_segments);
+        }
+        assert_eq!(Removal::predict(&segments, Offset(35)).records, 25);
+        assert_eq!(Removal::predict(&[], Offset(0)).segments.map(|it| it.count), Some(0));
+    }
+}
