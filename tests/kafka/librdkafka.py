@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -47,7 +48,8 @@ def check_librdkafka() -> None:
         for name in names:
             command, environment = ["./test-runner", "-Q", "-E", "-L", "-p1"], os.environ | settings | {"TESTS": name}
             done = subprocess.run(command, cwd=source / "tests", env=environment, capture_output=True, timeout=600)
-            if done.returncode or b"PASSED" not in done.stdout + done.stderr:
+            # The runner says "ALL TESTS PASSED" also if it has skipped the test, or has none of this number.
+            if done.returncode or not re.search(rf"Test {name}_\w+ PASSED".encode(), done.stdout + done.stderr):
                 failed.append(name)
                 print(name, "failed:", (done.stdout + done.stderr)[-2500:].decode(errors="replace"), flush=True)
     print(f"librdkafka: {len(names) - len(failed)} of {len(names)} passed")

@@ -19,6 +19,7 @@ def blocks(heading: str) -> list[str]:
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", page, re.M | re.S)
     assert section, f"the manual has no heading {heading!r}"
     found = re.findall(r"^```\w+\n((?s:.*?))^```|((?:^    .*\n)+)", section[1], re.M)
+    assert found, f"the manual has no command under {heading!r}"
     return [fenced or textwrap.dedent(indented) for fenced, indented in found]
 
 

@@ -26,8 +26,13 @@ def passes(name: str, check: Callable[[], None], binary: str) -> bool:
 
 def main(usage: str, modules: list[str], only_if_named: str) -> None:
     """The arguments are the program, and names of the modules' functions `check_NAME`."""
-    functions = [each for module in modules for each in vars(__import__(module)).items()]
-    checks = {name.removeprefix("check_"): check for name, check in functions if name.startswith("check_")}
+    checks = {}
+    for module in modules:
+        functions = vars(__import__(module)).items()
+        found = {name.removeprefix("check_"): check for name, check in functions if name.startswith("check_")}
+        assert found, f"{module} has no check"
+        assert not checks.keys() & found.keys(), f"{module} hides the checks {checks.keys() & found.keys()}"
+        checks |= found
     if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(checks):
         sys.exit(f"{usage}\nChecks: {' '.join(checks)}")
     logging.disable()

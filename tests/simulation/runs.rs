@@ -62,6 +62,7 @@ impl Run {
         let said = String::from_utf8_lossy(&output.stdout);
         let complaint = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{name}, PROGLOG_SEED={seed}\n{said}\n{complaint}");
+        assert!(said.contains("1 passed"), "the filter matches no test\n{said}");
         let lines = said.lines().filter_map(|line| line.strip_prefix(PREFIX));
         lines.collect::<Vec<_>>().join("\n")
     }

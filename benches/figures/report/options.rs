@@ -51,6 +51,10 @@ pub(crate) fn run(measure: impl FnOnce(&Options) -> Vec<Figure>) -> ExitCode {
     };
     println!("{}", head());
     let figures = measure(&options);
+    if figures.is_empty() {
+        eprintln!("no figure has `{}` in its name", options.filter);
+        return ExitCode::from(2);
+    }
     if let Err(message) = options.write(&figures) {
         eprintln!("{message}");
         return ExitCode::FAILURE;

@@ -135,7 +135,7 @@ fn what_is_not_a_segment_is_left_alone() {
 fn offsets_end_without_an_overflow() {
     let dir = LogDir::new();
     let config = LogConfig { initial_offset: Offset(u64::MAX - 2), ..small_segments() };
-    let Ok(log) = Log::open(&dir.path(), config) else { return };
+    let log = Log::open(&dir.path(), config).expect("a log");
     let mut n_appended = 0;
     for _ in 0..5 {
         if append(&log, &[b"x"]).is_ok() {
