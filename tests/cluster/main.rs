@@ -35,6 +35,7 @@ mod processes;
 mod readiness;
 mod released;
 mod retries;
+#[path = "../support/servers.rs"]
 mod servers;
 mod slow_links;
 mod snapshots;
