@@ -143,7 +143,7 @@ async fn readers_of_a_removed_range_learn_the_valid_one() {
         client.produce(request).await.expect("appended");
     }
     use proglog::service::{CommitLog, Offset};
-    let lowest = server.log.truncate_before(Offset(9)).await.expect("truncated");
+    let lowest = server.log().await.truncate_before(Offset(9)).await.expect("truncated");
     assert!(lowest > Offset(0));
     let (_, end) = messages(&mut client, v1::ConsumeBatchRequest::default()).await;
     let numbers = rejected(&end.expect("it is gone"), Code::OutOfRange, "OFFSET_OUT_OF_RANGE");
@@ -158,7 +158,7 @@ async fn records_that_were_read_are_accepted_even_if_their_times_look_like_secon
     let target = Server::start().await;
     let record = NewRecord { timestamp_us: Some(1_797_674_400), ..NewRecord::new("no clock") };
     let batch = Batch { records: vec![record; 2], expected_offset: None };
-    source.log.append(batch).await.expect("appended");
+    source.log().await.append(batch).await.expect("appended");
     let read = source.client().await.consume_batch(v1::ConsumeBatchRequest::default()).await;
     let message = read.expect("a stream").into_inner().message().await.expect("read");
     let records = message.expect("a message").records;

@@ -26,7 +26,7 @@ fn watch_a_disk(server: &Server) -> Arc<AtomicU64> {
     };
     let watermarks = Some(Watermarks::new(95, 90).expect("valid marks"));
     let watch = DiskWatch { gauge: Box::new(gauge), watermarks, pause: Duration::from_millis(1) };
-    server.log.watch_disk(watch).expect("a thread");
+    server.logs.watch_disk(watch).expect("a thread");
     used
 }
 
@@ -78,7 +78,8 @@ async fn a_stream_whose_records_are_removed_is_told_the_range_and_gets_none_cut(
     let mut take = async || within_patience(stream.next()).await.expect("it continues");
     let first = take().await.expect("a record").record.expect("a record");
     assert_eq!((first.offset, first.value.len()), (0, value.len()));
-    let lowest = server.log.truncate_before(Offset(N_RECORDS - 5)).await.expect("truncated");
+    let lowest =
+        server.log().await.truncate_before(Offset(N_RECORDS - 5)).await.expect("truncated");
     assert_eq!(lowest, Offset(N_RECORDS - 5));
     let mut next = 1;
     let end = loop {

@@ -42,7 +42,7 @@ async fn health_follows_the_log_and_the_server() {
         within_patience(watching.next()).await.expect("a status").expect("a status").status()
     };
     assert_eq!(next().await, ServingStatus::Serving);
-    server.log.close().await.expect("closed");
+    server.logs.close().await.expect("closed");
     assert_eq!(next().await, ServingStatus::NotServing);
     let closed = health.check(asking("")).await.expect("checked").into_inner();
     assert_eq!(closed.status(), ServingStatus::NotServing);

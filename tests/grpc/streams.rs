@@ -37,7 +37,7 @@ async fn appends_are_acknowledged_in_order() {
     assert!(end.is_none(), "{end:?}");
     assert_eq!(offsets, (0..5000).collect::<Vec<_>>());
     for offset in [0, 1234, 4999] {
-        let record = server.log.read(Offset(offset)).await.expect("read");
+        let record = server.log().await.read(Offset(offset)).await.expect("read");
         assert_eq!(record.value, offset.to_string());
     }
     server.stop().await;
@@ -144,7 +144,7 @@ async fn a_client_that_goes_away_ends_its_streams() {
     let appending = client.produce_stream(stream::pending()).await.expect("a stream");
     // The server, its connections and its streams hold references to the log.
     drop((reading, appending, client));
-    let log = std::sync::Arc::downgrade(&server.log);
+    let log = std::sync::Arc::downgrade(&server.logs);
     let _dir = server.stop().await;
     within_patience(async {
         while log.strong_count() > 0 {

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
+use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig, LogName};
 use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{LocalLog, LocalLogConfig};
+use proglog::service::{CommitLog, LocalLogSet, LocalLogSetConfig};
 use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
 use tempfile::TempDir;
@@ -26,7 +26,7 @@ pub(crate) type Client = LogClient<Channel>;
 pub(crate) struct Server {
     pub(crate) dir: TempDir,
     pub(crate) address: String,
-    pub(crate) log: Arc<LocalLog>,
+    pub(crate) logs: Arc<LocalLogSet>,
     trigger: ShutdownTrigger,
     running: JoinHandle<()>,
 }
@@ -48,14 +48,20 @@ impl Server {
 
     async fn with(dir: TempDir, config: LogConfig, limits: ServerConfig) -> Server {
         let log = Log::open(&log_dir(&dir), config).expect("a log");
-        let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
-        let log = Arc::new(log);
+        let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None);
+        let logs = Arc::new(logs.expect("storage threads"));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
         let (trigger, shutdown) = server::shutdown();
         let listeners = Listeners { grpc: Some(listener), ..Listeners::default() };
-        let running = tokio::spawn(server::run(listeners, Arc::clone(&log), limits, shutdown));
-        Server { dir, address, log, trigger, running }
+        let server = server::Server::for_logs(Arc::clone(&logs), limits);
+        let running = tokio::spawn(server.run(listeners, shutdown));
+        Server { dir, address, logs, trigger, running }
+    }
+
+    /// Returns the default log.
+    pub(crate) async fn log(&self) -> impl CommitLog + use<> {
+        self.logs.get(&LogName::default(), None).await.expect("the default log")
     }
 
     pub(crate) async fn channel(&self) -> Channel {
@@ -87,7 +93,7 @@ impl Server {
     pub(crate) async fn stop(self) -> TempDir {
         self.trigger.request();
         within_patience(self.running).await.expect("the server ends well");
-        within_patience(self.log.close()).await.expect("the log closes");
+        within_patience(self.logs.close()).await.expect("the logs close");
         self.dir
     }
 }

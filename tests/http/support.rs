@@ -8,8 +8,8 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use proglog::log::{DEFAULT_MAX_RECORD_BYTES, Log, LogConfig};
-use proglog::server::{self, Listeners, ServerConfig, ShutdownTrigger};
-use proglog::service::{CommitLog, LocalLog, LocalLogConfig};
+use proglog::server::{self, Listeners, ServerConfig, Shutdown, ShutdownTrigger};
+use proglog::service::{CommitLog, LocalLogSet, LocalLogSetConfig};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
@@ -45,37 +45,34 @@ impl Server {
     /// Serves the log in `dir` with these configurations.
     pub(crate) fn with_limits(dir: &Path, log: LogConfig, config: ServerConfig) -> Server {
         let log = Log::open(dir, log).expect("the log opens");
-        let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
-        let close = async |log: &LocalLog| log.close().await.expect("the log closes");
-        Server::start(Arc::new(log), config, close)
+        let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None);
+        let logs = Arc::new(logs.expect("storage threads"));
+        Server::start(async move |listeners, shutdown| {
+            server::Server::for_logs(Arc::clone(&logs), config).run(listeners, shutdown).await;
+            logs.close().await.expect("the logs close");
+        })
     }
 
-    /// Serves any log.
+    /// Serves a single log, such as a fake one. `serve` doesn't take this path.
     pub(crate) fn over(log: impl CommitLog, config: ServerConfig) -> Server {
         Server::over_shared(Arc::new(log), config)
     }
 
     /// Serves a log that the test keeps using.
     pub(crate) fn over_shared(log: Arc<impl CommitLog>, config: ServerConfig) -> Server {
-        Server::start(log, config, async |_| ())
+        Server::start(async move |listeners, shutdown| {
+            server::run(listeners, log, config, shutdown).await;
+        })
     }
 
-    fn start<L: CommitLog>(
-        log: Arc<L>,
-        config: ServerConfig,
-        close: impl AsyncFnOnce(&L) + Send + 'static,
-    ) -> Server {
+    fn start(serve: impl AsyncFnOnce(Listeners, Shutdown) + Send + 'static) -> Server {
         let runtime = Runtime::new().expect("a runtime");
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
         let address = listener.local_addr().expect("an address");
         let (trigger, shutdown) = server::shutdown();
         let (stopping, stopped) = mpsc::channel();
         let thread = thread::spawn(move || {
-            runtime.block_on(async {
-                let listeners = Listeners { http: Some(listener), grpc: None };
-                server::run(listeners, Arc::clone(&log), config, shutdown).await;
-                close(&log).await;
-            });
+            runtime.block_on(serve(Listeners { http: Some(listener), grpc: None }, shutdown));
             drop(stopping);
         });
         Server { address, trigger, stopped: Mutex::new(stopped), thread }
