@@ -1,103 +1,82 @@
-//! One list of what a log does, checked through the library, HTTP and gRPC, the latter two also on a named log, and on the
-//! leader and a follower of a cluster. An interface that behaves differently fails by name.
+//! One list of rules for logs, cursors, holds and producers. Each rule is checked through every interface that can
+//! express it, standalone and in a cluster. A failure names its rule and its interface.
 //!
-//! - `rules`: what holds for each of them
-//! - `interfaces`: the three interfaces, as the rules use them
-//! - `nodes`: the nodes of a cluster, as tests/cluster starts them
+//! - `rules`: the list, and the features that each rule needs
+//! - `interfaces`: the library, HTTP, gRPC, the Rust client and Kafka's protocol, and the features that each lacks
+//! - `deployments`: the servers, which rules share
+//! - `case`: one run of a rule
+//! - `runner`: runs the cases
+//!
+//! `PROGLOG_RULE=words` runs only the cases whose names have these words. `--nocapture` shows which rules an interface
+//! can't express. `--ignored` runs a cluster's rules through all its routes.
 
+mod case;
+mod deployments;
 mod interfaces;
+#[path = "../support/kafka/mod.rs"]
+mod kafka;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../support/nodes.rs"]
 mod nodes;
 mod rules;
+mod runner;
+#[path = "../support/servers.rs"]
+mod servers;
 
-use interfaces::{Grpc, Http, Interface, Library, Role};
+use deployments::{ROOMY, TIGHT, cluster, cluster_log_set, local_log_set, single_log, standalone};
+use runner::{run_concurrently, run_in_turn};
 
-/// Makes a test of each rule for each interface.
-macro_rules! through_each_interface {
-    ($($rule:ident),* $(,)?) => {
-        mod library {
-            $(#[tokio::test] async fn $rule() { crate::rules::$rule(&crate::Library::open().await).await; })*
-        }
-        mod http {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Http::open(crate::Role::Alone).await).await;
-                }
-            )*
-        }
-        mod grpc {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Grpc::open(crate::Role::Alone).await).await;
-                }
-            )*
-        }
-        mod http_of_named_log {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Http::open(crate::Role::Named).await).await;
-                }
-            )*
-        }
-        mod grpc_of_named_log {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Grpc::open(crate::Role::Named).await).await;
-                }
-            )*
-        }
-        mod http_of_leader {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Http::open(crate::Role::Leader).await).await;
-                }
-            )*
-        }
-        mod http_of_follower {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Http::open(crate::Role::Follower).await).await;
-                }
-            )*
-        }
-        mod grpc_of_leader {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Grpc::open(crate::Role::Leader).await).await;
-                }
-            )*
-        }
-        mod grpc_of_follower {
-            $(
-                #[tokio::test]
-                async fn $rule() {
-                    crate::rules::$rule(&crate::Grpc::open(crate::Role::Follower).await).await;
-                }
-            )*
-        }
-    };
+#[test]
+fn named_logs_of_a_standalone_server() {
+    run_concurrently(&standalone(ROOMY));
 }
 
-through_each_interface!(
-    offsets_are_dense_from_0,
-    a_batch_gets_offsets_in_a_row,
-    a_value_comes_back_byte_for_byte,
-    an_empty_value_is_a_record,
-    an_expected_offset_that_holds_appends,
-    an_expected_offset_that_does_not_hold_appends_nothing,
-    a_batch_of_nothing_is_rejected,
-    a_record_over_the_limit_is_rejected_with_its_batch,
-    an_offset_past_the_end_is_out_of_range,
-    a_range_is_read_in_order,
-    the_end_of_the_log_is_an_empty_range,
-    what_is_not_there_yet_is_waited_for,
-    removed_records_are_out_of_range_and_the_rest_is_there,
-);
+#[test]
+fn default_log_and_limits_of_a_standalone_server() {
+    run_in_turn(&standalone(TIGHT));
+}
+
+#[test]
+fn named_logs_of_a_cluster() {
+    run_concurrently(&cluster(ROOMY).only(&["gRPC at a follower", "Kafka"]));
+}
+
+#[test]
+fn default_log_and_limits_of_a_cluster() {
+    run_in_turn(&cluster(TIGHT).only(&["HTTP at a follower"]));
+}
+
+#[test]
+fn local_log_sets() {
+    run_concurrently(&local_log_set(ROOMY));
+    run_in_turn(&local_log_set(TIGHT));
+}
+
+#[test]
+fn named_logs_of_a_cluster_log_set() {
+    run_concurrently(&cluster_log_set(ROOMY).only(&["ClusterLogSet at the leader"]));
+}
+
+#[test]
+fn single_logs() {
+    run_in_turn(&single_log());
+}
+
+/// In a debug build a case costs a cluster several times as much, so the tests above take only some routes.
+mod every_route {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes a minute; .ci/run release runs it"]
+    fn of_a_cluster() {
+        run_concurrently(&cluster(ROOMY));
+        run_in_turn(&cluster(TIGHT));
+    }
+
+    #[test]
+    #[ignore = "takes a minute; .ci/run release runs it"]
+    fn of_a_cluster_log_set() {
+        run_concurrently(&cluster_log_set(ROOMY));
+        run_in_turn(&cluster_log_set(TIGHT));
+    }
+}

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use proglog::cluster::{ClusterLog, Node, NodeConfig, Peer, Seeds, Timing};
+use proglog::cluster::{
+    ClusterLog, ClusterLogSet, Node, NodeConfig, NodeLimits, Peer, Seeds, Timing,
+};
 use proglog::log::{LogConfig, Offset};
 use proglog::service::{Batch, CommitLog, NewRecord, ProgressNote, ScanLimits, ServiceError};
 use proglog::telemetry::{ExpositionFormat, Metrics};
@@ -87,6 +89,15 @@ impl Nodes {
         names: &[&str],
         change: impl Fn(NodeConfig) -> NodeConfig,
     ) -> Nodes {
+        Nodes::bootstrap_with_limits(names, change, NodeLimits::default()).await
+    }
+
+    /// Like [`Nodes::bootstrap_with`], with other limits for the logs.
+    pub(crate) async fn bootstrap_with_limits(
+        names: &[&str],
+        change: impl Fn(NodeConfig) -> NodeConfig,
+        limits: NodeLimits,
+    ) -> Nodes {
         let dir = tempfile::tempdir().expect("a directory");
         let mut listeners = Vec::new();
         let mut peers = Vec::new();
@@ -100,7 +111,7 @@ impl Nodes {
         let started = servers.map(|((listener, Peer { name, address }), metrics)| {
             let seeds = Seeds::Found(peers.clone());
             let config = config(name, dir.path().join(name), address, seeds);
-            Node::start(listener, change(config), Some(Arc::clone(metrics)))
+            Node::start_with_limits(listener, change(config), limits, Some(Arc::clone(metrics)))
         });
         let nodes = join_all(started).await.into_iter();
         let nodes = nodes.map(|node| Some(node.expect("a node that starts"))).collect();
@@ -113,6 +124,11 @@ impl Nodes {
 
     pub(crate) fn log(&self, number: usize) -> Arc<ClusterLog> {
         self.nodes[number].as_ref().expect("a node that runs").log()
+    }
+
+    #[allow(dead_code, reason = "not every test binary needs it")]
+    pub(crate) fn logs(&self, number: usize) -> ClusterLogSet {
+        self.nodes[number].as_ref().expect("a node that runs").logs()
     }
 
     pub(crate) fn dir(&self, number: usize) -> PathBuf {

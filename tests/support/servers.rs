@@ -1,4 +1,5 @@
-//! Three nodes as processes of the program, or of the build that `PROGLOG_BIN` names.
+//! Three nodes, or a standalone server, as processes of the program, or of the build that `PROGLOG_BIN` names.
+#![allow(dead_code, reason = "no test binary needs all of it")]
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -47,7 +48,10 @@ pub(crate) struct Servers {
     pub(crate) peers: Vec<String>,
     pub(crate) grpc: Vec<String>,
     pub(crate) external_grpc: Vec<String>,
-    http: Vec<String>,
+    pub(crate) http: Vec<String>,
+    /// Empty unless they were started with Kafka's protocol.
+    pub(crate) kafka: Vec<String>,
+    is_cluster: bool,
     /// Further flags for the next start of each.
     pub(crate) flags: [Vec<String>; 3],
     running: Vec<Option<Child>>,
@@ -59,14 +63,34 @@ impl Servers {
     }
 
     pub(crate) async fn start_with(flags: &[&str]) -> Servers {
+        Servers::stopped(flags).start_first(NAMES.len()).await
+    }
+
+    /// Starts a cluster of up to three nodes that also speaks Kafka's protocol.
+    pub(crate) async fn with_kafka(n_nodes: usize, flags: &[&str]) -> Servers {
         let mut servers = Servers::stopped(flags);
-        for number in 0..NAMES.len() {
-            servers.start_one(number);
+        servers.kafka = NAMES.map(|_| own_address()).to_vec();
+        servers.peers.truncate(n_nodes);
+        servers.grpc.truncate(n_nodes);
+        servers.start_first(n_nodes).await
+    }
+
+    /// Starts a standalone server that also speaks Kafka's protocol. It has the number 0.
+    pub(crate) async fn standalone(flags: &[&str]) -> Servers {
+        let mut servers = Servers::stopped(flags);
+        servers.kafka = vec![own_address()];
+        servers.is_cluster = false;
+        servers.start_first(1).await
+    }
+
+    async fn start_first(mut self, n_servers: usize) -> Servers {
+        for number in 0..n_servers {
+            self.start_one(number);
         }
-        for number in 0..NAMES.len() {
-            servers.wait_for_status(number, "/readyz", 200).await;
+        for number in 0..n_servers {
+            self.wait_for_status(number, "/readyz", 200).await;
         }
-        servers
+        self
     }
 
     pub(crate) fn stopped(flags: &[&str]) -> Servers {
@@ -75,7 +99,8 @@ impl Servers {
             [(); 4].map(|()| NAMES.map(|_| own_address()).to_vec());
         let running = vec![None, None, None];
         let flags = NAMES.map(|_| flags.iter().map(ToString::to_string).collect());
-        Servers { dir, peers, grpc, external_grpc, http, flags, running }
+        let kafka = Vec::new();
+        Servers { dir, peers, grpc, external_grpc, http, kafka, is_cluster: true, flags, running }
     }
 
     pub(crate) fn log_dir(&self, number: usize) -> PathBuf {
@@ -90,10 +115,15 @@ impl Servers {
             .collect();
         let said = self.dir.path().join(format!("{}.log", NAMES[number]));
         let said = File::options().create(true).append(true).open(said);
-        let started = Command::new(program())
-            .arg("--dir")
-            .arg(self.log_dir(number))
-            .args(["serve", "--node-name", NAMES[number], "--initial-nodes", &list.join(",")])
+        let mut command = Command::new(program());
+        command.arg("--dir").arg(self.log_dir(number)).arg("serve");
+        if self.is_cluster {
+            command.args(["--node-name", NAMES[number], "--initial-nodes", &list.join(",")]);
+        }
+        if let Some(address) = self.kafka.get(number) {
+            command.args(["--kafka-addr", address]);
+        }
+        let started = command
             .args(["--http-addr", &self.http[number], "--grpc-addr", &self.grpc[number]])
             .args(["--external-grpc-addr", &self.external_grpc[number]])
             .args(["--advertise-external-grpc", &format!("{}.example.com:8400", NAMES[number])])

@@ -1,0 +1,173 @@
+//! The deployments that rules run on. Servers are processes of the program, so they take the path that users get.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use proglog::cluster::{NodeConfig, NodeLimits};
+use proglog::log::{Log, LogConfig};
+use proglog::server::{self, Listeners, ServerConfig};
+use proglog::service::{LocalLog, LocalLogConfig, LocalLogSet, LocalLogSetConfig, Retention};
+
+use crate::interfaces::{
+    Engine, Feature, Grpc, Http, Interface, Kafka, Library, RustClient, block_on,
+};
+use crate::nodes::{Nodes, listen};
+use crate::servers::Servers;
+
+pub(crate) const MAX_RECORD_BYTES: usize = 20_000;
+const SEGMENT_BYTES: u64 = 1024;
+
+/// Holds keep this many records that fill a segment each, but no more.
+pub(crate) const MAX_HELD_SEGMENTS: u64 = 4;
+const HOLD_BYTES: u64 = 4400;
+
+/// The limits of a deployment's named logs.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) max_logs: u64,
+    max_open_logs: usize,
+}
+
+/// Limits that no rule reaches, and limits for the rules about them.
+pub(crate) const ROOMY: Limits = Limits { max_logs: 1000, max_open_logs: 64 };
+pub(crate) const TIGHT: Limits = Limits { max_logs: 3, max_open_logs: 1 };
+
+/// Logs that are served, and the ways to them.
+pub(crate) struct Deployment {
+    pub(crate) routes: Vec<Route>,
+    pub(crate) is_cluster: bool,
+    /// The servers or the directory, which end with the deployment.
+    _kept: Box<dyn Any + Sync>,
+}
+
+impl Deployment {
+    /// Keeps the routes with these names.
+    pub(crate) fn only(mut self, names: &[&str]) -> Deployment {
+        self.routes.retain(|route| names.contains(&route.name));
+        assert_eq!(self.routes.len(), names.len(), "a route of {names:?} is missing");
+        self
+    }
+}
+
+/// One way to the logs.
+pub(crate) struct Route {
+    pub(crate) name: &'static str,
+    pub(crate) via: Box<dyn Interface>,
+    pub(crate) other: Box<dyn Interface>,
+    /// The features that rules can't use here, with the reasons.
+    pub(crate) lacks: Vec<(Feature, &'static str)>,
+}
+
+impl Route {
+    fn new(
+        name: &'static str,
+        via: impl Interface + 'static,
+        other: impl Interface + 'static,
+    ) -> Route {
+        Route { name, lacks: via.lacks().to_vec(), via: Box::new(via), other: Box::new(other) }
+    }
+}
+
+fn log_config() -> LogConfig {
+    let max_record_bytes = MAX_RECORD_BYTES as u64;
+    LogConfig { segment_bytes: SEGMENT_BYTES, max_record_bytes, ..LogConfig::default() }
+}
+
+fn flags(Limits { max_logs, max_open_logs }: Limits) -> String {
+    format!(
+        "--segment-bytes {SEGMENT_BYTES} --max-record-bytes {MAX_RECORD_BYTES} --hold-bytes {HOLD_BYTES} \
+         --max-logs {max_logs} --max-open-logs {max_open_logs}"
+    )
+}
+
+pub(crate) fn standalone(limits: Limits) -> Deployment {
+    let servers = block_on(Servers::standalone(&Vec::from_iter(flags(limits).split(' '))));
+    let http = || Http::new(&servers.http[0]);
+    let grpc = || Grpc::new(&servers.grpc[0]);
+    let routes = vec![
+        Route::new("HTTP", http(), grpc()),
+        Route::new("gRPC", grpc(), http()),
+        Route::new("the Rust client", RustClient::new(&servers.grpc[0]), http()),
+        Route::new("Kafka", Kafka::new(&servers.kafka[0], &servers.kafka[0]), grpc()),
+    ];
+    Deployment { routes, is_cluster: false, _kept: Box::new(servers) }
+}
+
+pub(crate) fn cluster(limits: Limits) -> Deployment {
+    let servers = block_on(Servers::with_kafka(2, &Vec::from_iter(flags(limits).split(' '))));
+    let leader = block_on(servers.leader());
+    let follower = 1 - leader;
+    let http = |number: usize| Http::new(&servers.http[number]);
+    let grpc = |number: usize| Grpc::new(&servers.grpc[number]);
+    let kafka = Kafka::new(&servers.kafka[follower], &servers.kafka[leader]);
+    let client = RustClient::new(&servers.grpc[follower]);
+    let routes = vec![
+        Route::new("HTTP at the leader", http(leader), grpc(follower)),
+        Route::new("HTTP at a follower", http(follower), grpc(leader)),
+        Route::new("gRPC at the leader", grpc(leader), http(follower)),
+        Route::new("gRPC at a follower", grpc(follower), http(leader)),
+        Route::new("the Rust client at a follower", client, http(leader)),
+        Route::new("Kafka", kafka, grpc(follower)),
+    ];
+    Deployment { routes, is_cluster: true, _kept: Box::new(servers) }
+}
+
+pub(crate) fn local_log_set(limits: Limits) -> Deployment {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = Log::open(dir.path(), log_config()).expect("a log");
+    let mut config = LocalLogSetConfig::default();
+    config.max_logs = limits.max_logs;
+    config.max_open_logs = limits.max_open_logs;
+    config.hold_bytes = HOLD_BYTES;
+    let logs = Arc::new(LocalLogSet::start(log, config, None).expect("storage threads"));
+    let routes = vec![Route::new("LocalLogSet", Library(Arc::clone(&logs)), Library(logs))];
+    Deployment { routes, is_cluster: false, _kept: Box::new(dir) }
+}
+
+pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
+    let mut node_limits = NodeLimits::default();
+    node_limits.max_logs = limits.max_logs;
+    node_limits.max_open_logs = limits.max_open_logs;
+    node_limits.hold_bytes = HOLD_BYTES;
+    let configure = |node| NodeConfig { log: log_config(), ..node };
+    let nodes = block_on(async {
+        let nodes = Nodes::bootstrap_with_limits(&["a", "b"], configure, node_limits).await;
+        for number in 0..nodes.len() {
+            nodes.log(number).retain(Retention::default()).expect("a thread for retention");
+        }
+        nodes
+    });
+    let leader = block_on(nodes.leader());
+    let follower = 1 - leader;
+    let library = |number: usize| Library(Arc::new(nodes.logs(number)));
+    let routes = vec![
+        Route::new("ClusterLogSet at the leader", library(leader), library(follower)),
+        Route::new("ClusterLogSet at a follower", library(follower), library(leader)),
+    ];
+    Deployment { routes, is_cluster: true, _kept: Box::new(nodes) }
+}
+
+/// A `Log` without a server, and `server::run` for a single log. Only programs that embed the library have these.
+pub(crate) fn single_log() -> Deployment {
+    let dir = tempfile::tempdir().expect("a directory");
+    let open = |name: &str| Log::open(&dir.path().join(name), log_config()).expect("a log");
+    let served = LocalLog::start(open("served"), &LocalLogConfig::default()).expect("a thread");
+    let (http_listener, http) = block_on(listen());
+    let (grpc_listener, grpc) = block_on(listen());
+    let listeners = Listeners { http: Some(http_listener), grpc: Some(grpc_listener) };
+    let config = ServerConfig::for_records_of(MAX_RECORD_BYTES as u64);
+    let (trigger, shutdown) = server::shutdown();
+    block_on(async {
+        tokio::spawn(server::run(listeners, Arc::new(served), config, shutdown));
+    });
+    let engine = Arc::new(open("embedded"));
+    let mut routes = vec![
+        Route::new("Log", Engine(Arc::clone(&engine)), Engine(engine)),
+        Route::new("HTTP of server::run", Http::new(&http), Http::new(&http)),
+        Route::new("the Rust client of server::run", RustClient::new(&grpc), Http::new(&http)),
+    ];
+    for route in &mut routes {
+        route.lacks.push((Feature::Catalog, "a single log has no named logs and no cursors"));
+    }
+    Deployment { routes, is_cluster: false, _kept: Box::new((trigger, dir)) }
+}

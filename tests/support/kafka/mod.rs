@@ -1,0 +1,131 @@
+//! A small client of Kafka's protocol. It never retries, so tests see each response as it is.
+//!
+//! - `fields`: the fields of requests and responses
+//! - `records`: record batches
+//! - `topics` and `groups`: the calls, in the newest versions that are offered
+#![allow(dead_code, unused_imports, reason = "no test binary needs all of it")]
+
+mod fields;
+mod groups;
+mod records;
+mod topics;
+
+use std::io::{ErrorKind, Read, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+pub(crate) use self::fields::{Fields, Response};
+pub(crate) use self::groups::{Commit, Described, Join, Joined, Member};
+pub(crate) use self::records::{Batch, HEADER_BYTES, Record, put_varint};
+pub(crate) use self::topics::{EARLIEST, LATEST};
+
+/// A result, or Kafka's error code.
+pub(crate) type Outcome<T> = Result<T, i16>;
+
+/// The keys of the APIs.
+pub(crate) mod api {
+    pub(crate) const PRODUCE: i16 = 0;
+    pub(crate) const FETCH: i16 = 1;
+    pub(crate) const LIST_OFFSETS: i16 = 2;
+    pub(crate) const METADATA: i16 = 3;
+    pub(crate) const OFFSET_COMMIT: i16 = 8;
+    pub(crate) const OFFSET_FETCH: i16 = 9;
+    pub(crate) const FIND_COORDINATOR: i16 = 10;
+    pub(crate) const JOIN_GROUP: i16 = 11;
+    pub(crate) const HEARTBEAT: i16 = 12;
+    pub(crate) const LEAVE_GROUP: i16 = 13;
+    pub(crate) const SYNC_GROUP: i16 = 14;
+    pub(crate) const DESCRIBE_GROUPS: i16 = 15;
+    pub(crate) const LIST_GROUPS: i16 = 16;
+    pub(crate) const API_VERSIONS: i16 = 18;
+    pub(crate) const CREATE_TOPICS: i16 = 19;
+    pub(crate) const DELETE_TOPICS: i16 = 20;
+    pub(crate) const DELETE_RECORDS: i16 = 21;
+    pub(crate) const DESCRIBE_CONFIGS: i16 = 32;
+    pub(crate) const DELETE_GROUPS: i16 = 42;
+}
+
+/// The error codes, by their names in Kafka's specification.
+pub(crate) mod code {
+    pub(crate) const OFFSET_OUT_OF_RANGE: i16 = 1;
+    pub(crate) const CORRUPT_MESSAGE: i16 = 2;
+    pub(crate) const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
+    pub(crate) const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+    pub(crate) const MESSAGE_TOO_LARGE: i16 = 10;
+    pub(crate) const OFFSET_METADATA_TOO_LARGE: i16 = 12;
+    pub(crate) const COORDINATOR_NOT_AVAILABLE: i16 = 15;
+    pub(crate) const NOT_COORDINATOR: i16 = 16;
+    pub(crate) const INVALID_TOPIC_EXCEPTION: i16 = 17;
+    pub(crate) const ILLEGAL_GENERATION: i16 = 22;
+    pub(crate) const INCONSISTENT_GROUP_PROTOCOL: i16 = 23;
+    pub(crate) const INVALID_GROUP_ID: i16 = 24;
+    pub(crate) const UNKNOWN_MEMBER_ID: i16 = 25;
+    pub(crate) const INVALID_SESSION_TIMEOUT: i16 = 26;
+    pub(crate) const REBALANCE_IN_PROGRESS: i16 = 27;
+    pub(crate) const TOPIC_ALREADY_EXISTS: i16 = 36;
+    pub(crate) const INVALID_CONFIG: i16 = 40;
+    pub(crate) const UNSUPPORTED_FOR_MESSAGE_FORMAT: i16 = 43;
+    pub(crate) const POLICY_VIOLATION: i16 = 44;
+    pub(crate) const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
+    pub(crate) const INVALID_PRODUCER_EPOCH: i16 = 47;
+    pub(crate) const UNKNOWN_PRODUCER_ID: i16 = 59;
+    pub(crate) const NON_EMPTY_GROUP: i16 = 68;
+    pub(crate) const GROUP_ID_NOT_FOUND: i16 = 69;
+    pub(crate) const MEMBER_ID_REQUIRED: i16 = 79;
+    pub(crate) const FENCED_INSTANCE_ID: i16 = 82;
+    pub(crate) const INVALID_RECORD: i16 = 87;
+}
+
+const CORRELATION_ID: i32 = 7;
+
+/// The time after which a wait for a response fails.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Returns a request with its header, but without its length.
+pub(crate) fn request(api: i16, version: i16, body: &Fields) -> Vec<u8> {
+    Fields::default().i16(api).i16(version).i32(CORRELATION_ID).string("test").raw(&body.0).0
+}
+
+/// A connection to one broker.
+pub(crate) struct Connection(TcpStream);
+
+impl Connection {
+    pub(crate) fn to(address: &str) -> Connection {
+        let stream = TcpStream::connect(address).expect("connected");
+        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        stream.set_nodelay(true).expect("no delay");
+        Connection(stream)
+    }
+
+    /// Sends these bytes as one request.
+    pub(crate) fn send_frame(&mut self, request: &[u8]) -> &mut Connection {
+        self.0.write_all(&Fields::default().bytes(request).0).expect("sent");
+        self
+    }
+
+    pub(crate) fn send(&mut self, api: i16, version: i16, body: &Fields) -> &mut Connection {
+        self.send_frame(&request(api, version, body))
+    }
+
+    /// Waits for the next response; `None` if the broker closes the connection instead.
+    pub(crate) fn try_receive(&mut self) -> Option<Response> {
+        let mut length = [0; 4];
+        match self.0.read_exact(&mut length).map_err(|error| error.kind()) {
+            Err(ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => return None,
+            read => read.expect("a response in time"),
+        }
+        let mut bytes = vec![0; u32::from_be_bytes(length) as usize];
+        self.0.read_exact(&mut bytes).expect("a whole response");
+        let mut response = Response(bytes.into());
+        assert_eq!(response.i32(), CORRELATION_ID);
+        Some(response)
+    }
+
+    pub(crate) fn receive(&mut self) -> Response {
+        self.try_receive().expect("the connection stays open")
+    }
+
+    pub(crate) fn call(&mut self, api: i16, version: i16, body: &Fields) -> Response {
+        self.send(api, version, body).receive()
+    }
+}
