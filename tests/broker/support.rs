@@ -1,0 +1,165 @@
+//! A broker, and consumers that take the steps of the group protocol one by one.
+
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+
+use crate::kafka::{Commit, Connection, Join, Joined, Member, Outcome, code};
+use crate::servers::Servers;
+
+pub(crate) const GROUP: &str = "g";
+
+/// A topic with three partitions.
+pub(crate) const TOPIC: &str = "t";
+
+const PATIENCE: Duration = Duration::from_secs(30);
+
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.expect("a runtime").block_on(work)
+}
+
+/// Waits until `condition` returns something.
+pub(crate) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
+    let begun = Instant::now();
+    loop {
+        if let Some(found) = condition() {
+            return found;
+        }
+        assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// A standalone server that has [`TOPIC`].
+pub(crate) struct Broker(Servers);
+
+impl Broker {
+    pub(crate) fn start() -> Broker {
+        let broker = Broker(block_on(Servers::standalone(&[])));
+        broker.connect().create_topic(TOPIC, 3, &[]).expect("created");
+        broker
+    }
+
+    pub(crate) fn address(&self) -> &str {
+        &self.0.kafka[0]
+    }
+
+    pub(crate) fn connect(&self) -> Connection {
+        Connection::to(self.address())
+    }
+
+    pub(crate) fn kill_and_restart(&mut self) {
+        self.0.end(0, Signal::KILL);
+        self.0.start_one(0);
+        block_on(self.0.wait_for_status(0, "/readyz", 200));
+    }
+
+    /// A panic closes a connection just as a rejection does, so only the server's log tells them apart.
+    pub(crate) fn assert_no_panic(mut self) {
+        assert!(self.0.end(0, Signal::TERM), "the server ends well");
+        assert!(!self.0.said(0).contains("panicked"), "the server has panicked");
+    }
+}
+
+/// A client of [`GROUP`] with a connection of its own.
+pub(crate) struct Consumer {
+    pub(crate) connection: Connection,
+    pub(crate) member: Member,
+    pub(crate) settings: Join,
+}
+
+impl Consumer {
+    pub(crate) fn new(address: &str) -> Consumer {
+        let connection = Connection::to(address);
+        Consumer { connection, member: Member::outside(GROUP), settings: Join::default() }
+    }
+
+    pub(crate) fn with_instance(address: &str, instance: &str) -> Consumer {
+        let mut consumer = Consumer::new(address);
+        consumer.member.instance = Some(instance.to_owned());
+        consumer
+    }
+
+    /// Sends JoinGroup. A new dynamic member gets its id first.
+    pub(crate) fn send_join(&mut self) {
+        if self.member.id.is_empty() && self.member.instance.is_none() {
+            let response = self.connection.send_join(&self.member, self.settings).joined();
+            assert_eq!(response.outcome, Err(code::MEMBER_ID_REQUIRED));
+            self.member.id = response.id;
+        }
+        self.connection.send_join(&self.member, self.settings);
+    }
+
+    /// Waits for the response to JoinGroup, and adopts its generation.
+    pub(crate) fn joined(&mut self) -> Joined {
+        let joined = self.connection.joined();
+        assert_eq!(joined.outcome, Ok(()));
+        self.member.id.clone_from(&joined.id);
+        self.member.generation = joined.generation;
+        joined
+    }
+
+    pub(crate) fn join(&mut self) -> Joined {
+        self.send_join();
+        self.joined()
+    }
+
+    /// Sends SyncGroup without assignments, and returns the member's own.
+    pub(crate) fn sync(&mut self) -> Outcome<String> {
+        self.connection.send_sync(&self.member, &[]).synced()
+    }
+
+    /// Joins as the only member, and assigns itself "all".
+    pub(crate) fn settle_alone(&mut self) {
+        assert_eq!(self.join().members.len(), 1);
+        let assigned =
+            self.connection.send_sync(&self.member, &[(&self.member.id, "all")]).synced();
+        assert_eq!(assigned.as_deref(), Ok("all"));
+    }
+
+    pub(crate) fn heartbeat(&mut self) -> Outcome<()> {
+        self.connection.heartbeat(&self.member)
+    }
+
+    pub(crate) fn wait_for_rebalance(&mut self) {
+        until("a rebalance", || {
+            (self.heartbeat() == Err(code::REBALANCE_IN_PROGRESS)).then_some(())
+        });
+    }
+
+    /// Commits an offset in partition 0 of [`TOPIC`].
+    pub(crate) fn commit(&mut self, offset: i64) -> Outcome<()> {
+        self.connection.commit(&self.member, Commit::new(TOPIC, 0, offset))
+    }
+
+    pub(crate) fn committed(&mut self) -> i64 {
+        self.connection.committed(GROUP, TOPIC, 0).expect("an offset").offset
+    }
+
+    /// As the leader of a group of one, lets another consumer join. Returns both responses to JoinGroup.
+    pub(crate) fn admit(&mut self, other: &mut Consumer) -> [Joined; 2] {
+        other.send_join();
+        self.wait_for_rebalance();
+        [self.join(), other.joined()]
+    }
+
+    /// As the leader, assigns "first" to itself and "second" to the other member.
+    pub(crate) fn share_with(&mut self, other: &mut Consumer) {
+        other.connection.send_sync(&other.member, &[]);
+        let assignments = [(&*self.member.id, "first"), (&*other.member.id, "second")];
+        let own = self.connection.send_sync(&self.member, &assignments).synced();
+        assert_eq!(own.as_deref(), Ok("first"));
+        assert_eq!(other.connection.synced().as_deref(), Ok("second"));
+    }
+}
+
+/// Returns the leader and the other member of a stable group.
+pub(crate) fn stable_pair(address: &str) -> (Consumer, Consumer) {
+    let mut leader = Consumer::new(address);
+    let mut other = Consumer::new(address);
+    leader.settle_alone();
+    leader.admit(&mut other);
+    leader.share_with(&mut other);
+    (leader, other)
+}
