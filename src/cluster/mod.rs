@@ -5,8 +5,7 @@
 //!
 //! ```text
 //! node         a node's start
-//! cluster_log_set, backend, cluster_log    the logs for clients
-//! frontend, log_table                      what those logs share
+//! logs/        the logs for clients
 //! peer_port, peers_server                  the RPCs for other nodes
 //! health/      gossip, status, readiness, events, metrics
 //! bootstrap/   bootstrapping or joining a cluster, promotion to a voter, offline recovery
@@ -17,13 +16,9 @@
 //! runtime/     threads, files, clocks and sockets, which may be simulated
 //! ```
 
-mod backend;
 mod bootstrap;
-mod cluster_log;
-mod cluster_log_set;
-mod frontend;
 mod health;
-mod log_table;
+mod logs;
 mod member;
 mod node;
 mod peer_port;
@@ -40,6 +35,6 @@ pub use self::member::config::{NodeConfig, NodeLimits, PeerTls, Seeds};
 pub(crate) use self::member::sequencer::MAX_RECORD_BYTES;
 pub use self::peers::peer::{Peer, parse_address, parse_name};
 pub use self::raft::Timing;
-pub use cluster_log::ClusterLog;
-pub use cluster_log_set::ClusterLogSet;
+pub use logs::cluster_log::ClusterLog;
+pub use logs::cluster_log_set::ClusterLogSet;
 pub use node::Node;

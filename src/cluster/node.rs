@@ -7,11 +7,11 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use super::bootstrap::auto_promote;
-use super::cluster_log::ClusterLog;
-use super::cluster_log_set::ClusterLogSet;
-use super::frontend::Frontend;
 use super::health::gossip::run_gossip;
 use super::health::{damage_monitor, disk_monitor, lag_monitor};
+use super::logs::cluster_log::ClusterLog;
+use super::logs::cluster_log_set::ClusterLogSet;
+use super::logs::frontend::Frontend;
 use super::member::config::{NodeConfig, NodeLimits, PeerTls};
 use super::member::node_state::NodeState;
 use super::member::sequencer::MAX_RECORD_BYTES;

@@ -30,6 +30,7 @@ const FOLDERS: [(&str, &str, &[&str]); 26] = [
     ("cluster", "requests", &["runtime", "peers", "raft", "member"]),
     ("cluster", "bootstrap", &["runtime", "peers", "raft", "member", "requests"]),
     ("cluster", "health", &["runtime", "peers", "raft", "member"]),
+    ("cluster", "logs", &["runtime", "peers", "raft", "member", "requests", "health"]),
     ("server", "limits", &[LOOSE]),
     ("server", "connection", &[LOOSE, "limits"]),
     ("server", "http", &[LOOSE, "limits", "connection"]),

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-use super::health::monitor::Health;
-use super::member::local_member::Member;
+use crate::cluster::health::monitor::Health;
+use crate::cluster::member::local_member::Member;
 use crate::locks::Mutex;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{

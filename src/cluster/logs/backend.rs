@@ -8,11 +8,11 @@ use tokio::time::timeout;
 
 use super::cluster_log::ClusterLog;
 use super::frontend::Frontend;
-use super::health::rejection;
-use super::member::outcome::Outcome;
-use super::member::request::Request;
-use super::peers::peer_table::GOSSIP_MAX_AGE;
-use super::requests::router::{self, LEADER_WAIT, Submission};
+use crate::cluster::health::rejection;
+use crate::cluster::member::outcome::Outcome;
+use crate::cluster::member::request::Request;
+use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
+use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
 use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, LogSettings, Offset};
 use crate::service::{
     Backend, BrokerInfo, KafkaAddresses, Limits, LogHandle, LogRef, LogTable, Outcomes, Reply,

@@ -14,7 +14,7 @@ use crate::service::{Logs, ServiceError};
 /// fail with `no_leader`, and with `upgrade_needed` while the leader is of version 0.1.0. After `answer_lost` a change
 /// may have been made or not.
 #[derive(Clone)]
-pub struct ClusterLogSet(pub(super) Arc<Frontend>);
+pub struct ClusterLogSet(pub(in crate::cluster) Arc<Frontend>);
 
 impl ClusterLogSet {
     pub(crate) fn service(&self) -> Logs {

@@ -8,15 +8,15 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::health::monitor::{self, Health};
-use super::health::{metrics, rejection};
 use super::log_table::NodeLogs;
-use super::member::local_member::Member;
-use super::member::node_state::NodeState;
-use super::member::outcome::no_leader;
-use super::requests::read_index::ReadIndex;
-use super::requests::router::{LEADER_WAIT, Router, Submission};
-use super::runtime::machine::spawn_blocking;
+use crate::cluster::health::monitor::{self, Health};
+use crate::cluster::health::{metrics, rejection};
+use crate::cluster::member::local_member::Member;
+use crate::cluster::member::node_state::NodeState;
+use crate::cluster::member::outcome::no_leader;
+use crate::cluster::requests::read_index::ReadIndex;
+use crate::cluster::requests::router::{LEADER_WAIT, Router, Submission};
+use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::LogError;
 use crate::service::{
     Background, LocalLogConfig, Meter, Queue, Retention, ServiceError, export_logs, start_retention,
@@ -24,11 +24,11 @@ use crate::service::{
 use crate::telemetry::Metrics;
 use crate::wire::peers;
 
-pub(super) struct Frontend {
-    pub(super) state: Arc<NodeState>,
-    pub(super) member: Member,
-    pub(super) queue: Queue<Submission>,
-    pub(super) health: watch::Sender<Health>,
+pub(in crate::cluster) struct Frontend {
+    pub(in crate::cluster) state: Arc<NodeState>,
+    pub(in crate::cluster) member: Member,
+    pub(in crate::cluster) queue: Queue<Submission>,
+    pub(in crate::cluster) health: watch::Sender<Health>,
     pub(super) table: Arc<NodeLogs>,
     read_index: ReadIndex,
     /// Ends when the last request has its outcome.
@@ -39,7 +39,7 @@ pub(super) struct Frontend {
 }
 
 impl Frontend {
-    pub(super) fn start(
+    pub(in crate::cluster) fn start(
         state: Arc<NodeState>,
         member: Member,
         metrics: Option<&Arc<Metrics>>,
@@ -63,7 +63,7 @@ impl Frontend {
         Frontend { state, member, queue, health, table, read_index, router, tasks, threads }
     }
 
-    pub(super) fn retain(&self, retention: Retention) -> io::Result<()> {
+    pub(in crate::cluster) fn retain(&self, retention: Retention) -> io::Result<()> {
         let max_age_ms =
             retention.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         let max_bytes = retention.max_bytes;
@@ -72,7 +72,7 @@ impl Frontend {
     }
 
     /// Runs disk I/O on the runtime's blocking pool.
-    pub(super) async fn blocking<T: Send + 'static>(
+    pub(in crate::cluster) async fn blocking<T: Send + 'static>(
         work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
         match spawn_blocking(work).await {
@@ -82,7 +82,7 @@ impl Frontend {
     }
 
     /// Waits until this node has applied the leader's read index. Fails at once if it can't catch up any more.
-    pub(super) async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
+    pub(in crate::cluster) async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
         if self.state.is_removed() {
             return Err(ServiceError::Failed(LogError::Removed));
         }
@@ -99,7 +99,7 @@ impl Frontend {
     }
 
     /// Returns once this node gets no more records, with the reason. A tailing reader here would wait forever.
-    pub(super) async fn cut_off(&self) -> ServiceError {
+    pub(in crate::cluster) async fn cut_off(&self) -> ServiceError {
         let mut health = self.health.subscribe();
         let is_final = |health: &Health| health.rejection.as_ref().is_some_and(rejection::is_final);
         tokio::select! {
@@ -127,7 +127,7 @@ impl Frontend {
         }
     }
 
-    pub(super) async fn close(&self) -> Result<(), ServiceError> {
+    pub(in crate::cluster) async fn close(&self) -> Result<(), ServiceError> {
         let Some(router) = self.router.lock().await.take() else { return Ok(()) };
         self.queue.close();
         let threads = self.threads.take();

@@ -5,11 +5,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::frontend::Frontend;
-use super::health::{rejection, status};
-use super::member::outcome::no_leader;
-use super::member::request::Request;
-use super::requests::router::{Reply, Submission};
-use super::requests::{change_router, peer_copy, truncation};
+use crate::cluster::health::{rejection, status};
+use crate::cluster::member::outcome::no_leader;
+use crate::cluster::member::request::Request;
+use crate::cluster::requests::router::{Reply, Submission};
+use crate::cluster::requests::{change_router, peer_copy, truncation};
 use crate::log::replica::{AppliedLog, Extent};
 use crate::log::{CommittedLog, Durability, Frames, LogError, LogId, LogName, Offset};
 use crate::service::reads::{self, LocalCopy};
@@ -27,7 +27,7 @@ pub struct ClusterLog {
 }
 
 impl ClusterLog {
-    pub(super) fn new(
+    pub(in crate::cluster) fn new(
         frontend: Arc<Frontend>,
         name: &LogName,
         id: LogId,

@@ -1,0 +1,11 @@
+//! The logs of a cluster, as this node offers them to its clients.
+//!
+//! - `cluster_log_set`, `backend`: the public type for all logs, and the replicated backend of the service behind it
+//! - `cluster_log`: one log
+//! - `frontend`, `log_table`: what all logs share, and this node's copies of them
+
+mod backend;
+pub(super) mod cluster_log;
+pub(super) mod cluster_log_set;
+pub(super) mod frontend;
+mod log_table;
