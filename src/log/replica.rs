@@ -69,7 +69,7 @@ pub(crate) struct Replica {
     open: OpenLogs<AppliedLog>,
     /// Why nothing more is applied or checkpointed.
     failure: OnceLock<LogError>,
-    /// Its lock keeps other processes out of all logs, so it is dropped last.
+    /// The WAL's lock keeps other processes out of all logs, so it is dropped last.
     wal: Arc<MemberLog>,
 }
 
@@ -153,7 +153,7 @@ impl Replica {
         self.state().n_appended
     }
 
-    /// The same before the entry `index`, if that is a recent one.
+    /// Like `n_appended`, as it was before the entry `index`, if that entry is recent.
     pub(crate) fn n_appended_before(&self, index: u64) -> Option<u64> {
         self.fingerprint_before(index).map(|fingerprint| fingerprint.n_appended)
     }
@@ -172,7 +172,7 @@ impl Replica {
         id == LogId::default() || self.open.contains(id)
     }
 
-    /// What opening the WAL found and repaired.
+    /// The recovery report: the problems that opening the WAL found and repaired.
     pub(crate) fn recovery(&self) -> &Recovery {
         self.wal.recovery()
     }
@@ -200,7 +200,7 @@ impl Replica {
 
     /// Writes a checkpoint, so that the logs have all applied records, and closes all files.
     pub(crate) fn close(&self) -> Result<(), LogError> {
-        // Without one, the next start only has more to replay.
+        // If the disk is too full for a checkpoint, the next start only has more to replay.
         let checkpointed = self
             .checkpoint()
             .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) });

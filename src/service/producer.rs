@@ -80,7 +80,8 @@ fn hash(kind: u8, subject: &str, id: &[u8]) -> Result<[u8; 16], ProducerError> {
     Ok(hash.finish().as_ref().first_chunk().copied().unwrap_or_default())
 }
 
-/// What tells a retry from another batch with the same sequence. Timestamps don't count, since the log may set them.
+/// A batch's fingerprint, which tells a retry from another batch with the same sequence. Timestamps are left out, since
+/// the log may set them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Content {
     n_records: u32,

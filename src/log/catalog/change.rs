@@ -27,7 +27,7 @@ pub(crate) enum Change {
     },
     /// Drops the mark of a deleted log whose directory is gone.
     Forget(LogId),
-    /// All or none.
+    /// Sets cursors atomically: all or none.
     SetCursors(Vec<(LogName, LogId, CursorUpdate)>),
     DeleteCursor {
         name: LogName,

@@ -23,7 +23,7 @@ use crate::log::raft::RaftDir;
 use crate::log::system::fs::{Access, DirLock, LockKind, StorageFile};
 use crate::log::types::{CatalogError, LogError};
 
-/// How long a change waits for those of other processes, and how often it tries the lock.
+/// How long a change waits for other processes' changes, and how often it tries the lock.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
 const LOCK_RETRY: Duration = Duration::from_millis(1);
 
@@ -131,7 +131,7 @@ impl CatalogFile {
         let file = match self.open()? {
             Some(file) => file,
             None if self.folder.list()?.is_empty() => return Ok(None),
-            // It is written before the first directory, which may have been just now.
+            // The catalog is written before the first log's directory, so another process may have just created both.
             None => self.open()?.ok_or_else(missing)?,
         };
         let failed = |error| LogError::io("stat", &path, error);

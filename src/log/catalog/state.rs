@@ -198,7 +198,7 @@ impl Catalog {
         Ok(cursors)
     }
 
-    /// The same without the marks of deleted logs, which a cluster doesn't need.
+    /// A copy of the catalog without the marks of deleted logs, which a cluster doesn't need.
     pub(in crate::log) fn without_marks(&self) -> Catalog {
         Catalog { deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
     }

@@ -29,13 +29,13 @@ pub(super) struct GroupWriter {
     dedup_bytes: u64,
 }
 
-/// What was decided about a batch, before the write.
+/// The decision about a batch, made before the write.
 enum Plan {
-    /// It is the group's batch of this number.
+    /// The batch is new, and has this number in the group.
     Added(usize),
-    /// It repeats the group's batch of this number.
+    /// The batch duplicates the group's batch of this number.
     Repeats(usize),
-    /// It repeats a batch of an earlier group.
+    /// The batch duplicates a batch of an earlier group.
     Stored(Appended),
     Rejected(LogError),
 }
@@ -120,7 +120,7 @@ impl GroupWriter {
         let mut of_staged = written.iter().zip(&staged).filter(|(_, staged)| staged.is_some());
         let failure = of_staged.find_map(|(result, _)| result.as_ref().err());
         if failure.is_some() {
-            // It has batches that the log lacks.
+            // The write failed, so the producer table lists batches that were never stored. Reset it.
             *producers = ProducerTable::new(log.next_offset());
         }
         let receipt = |is_duplicate| move |appended| Receipt { appended, is_duplicate };

@@ -18,11 +18,11 @@ use crate::service::{LogRef, kept_for_hold};
 /// How many directories one thread creates. More logs get more threads, so that their syncs overlap.
 const LOGS_PER_THREAD: usize = 32;
 
-/// What slots need of the directory. It doesn't own them.
+/// The state of the directory that slots share. It doesn't own the slots.
 #[derive(Debug)]
 pub(super) struct Directory {
     pub(super) logs: LogSet,
-    /// That of the default log.
+    /// The configuration of the default log.
     pub(super) log_config: LogConfig,
     pub(super) config: LocalLogSetConfig,
     pub(super) served: ServedCatalog,

@@ -111,7 +111,7 @@ impl Slots {
             let slot = self.named.lock().as_mut().and_then(|named| named.remove(id));
             if let Some(slot) = slot {
                 slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
-                // Its records no longer matter.
+                // The log is deleted, so a failure to sync its records doesn't matter.
                 let _ = slot.close();
             }
         }

@@ -1,6 +1,6 @@
 //! The producer table of a log: the rules that decide whether a batch is new, a duplicate, or out of order.
 //!
-//! It is a cache of the log's newest frames, and does no I/O.
+//! The table is a cache of the log's newest frames, and does no I/O.
 //!
 //! Invariant: of each batch that begins at the horizon or later, the table knows the producer's newest one.
 
@@ -38,7 +38,7 @@ struct StoredBatch {
     first_offset: Offset,
 }
 
-/// What to do with a batch that isn't rejected.
+/// The decision about a batch that isn't rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Decision {
     Append,
