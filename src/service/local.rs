@@ -180,7 +180,8 @@ impl CommitLog for LocalLog {
     }
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
-        reads::frames(self, range).await
+        // A backup takes only committed records, also from a log whose owner commits them itself.
+        self.with_log(move |log| log.committed().frames(range)).await
     }
 
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {

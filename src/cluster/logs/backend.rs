@@ -64,13 +64,17 @@ impl Backend for Frontend {
             let rejection = self.health.borrow().rejection.clone();
             rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
             let (reply, outcome) = oneshot::channel();
+            let request = Arc::new(Request::Change(change));
             self.queue.send(Submission {
-                request: Arc::new(Request::Change(change)),
+                request: Arc::clone(&request),
                 deadline: Submission::deadline(),
                 reply: router::Reply::Change(reply),
             })?;
             match outcome.await.unwrap_or(Outcome::Unknown) {
-                Outcome::Changed(cursors) => Ok(cursors),
+                Outcome::Changed(cursors) => {
+                    log_change(&request);
+                    Ok(cursors)
+                }
                 other => Err(other.into_error()),
             }
         })
@@ -143,4 +147,16 @@ impl Backend for Frontend {
 fn commit_together(frontend: &Frontend, changes: Vec<Change>) -> Reply<'_, Outcomes> {
     let committed = join_all(changes.into_iter().map(|change| frontend.commit(change)));
     Box::pin(async { Ok(committed.await.into_iter().map(|result| result.map(drop)).collect()) })
+}
+
+fn log_change(request: &Request) {
+    match request {
+        Request::Change(Change::Create { name, id, .. }) => {
+            tracing::info!(log = name.as_str(), %id, "a log was created");
+        }
+        Request::Change(Change::Delete { name, id }) => {
+            tracing::info!(log = name.as_str(), %id, "a log was deleted");
+        }
+        _ => {}
+    }
 }

@@ -182,7 +182,8 @@ impl CommitLog for ClusterLog {
     }
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
-        reads::frames(self, range).await
+        self.read_barrier(Some(range.start)).await?;
+        self.with_records(move |log| log.frames(range)).await
     }
 
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {

@@ -11,6 +11,9 @@ use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
+/// The field numbers of a log's settings. Field 7 has its cursors, so a further setting takes 8 and follows those.
+const SETTING_FIELDS: [u8; 4] = [3, 4, 5, 6];
+
 pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
         write_logs(message, catalog);
@@ -71,7 +74,7 @@ pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
 }
 
 pub(in crate::log) fn write_settings(message: &mut MessageWriter, settings: &LogSettings) {
-    for (field, setting) in (3..).zip(settings.to_numbers()) {
+    for (field, setting) in SETTING_FIELDS.into_iter().zip(settings.to_numbers()) {
         message.optional_number(field, setting);
     }
 }
@@ -122,8 +125,8 @@ pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogNa
 pub(in crate::log) fn read_settings(
     message: &mut MessageReader<'_>,
 ) -> Result<LogSettings, DecodeError> {
-    let mut numbers = [None; 4];
-    for (field, number) in (3..).zip(&mut numbers) {
+    let mut numbers = [None; SETTING_FIELDS.len()];
+    for (field, number) in SETTING_FIELDS.into_iter().zip(&mut numbers) {
         *number = message.optional_number(field)?;
     }
     let settings = LogSettings::from_numbers(numbers);

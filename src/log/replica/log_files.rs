@@ -24,6 +24,8 @@ impl Replica {
         log: &Arc<AppliedLog>,
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
+        // A deleted log must not evict another one.
+        log.check_exists()?;
         // The next entry or checkpoint reports a failed close.
         let evict = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
         let work = |open: &Log| log.check_exists().and_then(|()| work(open));

@@ -128,8 +128,13 @@ impl Slot {
         let Some(owner) = &self.owner else {
             return self.if_open(work).unwrap_or(Err(LogError::Closed));
         };
+        let check_end = || self.state.borrow().end.clone().map_or(Ok(()), Err);
+        // A deleted log must not evict another one. The default log stays readable after its end.
+        if !self.name.is_default() {
+            check_end()?;
+        }
         let open = || {
-            self.state.borrow().end.clone().map_or(Ok(()), Err)?;
+            check_end()?;
             Ok(self.install(Arc::new(owner.open(self)?)))
         };
         owner.open_logs().with_log(self, open, Slot::evict, work)

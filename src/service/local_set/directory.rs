@@ -69,7 +69,9 @@ impl Directory {
         let mut committed = self.served.commit_all(changes).into_iter();
         let finish = |((name, id), prepared): (&LogRef, Result<Change, LogError>)| {
             let created = prepared.and_then(|_| committed.next().unwrap_or(Err(LogError::Closed)));
-            created.inspect_err(|_| self.logs.abandon(name, *id))
+            created
+                .inspect(|_| tracing::info!(log = name.as_str(), %id, "a log was created"))
+                .inspect_err(|_| self.logs.abandon(name, *id))
         };
         logs.iter().zip(prepared).map(finish).collect()
     }

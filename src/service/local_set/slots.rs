@@ -108,6 +108,7 @@ impl Slots {
             return results;
         }
         for ((name, id), _) in logs.iter().zip(&results).filter(|(_, result)| result.is_ok()) {
+            tracing::info!(log = name.as_str(), %id, "a log was deleted");
             let slot = self.named.lock().as_mut().and_then(|named| named.remove(id));
             if let Some(slot) = slot {
                 slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());

@@ -5,9 +5,7 @@
 //! requests. `block_in_place` is no way out: it moves the worker's whole queue at each call, and panics on a
 //! single-threaded runtime.
 
-use std::ops::Range;
-
-use crate::log::{CommittedLog, Frames, LogError, Offset};
+use crate::log::{CommittedLog, LogError, Offset};
 use crate::service::types::chunk;
 use crate::service::{Chunk, Meter, Record, ScanLimits, ServiceError};
 
@@ -75,14 +73,6 @@ pub(crate) async fn scan<L: LocalCopy>(
     }
     log.meter().scanned(started, &chunk);
     chunk
-}
-
-pub(crate) async fn frames(
-    log: &impl LocalCopy,
-    range: Range<Offset>,
-) -> Result<Frames, ServiceError> {
-    log.read_barrier(Some(range.start)).await?;
-    log.with_records(move |log| log.frames(range)).await
 }
 
 pub(crate) async fn offset_at_time(

@@ -101,7 +101,6 @@ impl Logs {
         let id = LogId::random();
         let max_logs = self.backend.limits().max_logs;
         self.commit(Change::Create { name: name.clone(), id, settings, max_logs }).await?;
-        tracing::info!(log = name.as_str(), %id, "a log was created");
         Ok(LogSummary::of_new(name.clone(), id, settings))
     }
 
@@ -114,10 +113,7 @@ impl Logs {
         self.check_record_limit(&settings)?;
         for names in names.chunks(self.backend.limits().logs_per_batch) {
             let logs = Vec::from_iter(names.iter().map(|name| (name.clone(), LogId::random())));
-            let outcomes = self.backend.create_all(logs.clone(), settings).await?;
-            for ((name, id), _) in logs.iter().zip(&outcomes).filter(|(_, it)| it.is_ok()) {
-                tracing::info!(log = name.as_str(), %id, "a log was created");
-            }
+            let outcomes = self.backend.create_all(logs, settings).await?;
             let mut failures = outcomes.into_iter().filter_map(Result::err);
             failures.find(|error| error.code() != "log_exists").map_or(Ok(()), Err)?;
         }
@@ -135,7 +131,9 @@ impl Logs {
         self.commit(Change::Configure { name: name.clone(), id, change }).await?;
         match self.describe(name, Some(id)).await {
             // The change is made, so the error must not say that nothing was done.
-            Err(error) if error.code() == NO_LEADER => Err(ServiceError::AnswerLost),
+            Err(error) if error.code() == NO_LEADER || matches!(error, ServiceError::Closed) => {
+                Err(ServiceError::AnswerLost)
+            }
             described => described,
         }
     }
@@ -147,18 +145,13 @@ impl Logs {
         id: Option<LogId>,
     ) -> Result<(), ServiceError> {
         let id = self.resolve(name, id).await?;
-        self.commit(Change::Delete { name: name.clone(), id }).await?;
-        tracing::info!(log = name.as_str(), %id, "a log was deleted");
-        Ok(())
+        self.commit(Change::Delete { name: name.clone(), id }).await.map(drop)
     }
 
     /// Deletes logs in order, in batches. After a failure, some may have been deleted.
     pub(crate) async fn delete_all(&self, logs: &[LogRef]) -> Result<(), ServiceError> {
         for logs in logs.chunks(self.backend.limits().logs_per_batch) {
             let outcomes = self.backend.delete_all(logs.to_vec()).await?;
-            for ((name, id), _) in logs.iter().zip(&outcomes).filter(|(_, it)| it.is_ok()) {
-                tracing::info!(log = name.as_str(), %id, "a log was deleted");
-            }
             outcomes.into_iter().collect::<Result<(), _>>()?;
         }
         Ok(())
