@@ -190,7 +190,7 @@ fn an_unlisted_directory_is_reported_and_never_removed() {
 }
 
 #[tokio::test]
-async fn after_a_kill_a_server_shows_durable_offsets_and_recovers_a_log_only_at_its_first_use() {
+async fn after_a_kill_a_server_shows_durable_offsets() {
     let dir = LogDir::quick();
     let disk = Disk::default();
     let name = LogName::new("a").expect("a name");
@@ -210,8 +210,5 @@ async fn after_a_kill_a_server_shows_durable_offsets_and_recovers_a_log_only_at_
     for_each_outcome(&disk.content(), &dir, seed(), |after, outcome| {
         assert_eq!(state_of(&after.path()).expect("logs")["a"].0, [b"unsynced"], "LOST: {outcome}");
     });
-    let reader = CatalogReader::open(&dir.path()).expect("a reader");
-    let files = reader.read(reader.load().expect("a catalog").get(&name).expect("a log"));
-    assert!(!files.expect("a reader").has_writer(), "the log was opened");
     assert_eq!(&served.read(Offset(0)).await.expect("a record").value[..], b"unsynced");
 }

@@ -81,6 +81,7 @@ impl Version {
         Ok(self.id.is_some() && self.id == file.id()? && self.n_bytes == file.len()?)
     }
 
+    #[cfg(feature = "program")]
     pub(super) const fn has_tail(&self) -> bool {
         self.n_bytes > self.first_bytes
     }

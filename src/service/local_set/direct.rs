@@ -110,6 +110,10 @@ impl Backend for Direct {
         self.slots.directory.cached()
     }
 
+    fn is_catalog_durable(&self) -> bool {
+        self.slots.directory.served.is_durable()
+    }
+
     fn read_barrier(&self) -> Reply<'_, Arc<Catalog>> {
         Box::pin(self.with_slots(|slots| slots.directory.refresh()))
     }

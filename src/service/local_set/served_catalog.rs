@@ -3,6 +3,7 @@
 //! One thread makes all changes. The allocator keeps freed memory for each thread, so changes on many threads would
 //! pile it up.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::{io, iter, thread};
 
@@ -15,6 +16,8 @@ use crate::log::{Catalog, CatalogFile, Change, Changed, LogError};
 pub(super) struct ServedCatalog {
     file: Arc<CatalogFile>,
     requests: mpsc::Sender<Request>,
+    /// Cleared by a failed write, and set by the next one that succeeds.
+    is_durable: Arc<AtomicBool>,
 }
 
 /// A request to the thread that writes.
@@ -29,17 +32,23 @@ impl ServedCatalog {
     /// Reads the catalog, and starts the thread. A damaged catalog is no error here.
     pub(super) fn start(file: Arc<CatalogFile>) -> io::Result<ServedCatalog> {
         // A killed server may have left a change that isn't durable. Its retry would seem to change nothing.
-        fold(&file);
+        let is_durable = Arc::new(AtomicBool::new(fold(&file)));
+        let noted = Arc::clone(&is_durable);
         let (requests, waiting) = mpsc::channel();
         let written = Arc::clone(&file);
         let thread = thread::Builder::new().name("proglog-catalog".to_owned());
-        thread.spawn(move || write_until_closed(&written, waiting))?;
-        Ok(ServedCatalog { file, requests })
+        thread.spawn(move || write_until_closed(&written, &noted, waiting))?;
+        Ok(ServedCatalog { file, requests, is_durable })
     }
 
     /// The catalog in memory; `None` if reading it has failed. Never blocks.
     pub(super) fn cached(&self) -> Option<Arc<Catalog>> {
         self.file.cached()
+    }
+
+    /// Whether the catalog in memory is known to be the durable one.
+    pub(super) fn is_durable(&self) -> bool {
+        self.is_durable.load(Ordering::Acquire)
     }
 
     /// The catalog with the cursors that other processes have set. The file is read only if they have changed it.
@@ -75,7 +84,11 @@ impl ServedCatalog {
     }
 }
 
-fn write_until_closed(file: &CatalogFile, waiting: mpsc::Receiver<Request>) {
+fn write_until_closed(
+    file: &CatalogFile,
+    is_durable: &AtomicBool,
+    waiting: mpsc::Receiver<Request>,
+) {
     while let Ok(first) = waiting.recv() {
         let mut changes = Vec::new();
         let mut callers = Vec::new();
@@ -89,34 +102,44 @@ fn write_until_closed(file: &CatalogFile, waiting: mpsc::Receiver<Request>) {
                 Request::Close(sender) => closers.push(sender),
             }
         }
-        let mut results = write(file, &changes).into_iter();
+        let mut results = write(file, is_durable, &changes).into_iter();
         for (n_changes, sender) in callers {
             // The caller may have gone.
             let _ = sender.send(results.by_ref().take(n_changes).collect());
         }
         if !closers.is_empty() {
-            return fold(file);
+            fold(file);
+            return;
         }
     }
 }
 
-fn write(file: &CatalogFile, changes: &[Change]) -> Vec<Changed> {
+fn write(file: &CatalogFile, is_durable: &AtomicBool, changes: &[Change]) -> Vec<Changed> {
     if changes.is_empty() {
         return Vec::new();
     }
-    file.append_all(changes).unwrap_or_else(|error| {
+    let written = file.append_all(changes);
+    // Rejected changes write nothing.
+    if written.as_ref().is_ok_and(|results| results.iter().any(Result::is_ok)) {
+        is_durable.store(true, Ordering::Release);
+    }
+    written.unwrap_or_else(|error| {
+        is_durable.store(false, Ordering::Release);
         // The file may have been replaced all the same.
         let _ = file.load();
         vec![Err(error); changes.len()]
     })
 }
 
-fn fold(file: &CatalogFile) {
+/// Returns whether it has succeeded.
+fn fold(file: &CatalogFile) -> bool {
     match file.fold() {
+        Ok(()) => true,
         // Each call that needs the catalog reports these.
-        Ok(()) | Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => {}
+        Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => false,
         Err(error) => {
             tracing::warn!(%error, "the catalog keeps its appended changes, which version 0.1.1 can't read");
+            false
         }
     }
 }

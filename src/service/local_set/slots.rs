@@ -10,8 +10,7 @@ use tokio::sync::watch;
 use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
-    Catalog, CatalogError, Change, Changed, LogEntry, LogError, LogId, LogName, LogReader,
-    SettingsChange,
+    Catalog, CatalogError, Change, Changed, LogEntry, LogError, LogId, LogName, SettingsChange,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::{DiskLevel, LogRef, LogTable, ServedLog};
@@ -51,14 +50,13 @@ impl Slots {
         self.named.lock().as_ref()?.get(&id).cloned()
     }
 
-    /// The slot of a log. The first call looks at its files, but opens it only if it is damaged.
+    /// The slot of a log. The first call looks at its files, but opens it only if it needs recovery.
     pub(super) fn get(&self, entry: &LogEntry) -> Result<Arc<Slot>, LogError> {
         if let Some(slot) = self.existing(entry.id) {
             return Ok(slot);
         }
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
-        let needs_opening = peeked.as_ref().is_ok_and(|log| !is_durable(log));
         let mut named = self.named.lock();
         // Under this lock, so that a later deletion or new setting finds the slot.
         let catalog = directory.catalog()?;
@@ -78,7 +76,8 @@ impl Slots {
         });
         let slot = Arc::clone(slot);
         drop(named);
-        if needs_opening {
+        // A sync alone would not do: after a failed one, only recovery writes the records again.
+        if !log.recovery().is_clean() {
             slot.with_log(|_| Ok(()))?;
         }
         Ok(slot)
@@ -167,11 +166,4 @@ impl LogTable for Slots {
     fn enforces_retention(&self) -> bool {
         self.named.lock().is_some()
     }
-}
-
-/// Whether a closed log is intact and all its records are durable. After a crash that takes one sync. Recovery takes
-/// four, and finds the same offsets, so it waits until the log is used.
-fn is_durable(log: &LogReader) -> bool {
-    let recovery = log.recovery();
-    recovery.is_clean() || recovery.damage.is_empty() && log.sync_before(log.next_offset()).is_ok()
 }

@@ -33,6 +33,11 @@ pub(crate) trait Backend: Send + Sync {
     /// The catalog in memory, whose cursors may be stale; `None` if it is damaged. Never waits.
     fn cached_catalog(&self) -> Option<Arc<Catalog>>;
 
+    /// Whether the catalog in memory is the durable one, so that a change which repeats it needs no write.
+    fn is_catalog_durable(&self) -> bool {
+        true
+    }
+
     /// Waits until this server knows all that was acknowledged before the call, and returns the catalog.
     fn read_barrier(&self) -> Reply<'_, Arc<Catalog>>;
 

@@ -72,7 +72,9 @@ async fn changes_for(
                 let update = update_for(group, commit)?;
                 let old = log.cursor(group).map(|old| (old.offset, Some(&old.note)));
                 // Idle consumers repeat their commits.
-                if old == update.as_ref().map(|new| (new.offset, new.note.as_ref())) {
+                let is_repeated = old == update.as_ref().map(|new| (new.offset, new.note.as_ref()));
+                // Without a cursor, a write would have nothing to delete.
+                if is_repeated && (old.is_none() || call.set.backend.is_catalog_durable()) {
                     updates.remove(&log.id);
                     return Ok(());
                 }

@@ -157,7 +157,10 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
             // Sort by partition index: the catalog sorts by name, which puts `~10` before `~2`.
             logs.sort_by_key(|log| log.name.as_str().len());
             let logs = Vec::from_iter(logs.iter().rev().map(|log| (log.name.clone(), log.id)));
-            call.set.delete_all(&logs).await.map_err(of_controller)
+            // The lowest partition goes only after all others, so that a failure leaves the topic visible.
+            let (others, lowest) = logs.split_at(logs.len() - 1);
+            call.set.delete_all(others).await.map_err(of_controller)?;
+            call.set.delete_all(lowest).await.map_err(of_controller)
         };
         let deleted = deleted.await;
         out.string(&name).outcome(Resource::Topic(&name), &deleted);
