@@ -49,7 +49,7 @@ impl Cluster {
     }
 
     /// Whether a node says that its cluster continues without it.
-    fn is_removed(&self, name: &str) -> bool {
+    pub(crate) fn is_removed(&self, name: &str) -> bool {
         let refusal = self.log(name).and_then(|log| log.info().refusal);
         matches!(refusal, Some(ServiceError::Failed(LogError::Removed)))
     }
