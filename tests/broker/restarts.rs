@@ -97,6 +97,7 @@ fn only_the_leader_coordinates_and_its_groups_survive_a_failover() {
         follower.delete_group(GROUP),
     ];
     assert_eq!(outcomes, [Err(code::NOT_COORDINATOR); 7]);
+    assert_eq!(follower.delete_topic("@default"), Err(code::INVALID_TOPIC_EXCEPTION));
     assert_eq!(follower.fetch(TOPIC, 0), Err(code::NOT_LEADER_OR_FOLLOWER));
     let batch = Batch::of(&[Record::of(b"a")]).encode();
     assert_eq!(follower.produce(TOPIC, &batch), Err(code::NOT_LEADER_OR_FOLLOWER));

@@ -111,6 +111,7 @@ impl Logs {
         settings: LogSettings,
     ) -> Result<(), ServiceError> {
         self.check_record_limit(&settings)?;
+        settings.validate().map_err(LogError::from)?;
         for names in names.chunks(self.backend.limits().logs_per_batch) {
             let logs = Vec::from_iter(names.iter().map(|name| (name.clone(), LogId::random())));
             let outcomes = self.backend.create_all(logs, settings).await?;
@@ -150,6 +151,9 @@ impl Logs {
 
     /// Deletes logs in order, in batches. After a failure, some may have been deleted.
     pub(crate) async fn delete_all(&self, logs: &[LogRef]) -> Result<(), ServiceError> {
+        for (name, id) in logs {
+            Change::Delete { name: name.clone(), id: *id }.validate().map_err(LogError::from)?;
+        }
         for logs in logs.chunks(self.backend.limits().logs_per_batch) {
             let outcomes = self.backend.delete_all(logs.to_vec()).await?;
             outcomes.into_iter().collect::<Result<(), _>>()?;
