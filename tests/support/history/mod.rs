@@ -258,14 +258,13 @@ impl<'a> Log<'a> {
 /// The first offset and the name of each batch. The rest of one whose start was removed is left out.
 fn whole_batches(records: &Records) -> Result<Vec<(u64, &str)>, String> {
     let mut batches = Vec::new();
-    let mut next_offset = records.keys().next().copied().unwrap_or(0);
+    let lowest = records.keys().next().copied().unwrap_or(0);
     let mut left = None;
-    let is_cut = next_offset > 0;
-    for (&offset, value) in records {
+    let is_cut = lowest > 0;
+    for (next_offset, (&offset, value)) in (lowest..).zip(records) {
         if offset != next_offset {
             return Err(format!("MISSING: there is no record at offset {next_offset}"));
         }
-        next_offset += 1;
         let (name, number, n_records) =
             parse(value).ok_or_else(|| format!("FOREIGN: nobody has sent offset {offset}"))?;
         let is_next = match left {
