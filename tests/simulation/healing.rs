@@ -49,9 +49,16 @@ impl Cluster {
     }
 
     /// Whether a node says that its cluster continues without it.
-    pub(crate) fn is_removed(&self, name: &str) -> bool {
+    fn is_removed(&self, name: &str) -> bool {
         let refusal = self.log(name).and_then(|log| log.info().refusal);
         matches!(refusal, Some(ServiceError::Failed(LogError::Removed)))
+    }
+
+    /// The id that a node has by its own disk, once it has started.
+    fn own_id(&self, name: &str) -> Option<u64> {
+        let servers = self.log(name)?.cluster()?.servers;
+        let is_own = |it: &&ServerInfo| it.name == name && it.silence == Some(Duration::ZERO);
+        servers.iter().find(is_own).map(|own| own.id)
     }
 
     /// Whether one of the two steps of a membership change is done, as a node sees it.
@@ -85,7 +92,10 @@ impl Cluster {
             match (learner, all.len()) {
                 (Some(_), 1) => Some(Repair::Vote(ClusterChange::Add((*name).to_owned()))),
                 (Some(_), _) => Some(Repair::Vote(ClusterChange::Replace((*name).to_owned()))),
-                (None, 1) if !all.iter().any(is_fenced) => None,
+                // For some seconds the leader still lists a voter whose disk was lost, or replaced by an older one.
+                (None, 1) if !all.iter().any(is_fenced) => {
+                    (self.own_id(name) != Some(all[0].id)).then_some(Repair::Wait)
+                }
                 (None, _) => Some(Repair::EmptyDisk(name)),
             }
         });

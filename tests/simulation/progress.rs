@@ -30,19 +30,10 @@ impl Cluster {
     pub(crate) fn demand_catching_up(&mut self) {
         let next = |cluster: &Cluster, name: &str| cluster.log(name).map(|log| log.info().next);
         let end = self.names.iter().filter_map(|name| next(self, name)).max();
-        let have_caught_up = |cluster: &Cluster| {
+        self.run_until("STANDSTILL: all nodes catch up", |cluster| {
             cluster.demand_agreement();
             cluster.names.iter().all(|name| cluster.is_ready(name) && next(cluster, name) >= end)
-        };
-        // A disk from before a node's replacement brings back the removed member, which learns that after seconds.
-        let has_removed = |it: &Cluster| it.names.iter().any(|name| it.is_removed(name));
-        self.run_until("STANDSTILL: all nodes catch up", |it| {
-            have_caught_up(it) || has_removed(it)
         });
-        if has_removed(self) {
-            self.complete();
-            self.run_until("STANDSTILL: all nodes catch up", have_caught_up);
-        }
     }
 
     /// Demands that no node has diverged, which no fault of a minority may cause.
