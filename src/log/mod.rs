@@ -70,6 +70,7 @@ pub(crate) use format::reserved_headers::Reserved;
 pub(crate) use {
     catalog::{CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS},
     format::producer::ProducerStamp,
+    writing::batch::check_batch,
     writing::writer::WriteBuffer,
 };
 

@@ -14,7 +14,9 @@ use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::replica::{Command, Extent, Replica, Round};
-use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo};
+use crate::log::{
+    Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo, check_batch,
+};
 use crate::service::{
     Batch, Content, Decision, LogRef, NewRecord, Producer, ProducerTable, kept_for_hold,
     rebuild_producers,
@@ -117,31 +119,20 @@ impl Decider {
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
         let producer = producer.map(|producer| (producer, Content::of(&batch.records)));
-        if let Some((producer, content)) = &producer {
-            if self.tail(*id).producers.needs_rebuild(producer, next) {
-                self.rebuild(*id).await?;
+        while let Some((producer, content)) = &producer {
+            match self.tail(*id).producers.decide(producer, *content, next)? {
+                Some(Decision::Append) => break,
+                Some(Decision::Duplicate(first)) => {
+                    return Ok(Outcome::Appended { first, is_duplicate: true });
+                }
+                None => self.rebuild(*id).await?,
             }
-            if let Decision::Duplicate(first) =
-                self.tail(*id).producers.decide(producer, *content, next)?
-            {
-                return Ok(Outcome::Appended { first, is_duplicate: true });
-            }
         }
-        if let Some(expected) = batch.expected_offset.filter(|expected| *expected != next) {
-            return Err(LogError::OffsetMismatch { expected, next });
-        }
-        batch.records.iter().try_for_each(|record| record.check(max_record_bytes))?;
-        if batch.records.len() as u64 > u64::MAX - next.0 {
-            return Err(LogError::NoOffsetsLeft { next });
-        }
+        let records = batch.records.iter().map(NewRecord::borrowed);
+        check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
         let stamp = producer.map(|(producer, _)| producer.stamp);
-        extent.append(
-            self.frames(*id),
-            batch.records.iter().map(NewRecord::borrowed),
-            stamp,
-            now_us(),
-        );
+        extent.append(self.frames(*id), records, stamp, now_us());
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((producer, content)) = producer {

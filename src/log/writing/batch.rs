@@ -1,11 +1,12 @@
 //! Batches: borrowed from the caller that appends, and copied for the queue of `group_commit`.
 
+use std::borrow::Borrow;
 use std::ops::Range;
 
 use crate::log::format::frame;
 use crate::log::format::headers::Header;
 use crate::log::format::record::NewRecord;
-use crate::log::types::Offset;
+use crate::log::types::{LogError, Offset};
 
 /// A batch of records. They get consecutive offsets, and readers see all of them or none, also after
 /// a crash. Only with [`CommitPolicy::Explicit`](crate::log::CommitPolicy::Explicit) can a crash
@@ -52,7 +53,7 @@ impl<'a> Append<'a> {
 
 /// The size of a batch, which determines the space that it needs.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::log) struct BatchSize {
+pub(crate) struct BatchSize {
     pub(in crate::log) n_records: u64,
     /// Bytes of values, keys and encoded headers of all records.
     pub(in crate::log) content_bytes: u64,
@@ -75,6 +76,33 @@ impl BatchSize {
     pub(in crate::log) fn max_frame_bytes(self) -> u64 {
         self.max_content_bytes + frame::MAX_OVERHEAD_BYTES
     }
+}
+
+/// Checks a batch's expected offset and limits, for a log that continues at `next`. Returns the batch's size.
+#[inline]
+pub(crate) fn check_batch<'a>(
+    records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>>,
+    expected: Option<Offset>,
+    next: Offset,
+    max_record_bytes: u64,
+) -> Result<BatchSize, LogError> {
+    if let Some(expected) = expected.filter(|expected| *expected != next) {
+        return Err(LogError::OffsetMismatch { expected, next });
+    }
+    let n_records = records.len() as u64;
+    let mut size = BatchSize { n_records, content_bytes: 0, max_content_bytes: 0 };
+    for record in records {
+        let bytes = record.borrow().check(max_record_bytes)?;
+        size.content_bytes += bytes;
+        size.max_content_bytes = size.max_content_bytes.max(bytes);
+    }
+    if n_records == 0 {
+        return Err(LogError::EmptyBatch);
+    }
+    if n_records > u64::MAX - next.0 {
+        return Err(LogError::NoOffsetsLeft { next });
+    }
+    Ok(size)
 }
 
 /// Bytes of value and key, which a [`WaitingBatch`] keeps in one buffer.

@@ -141,10 +141,12 @@ impl GroupWriter {
         next: Offset,
     ) -> Result<Decision, LogError> {
         let Some((producer, content)) = &job.producer else { return Ok(Decision::Append) };
-        if producers.needs_rebuild(producer, next) {
-            rebuild(producers, log, self.dedup_bytes)?;
+        loop {
+            match producers.decide(producer, *content, next)? {
+                Some(decision) => return Ok(decision),
+                None => rebuild(producers, log, self.dedup_bytes)?,
+            }
         }
-        Ok(producers.decide(producer, *content, next)?)
     }
 }
 

@@ -68,7 +68,7 @@ impl ProducerTable {
     }
 
     /// Whether frames before the table's start may change the decision about this batch, and haven't been read yet.
-    pub(crate) fn needs_rebuild(&self, producer: &Producer, next: Offset) -> bool {
+    fn needs_rebuild(&self, producer: &Producer, next: Offset) -> bool {
         // An offset beyond the end is from before a power cut or a restore, and proves nothing.
         let is_recent = producer.not_before.is_some_and(|at| (self.horizon()..=next).contains(&at));
         let newest = self.producers.get(&producer.stamp.id).and_then(VecDeque::back);
@@ -76,8 +76,18 @@ impl ProducerTable {
         !self.is_rebuilt && self.start > Offset(0) && !is_recent && !is_next
     }
 
-    /// Decides a batch for a log whose next offset is `next`.
+    /// Decides a batch for a log whose next offset is `next`. `None` if the table has to be rebuilt first.
     pub(crate) fn decide(
+        &self,
+        producer: &Producer,
+        content: Content,
+        next: Offset,
+    ) -> Result<Option<Decision>, ProducerError> {
+        let can_decide = !self.needs_rebuild(producer, next);
+        can_decide.then(|| self.apply_rules(producer, content, next)).transpose()
+    }
+
+    fn apply_rules(
         &self,
         producer: &Producer,
         content: Content,

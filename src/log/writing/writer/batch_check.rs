@@ -7,7 +7,7 @@ use super::active_segment::MAX_BATCH_BYTES;
 use crate::log::format::record::NewRecord;
 use crate::log::segments::index::Index;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::batch::BatchSize;
+use crate::log::writing::batch::{BatchSize, check_batch};
 use crate::log::writing::received::ReceivedBatch;
 
 impl Writer {
@@ -20,22 +20,7 @@ impl Writer {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
-        if let Some(expected) = expected.filter(|expected| *expected != self.next) {
-            return Err(LogError::OffsetMismatch { expected, next: self.next });
-        }
-        let n_records = records.len() as u64;
-        let mut size = BatchSize { n_records, content_bytes: 0, max_content_bytes: 0 };
-        for record in records {
-            let bytes = record.borrow().check(self.config.max_record_bytes)?;
-            size.content_bytes += bytes;
-            size.max_content_bytes = size.max_content_bytes.max(bytes);
-        }
-        if size.n_records == 0 {
-            return Err(LogError::EmptyBatch);
-        }
-        if size.n_records > u64::MAX - self.next.0 {
-            return Err(LogError::NoOffsetsLeft { next: self.next });
-        }
+        let size = check_batch(records, expected, self.next, self.config.max_record_bytes)?;
         let most = size.max_store_bytes();
         if most > MAX_BATCH_BYTES && size.n_records > 1 {
             return Err(LogError::BatchTooLarge { bytes: most, max: MAX_BATCH_BYTES });

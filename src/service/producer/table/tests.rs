@@ -13,7 +13,7 @@ const fn content(n_records: u32) -> Content {
 }
 
 fn code(table: &ProducerTable, producer: Producer) -> Result<Decision, &'static str> {
-    table.decide(&producer, content(2), NEXT).map_err(|error| error.code())
+    table.apply_rules(&producer, content(2), NEXT).map_err(|error| error.code())
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn a_known_producer_may_repeat_five_batches_or_continue() {
     ] {
         assert_eq!(code(&table, producer(1, epoch, sequence)), expected, "{epoch}, {sequence}");
     }
-    let reused = table.decide(&producer(1, 3, 10), content(3), NEXT);
+    let reused = table.apply_rules(&producer(1, 3, 10), content(3), NEXT);
     assert_eq!(reused, Err(ProducerError::SequenceReused { first_offset: Offset(50) }));
 }
 
@@ -91,7 +91,7 @@ fn with_not_before_no_retry_is_appended_twice() {
             }
             table.prepend(older);
         }
-        match table.decide(&batch, content(1), next) {
+        match table.apply_rules(&batch, content(1), next) {
             Ok(Decision::Append) => {
                 assert!(!is_retry, "batch {retried} is appended again at {next}");
                 table.note(batch.stamp, content(1), next);
