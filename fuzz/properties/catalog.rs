@@ -1,19 +1,20 @@
-//! The catalog, the checkpoint and a round: whatever decodes has names that stay in the directory, and survives being
-//! written again.
+//! The catalog, the checkpoint, a round and a saved producer table: whatever decodes has names that stay in the
+//! directory, and survives being written again.
 //!
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::format::checksum;
+use crate::log::producers::file::SavedTable;
 use crate::log::replica::{Checkpoint, Command, Round};
 use crate::log::{Catalog, LogName};
 
 /// A catalog with the log `orders`, cursors, groups and a tail.
 const WITH_TAIL: &[u8] = include_bytes!("../seeds/catalog/with-tail");
 
-/// Takes `bytes` as a round, as a whole catalog or checkpoint, and as the message in one with a valid checksum. Both
-/// are also appended to a catalog.
+/// Takes `bytes` as a round, as a whole file of each kind, and as the message in one with a valid checksum. Both are
+/// also appended to a catalog.
 ///
 /// # Panics
 /// A property doesn't hold.
@@ -47,7 +48,21 @@ fn check_round(bytes: &[u8]) {
     assert_eq!(Round::decode(&round.encode()).ok(), Some(round));
 }
 
+fn check_producers(bytes: &[u8]) {
+    let Some(saved) = SavedTable::decode(bytes) else { return };
+    let written = saved.encode().expect("what was read can be written");
+    assert_eq!(SavedTable::decode(&written).as_ref(), Some(&saved));
+    assert_eq!(
+        SavedTable::decode(&bytes[..bytes.len() - 4]),
+        None,
+        "a truncated table is accepted"
+    );
+    // Noting the batches must not panic, whatever their producers and offsets.
+    drop(saved.to_table());
+}
+
 fn check(bytes: &[u8]) {
+    check_producers(bytes);
     if let Some(checkpoint) = Checkpoint::decode(bytes) {
         check_names(&checkpoint.catalog);
         assert!(checkpoint.catalog.logs().all(|log| checkpoint.logs.contains_key(&log.id)));

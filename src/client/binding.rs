@@ -6,8 +6,9 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 
 use crate::locks::Mutex;
+use crate::log::producers::SEQUENCE_MODULUS;
 use crate::log::{LogId, LogName, LogSummary, Offset};
-use crate::service::{Appended, SEQUENCE_MODULUS};
+use crate::service::Appended;
 use crate::wire::v1;
 
 /// The log of a client, and of its clones.

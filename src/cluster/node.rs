@@ -15,7 +15,7 @@ use super::logs::frontend::Frontend;
 use super::member::config::{NodeConfig, NodeLimits, PeerTls};
 use super::member::node_state::NodeState;
 use super::member::sequencer::MAX_RECORD_BYTES;
-use super::member::{checkpoints, membership_guard};
+use super::member::{checkpoints, membership_guard, producer_scans};
 use super::peer_port;
 use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
@@ -87,6 +87,7 @@ impl Node {
             tasks.spawn(client.reload_every(RELOAD_INTERVAL));
         }
         tasks.spawn(checkpoints::run(Arc::clone(&state)));
+        tasks.spawn(producer_scans::run(Arc::clone(&state)));
         tasks.spawn(disk_monitor::run(Arc::clone(&state)));
         let member = state.find_cluster().await?;
         tasks.spawn(run_gossip(Arc::clone(&state)));

@@ -335,6 +335,7 @@ impl Log {
         if offset < committed {
             return Err(LogError::Committed { offset, committed });
         }
+        self.dir.remove_producers()?;
         writer.truncate_after(offset, committing)
     }
 

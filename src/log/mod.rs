@@ -19,8 +19,8 @@
 //! checking   verify, repair, dump
 //! ```
 //!
-//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `open_logs.rs`, `member.rs` and `replica.rs`
-//! put them together.
+//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `open_logs.rs`, `producers`, `member.rs` and
+//! `replica.rs` put them together.
 //!
 //! Invariants
 //! - Offsets are dense: a log holds every offset from its lowest up to its next one.
@@ -43,6 +43,8 @@ pub mod member;
 #[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers have many open logs"))]
 pub(crate) mod open_logs;
 mod opening;
+#[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers know producers"))]
+pub(crate) mod producers;
 mod raft;
 mod reader;
 mod reading;

@@ -5,6 +5,7 @@
 //! - `applied_log`, `log_files`, `apply`: one log, opening and closing it, and the applier
 //! - `fingerprint`: what nodes compare to detect divergence
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
+//! - `producers`: completing and saving the producer tables
 //! - `lost_files`: files and directories that vanish while the node runs
 //! - `ballast`: space that is held back for a full disk
 //! - `snapshot`: copying records from a peer, and installing them
@@ -28,6 +29,7 @@ mod log_files;
 mod lost_files;
 mod migrate;
 mod open;
+mod producers;
 mod rollback;
 mod round;
 mod snapshot;
@@ -50,6 +52,7 @@ use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::member::MemberLog;
 use crate::log::open_logs::OpenLogs;
+use crate::log::producers::ProducerBudget;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Recovery};
 use crate::log::writing::writer::WriteBuffer;
 
@@ -60,6 +63,7 @@ pub(crate) struct Replica {
     config: ReplicaConfig,
     default: Arc<AppliedLog>,
     ballast: Ballast,
+    producer_budget: Arc<ProducerBudget>,
     /// Held during a checkpoint or an installation. Locked first.
     checkpointing: Mutex<()>,
     /// Held while an entry is applied. Locked before any log.

@@ -16,16 +16,16 @@ use std::sync::Arc;
 
 use self::disk_monitor::DiskMonitor;
 use self::slot::Slot;
-use self::storage::{DEFAULT_DEDUP_BYTES, Storage, blocking};
+use self::storage::{Storage, blocking};
 use super::logs::reads::{self, LocalCopy};
 use super::logs::stats::figures;
 use super::meter::Meter;
-use super::producer::Content;
 use super::retention::enforcer::{RetentionEnforcer, TICK};
 use super::{
-    Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
+    Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo, NewRecord,
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
+use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{CommittedLog, Frames, Log, LogError, Offset};
 use crate::telemetry::Metrics;
 
@@ -65,8 +65,9 @@ impl LocalLog {
     }
 
     fn start_with(log: Log, config: &LocalLogConfig, meter: Meter) -> io::Result<LocalLog> {
-        let slot = Arc::new(Slot::of_default(Arc::new(log), meter, None));
-        Ok(LocalLog { slot, storage: Arc::new(Storage::start(config, DEFAULT_DEDUP_BYTES)?) })
+        let budget = ProducerBudget::new(DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES);
+        let slot = Arc::new(Slot::of_default(Arc::new(log), meter, None, &budget));
+        Ok(LocalLog { slot, storage: Arc::new(Storage::start(config)?) })
     }
 
     /// Monitors the disk from now on. Appends are rejected while it is nearly full. After an append met a full disk,
@@ -115,7 +116,8 @@ impl LocalLog {
             return Err(rejection.clone());
         }
         let (mut job, pending) = self.storage.budget.admit(batch, self.slot.meter.start()).await?;
-        job.producer = producer.map(|producer| (producer, Content::of(&job.batch.records)));
+        let records = job.batch.records.iter().map(NewRecord::borrowed);
+        job.producer = producer.map(|producer| (producer.claim, Content::of(records)));
         self.storage.pool.push(&self.slot, job)?;
         Ok(pending)
     }

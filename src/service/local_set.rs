@@ -50,12 +50,13 @@ impl LocalLogSet {
         let log_config = log.config().clone();
         let log = Arc::new(log);
         let logs = LogSet::beside(&log).map_err(io::Error::other)?.with_max_logs(config.max_logs);
-        let storage = Arc::new(Storage::start(&config.queue, config.dedup_bytes)?);
+        let storage = Arc::new(Storage::start(&config.queue)?);
         let sync = log_config.sync;
         let retention = config.retention;
         let directory = Arc::new(Directory::new(logs, log_config, config)?);
         report(&directory);
-        let default = Slot::of_default(log, Meter::new(metrics), Some(Arc::clone(&directory) as _));
+        let owner = Some(Arc::clone(&directory) as _);
+        let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
         start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
         if let SyncPolicy::Interval(pause) = sync {

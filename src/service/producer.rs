@@ -1,28 +1,19 @@
 //! Idempotent producers: a batch names who sends it, and its sequence, so that a retry isn't appended twice.
 //!
-//! `table` has the rules, and `rebuild` reads the state that they need from the log's newest frames.
-
-pub(super) mod rebuild;
-pub(super) mod table;
+//! `log::producers` has the rules.
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-use crate::log::{Offset, ProducerError, ProducerStamp, Reserved, extend_checksum};
-
-/// Sequences count records, modulo this number, as in Kafka.
-pub(crate) const SEQUENCE_MODULUS: u64 = 1 << 31;
+use crate::log::producers::{Claim, KEY_EPOCH, SEQUENCE_MODULUS};
+use crate::log::{Offset, ProducerError, ProducerStamp};
 
 const MAX_ID_BYTES: usize = 255;
 const MAX_EPOCH: u16 = i16::MAX as u16;
 
-/// The epoch that marks an idempotency key in a frame.
-const KEY_EPOCH: u16 = u16::MAX;
-
 /// The sender of a batch, and the batch's place among the sender's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Producer {
-    pub(crate) stamp: ProducerStamp,
-    pub(crate) not_before: Option<Offset>,
+    pub(crate) claim: Claim,
 }
 
 impl Producer {
@@ -43,7 +34,7 @@ impl Producer {
         }
         let stamp =
             ProducerStamp { id: hash(b'p', subject, id)?, epoch, sequence: sequence as u32 };
-        Ok(Producer { stamp, not_before: None })
+        Ok(Producer { claim: Claim::of(stamp) })
     }
 
     /// An idempotency key: a producer of one batch.
@@ -52,19 +43,24 @@ impl Producer {
     /// The key isn't 1 to 255 bytes long.
     pub fn key(subject: &str, key: &[u8]) -> Result<Producer, ProducerError> {
         let stamp = ProducerStamp { id: hash(b'k', subject, key)?, epoch: KEY_EPOCH, sequence: 0 };
-        Ok(Producer { stamp, not_before: None })
+        Ok(Producer { claim: Claim::of(stamp) })
     }
 
     /// Whether this is an idempotency key.
     pub(crate) const fn is_key(&self) -> bool {
-        self.stamp.epoch == KEY_EPOCH
+        self.claim.stamp.epoch == KEY_EPOCH
     }
 
     /// Names a next offset that the sender saw before its first attempt. With it, a retry is never appended twice,
     /// however late it comes.
     #[must_use]
     pub const fn not_before(self, offset: Option<Offset>) -> Producer {
-        Producer { not_before: offset, ..self }
+        Producer { claim: Claim { not_before: offset, ..self.claim } }
+    }
+
+    /// Kafka's rule: if the log has never seen this producer, the batch may have any sequence.
+    pub(crate) const fn starting_anywhere(self) -> Producer {
+        Producer { claim: Claim { may_start_anywhere: true, ..self.claim } }
     }
 }
 
@@ -80,71 +76,9 @@ fn hash(kind: u8, subject: &str, id: &[u8]) -> Result<[u8; 16], ProducerError> {
     Ok(hash.finish().as_ref().first_chunk().copied().unwrap_or_default())
 }
 
-/// A batch's fingerprint, which tells a retry from another batch with the same sequence. Timestamps are left out, since
-/// the log may set them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Content {
-    n_records: u32,
-    checksum: u32,
-}
-
-impl Content {
-    pub(crate) fn of(records: &[super::NewRecord]) -> Content {
-        let mut content = Content::default();
-        for record in records {
-            let headers = record.headers.iter().map(|header| (&*header.name, &*header.value));
-            content.add(&record.value, record.key.as_deref(), record.record_type, headers);
-        }
-        content
-    }
-
-    fn add<'a>(
-        &mut self,
-        value: &[u8],
-        key: Option<&[u8]>,
-        record_type: u32,
-        headers: impl Iterator<Item = (&'a str, &'a [u8])>,
-    ) {
-        self.n_records += 1;
-        self.add_part(0, value);
-        key.inspect(|key| self.add_part(1, key));
-        if record_type != 0 {
-            self.add_part(2, &record_type.to_le_bytes());
-        }
-        for (name, value) in headers.filter(|(name, _)| !Reserved::may_be_dropped(name)) {
-            self.add_part(3, name.as_bytes());
-            self.add_part(3, value);
-        }
-    }
-
-    /// Mixes in the kind and the length, so that bytes which move to another part change the checksum.
-    fn add_part(&mut self, kind: u32, bytes: &[u8]) {
-        let boundary = (bytes.len() as u32) << 2 | kind;
-        self.checksum = extend_checksum(self.checksum.rotate_left(1) ^ boundary, bytes);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::NewRecord;
-
-    #[test]
-    fn the_same_bytes_in_other_parts_are_other_content() {
-        let keyed =
-            |value, key: &'static str| NewRecord { key: Some(key.into()), ..NewRecord::new(value) };
-        let contents = [
-            vec![NewRecord::new("ab"), NewRecord::new("c")],
-            vec![NewRecord::new("a"), NewRecord::new("bc")],
-            vec![keyed("a", "b"), NewRecord::new("c")],
-            vec![keyed("ab", ""), NewRecord::new("c")],
-            vec![NewRecord { record_type: 1, ..NewRecord::new("ab") }, NewRecord::new("c")],
-        ]
-        .map(|records| Content::of(&records));
-        for (number, content) in contents.iter().enumerate() {
-            assert!(!contents[..number].contains(content), "{number}");
-        }
-    }
 
     #[test]
     fn subjects_and_kinds_have_ids_of_their_own() {
@@ -154,7 +88,7 @@ mod tests {
             Producer::new("b", b"bc", 0, 0),
             Producer::key("a", b"bc"),
         ]
-        .map(|producer| producer.expect("valid").stamp.id);
+        .map(|producer| producer.expect("valid").claim.stamp.id);
         assert_eq!(std::collections::BTreeSet::from(ids).len(), ids.len());
     }
 }

@@ -29,20 +29,13 @@ pub(crate) struct Case<'a> {
     pub(crate) via: &'a dyn Interface,
     /// Another way to the same logs, in a cluster through another node. It has the features that `via` may lack.
     pub(crate) other: &'a dyn Interface,
-    pub(crate) is_in_cluster: bool,
     route: &'a Route,
     uses_default_log: bool,
 }
 
 impl<'a> Case<'a> {
     pub(crate) fn on_named_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {
-        Case {
-            via: &*route.via,
-            other: &*route.other,
-            is_in_cluster: deployment.is_cluster,
-            route,
-            uses_default_log: false,
-        }
+        Case { via: &*route.via, other: &*route.other, route, uses_default_log: false }
     }
 
     pub(crate) fn on_default_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {

@@ -35,7 +35,6 @@ pub(crate) const TIGHT: Limits = Limits { max_logs: 3, max_open_logs: 1 };
 /// Logs that are served, and the ways to them.
 pub(crate) struct Deployment {
     pub(crate) routes: Vec<Route>,
-    pub(crate) is_cluster: bool,
     /// The servers or the directory, which end with the deployment.
     _kept: Box<dyn Any + Sync>,
 }
@@ -90,7 +89,7 @@ pub(crate) fn standalone(limits: Limits) -> Deployment {
         Route::new("the Rust client", RustClient::new(&servers.grpc[0]), http()),
         Route::new("Kafka", Kafka::new(&servers.kafka[0], &servers.kafka[0]), grpc()),
     ];
-    Deployment { routes, is_cluster: false, _kept: Box::new(servers) }
+    Deployment { routes, _kept: Box::new(servers) }
 }
 
 pub(crate) fn cluster(limits: Limits) -> Deployment {
@@ -109,7 +108,7 @@ pub(crate) fn cluster(limits: Limits) -> Deployment {
         Route::new("the Rust client at a follower", client, http(leader)),
         Route::new("Kafka", kafka, grpc(follower)),
     ];
-    Deployment { routes, is_cluster: true, _kept: Box::new(servers) }
+    Deployment { routes, _kept: Box::new(servers) }
 }
 
 pub(crate) fn local_log_set(limits: Limits) -> Deployment {
@@ -121,7 +120,7 @@ pub(crate) fn local_log_set(limits: Limits) -> Deployment {
     config.hold_bytes = HOLD_BYTES;
     let logs = Arc::new(LocalLogSet::start(log, config, None).expect("storage threads"));
     let routes = vec![Route::new("LocalLogSet", Library(Arc::clone(&logs)), Library(logs))];
-    Deployment { routes, is_cluster: false, _kept: Box::new(dir) }
+    Deployment { routes, _kept: Box::new(dir) }
 }
 
 pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
@@ -144,7 +143,7 @@ pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
         Route::new("ClusterLogSet at the leader", library(leader), library(follower)),
         Route::new("ClusterLogSet at a follower", library(follower), library(leader)),
     ];
-    Deployment { routes, is_cluster: true, _kept: Box::new(nodes) }
+    Deployment { routes, _kept: Box::new(nodes) }
 }
 
 /// A `Log` without a server, and `server::run` for a single log. Only programs that embed the library have these.
@@ -169,5 +168,5 @@ pub(crate) fn single_log() -> Deployment {
     for route in &mut routes {
         route.lacks.push((Feature::Catalog, "a single log has no named logs and no cursors"));
     }
-    Deployment { routes, is_cluster: false, _kept: Box::new((trigger, dir)) }
+    Deployment { routes, _kept: Box::new((trigger, dir)) }
 }

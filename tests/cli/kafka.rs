@@ -141,6 +141,40 @@ fn a_batch_does_not_overtake_a_failed_one_of_a_forgotten_producer() {
 }
 
 #[test]
+fn a_batch_does_not_overtake_a_failed_one_in_a_new_log() {
+    let place = place_with_topic();
+    let serving = serve(&place);
+    let first = batch(0, Some(0), &record(b'a'));
+    let second = produce(-1, &batch(0, Some(1), &record(b'b')));
+    let mut damaged = first.clone();
+    damaged[67] = b'#';
+    let mut client = Client::of(&serving);
+    client.send(&[produce(-1, &damaged), second.clone()].concat());
+    assert_eq!(client.acknowledgement(), (2, -1));
+    assert_eq!(client.acknowledgement(), (45, -1), "OVERTAKEN");
+    // A large batch may still be on its way when the one before it is rejected.
+    assert_eq!(client.send(&produce(-1, &damaged)).acknowledgement(), (2, -1));
+    assert_eq!(client.send(&second).acknowledgement(), (45, -1), "OVERTAKEN");
+    client.send(&[produce(-1, &first), second].concat());
+    assert_eq!([client.acknowledgement(), client.acknowledgement()], [(0, 0), (0, 1)]);
+}
+
+#[test]
+fn a_producer_goes_on_when_its_topic_was_created_again() {
+    let place = place_with_topic();
+    let serving = serve(&place);
+    let numbered = |number: i32| produce(-1, &batch(0, Some(number), &record(b'a' + number as u8)));
+    let mut client = Client::of(&serving);
+    assert_eq!(client.send(&numbered(0)).acknowledgement(), (0, 0));
+    for command in ["logs delete t --yes", "logs create t"] {
+        place.run(&format!("{command} --server {}", serving.grpc)).success();
+    }
+    client.send(&[numbered(1), numbered(2)].concat());
+    assert_eq!([client.acknowledgement(), client.acknowledgement()], [(0, 0), (0, 1)]);
+    assert_eq!(client.send(&numbered(0)).acknowledgement(), (45, -1), "it was never stored here");
+}
+
+#[test]
 fn a_malformed_request_closes_only_its_connection() {
     let place = place_with_topic();
     let serving = serve(&place);

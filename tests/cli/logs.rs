@@ -100,6 +100,8 @@ fn logs_beyond_the_open_ones_are_closed_and_opened_again() {
             assert_eq!(append(0)["first_offset"], 0);
         }
     }
+    let (_, said) = server.stop(Signal::TERM);
+    assert_eq!(said.matches("busy logs are being closed").count(), 1, "{said}");
 }
 
 #[test]

@@ -67,13 +67,14 @@ struct Writer {
 }
 
 impl Writer {
-    /// Runs until the server is gone. It begins by sending again what was acknowledged last.
+    /// Runs until the server is gone. It begins with retries: of the first key, and of the last four batches.
     fn run(&mut self, server: SocketAddr, progress: &AtomicU64) -> Option<()> {
         let log = self.log;
         let cursor = format!("/v1/logs/{}/cursors/c", self.log);
         let (_, stored) = try_call(server, &format!("GET {cursor}"), &[], "")?;
         assert!(stored["offset"].as_u64().unwrap_or(0) >= self.cursor, "LOST cursor: {stored}");
-        for batch in self.n_acknowledged.saturating_sub(1).. {
+        let first_key = (self.has_keys && self.n_acknowledged > 0).then_some(0);
+        for batch in first_key.into_iter().chain(self.n_acknowledged.saturating_sub(4)..) {
             let headers = match self.has_keys {
                 true => format!("Idempotency-Key: {batch}"),
                 false => format!("X-Proglog-Producer: p\r\nX-Proglog-Sequence: {}", 2 * batch),
@@ -82,6 +83,9 @@ impl Writer {
             let lines = format!("{}\n{}\n", 2 * batch, 2 * batch + 1);
             let (_, appended) = try_call(server, &path, &[&headers], &lines)?;
             assert_eq!(appended["first_offset"], 2 * batch, "TWICE or lost: {appended}");
+            if batch < self.n_acknowledged {
+                continue;
+            }
             self.n_acknowledged = batch + 1;
             let body = format!(r#"{{"offset":{}}}"#, (2 * batch + 2).max(self.cursor));
             let (status, moved) = try_call(server, &format!("PUT {cursor}"), &[], &body)?;
@@ -111,7 +115,7 @@ fn create_and_delete(
     None
 }
 
-/// `PROGLOG_KILLS` sets the number of kills.
+/// A scan covers only two batches, so older ones are recognized by saved tables alone. `PROGLOG_KILLS` sets the number of kills.
 #[test]
 fn kills_among_blind_retries_deletes_and_cursors_leave_each_batch_once() {
     let n_kills = std::env::var("PROGLOG_KILLS").map_or(12, |text| text.parse().expect("a number"));
@@ -124,7 +128,7 @@ fn kills_among_blind_retries_deletes_and_cursors_leave_each_batch_once() {
     let mut exists = BTreeMap::new();
     for round in 0..n_kills {
         // An address of its own, so that no late request reaches the server of another test.
-        let server = place.serve_with("--http-addr 127.0.44.2:0");
+        let server = place.serve_with("--http-addr 127.0.44.2:0 --dedup-bytes 256");
         let progress = &AtomicU64::new(0);
         let http = server.http;
         let goal = random.u64(1..40);

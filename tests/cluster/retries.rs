@@ -1,5 +1,7 @@
 //! An idempotent append is stored once, whichever node gets it and whoever leads.
 
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
 use std::process::Stdio;
 
 use rustix::process::Signal;
@@ -7,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
 use crate::nodes::until;
-use crate::servers::{Servers, program};
+use crate::servers::{NAMES, Servers, program};
 
 async fn append_with_key(servers: &Servers, number: usize) -> (u16, String) {
     let response = servers.call(number, "POST /v1/records", "Idempotency-Key: order-7\r\n", "paid");
@@ -60,4 +62,23 @@ async fn a_pipe_stores_each_line_once_through_killed_leaders() {
         (0..feeding.await.expect("an end")).map(|line: u64| line.to_string().into_bytes());
     assert!(pipe.wait().await.expect("an end").success());
     assert!(servers.values(0).await.into_iter().eq(expected), "lines are lost or stored TWICE");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_leader_knows_a_key_whose_record_it_cannot_read() {
+    let servers = Servers::start().await;
+    let leader = servers.leader().await;
+    let hurt = (leader + 1) % 3;
+    assert_eq!(append_with_key(&servers, leader).await.0, 201);
+    servers.append(&["later"]).await;
+    assert_eq!(servers.values(hurt).await.len(), 2);
+    let path = servers.log_dir(hurt).join("0.store");
+    let store = File::options().write(true).open(&path).expect("a store");
+    let at = fs::read(&path).expect("a store").windows(4).position(|bytes| bytes == b"paid");
+    store.write_all_at(b"#", at.expect("the record") as u64).expect("damaged");
+    let lead = format!("cluster lead {}", NAMES[hurt]);
+    until("the damaged node leads", async || servers.run(leader, &lead).await.ok()).await;
+    let retry = async || Some(append_with_key(&servers, leader).await).filter(|it| it.0 == 201);
+    let (_, body) = until("a retry succeeds", retry).await;
+    assert!(body.contains(r#""duplicate":true"#), "TWICE: {body}");
 }

@@ -21,6 +21,7 @@
 //! - `power_cuts`: the power fails before each call
 //! - `log_set`: named logs and cursors under power cuts and races
 //! - `producers`: retries after power cuts and failed syncs
+//! - `saved_producers`: which saved producer tables count after a crash, a restore or a repair
 //! - `resume`: appends continue after a full disk without opening the log again
 //! - `crash`: the program is killed while it appends
 //!
@@ -67,6 +68,7 @@ mod read_ahead;
 mod repair;
 mod replaced;
 mod resume;
+mod saved_producers;
 mod stored_record;
 mod support;
 mod tail_truncation;

@@ -106,7 +106,7 @@ fn incompatible_version(info: &NodeInfo) -> Option<String> {
 /// Checks that the node at an initial voter's address has that voter's name. Otherwise one node might count twice.
 ///
 /// # Errors
-/// It has another name.
+/// The node has another name.
 pub(crate) fn check_name(voter: &Peer, info: &NodeInfo) -> Result<(), String> {
     if info.name == voter.name {
         return Ok(());

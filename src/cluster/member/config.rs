@@ -20,10 +20,10 @@ pub struct NodeConfig {
     pub log: LogConfig,
     /// Where it looks for its cluster while its directory is empty.
     pub seeds: Seeds,
-    /// Whether it promotes itself to a voter once it has caught up, in place of the voter of its name if there is one.
-    /// It isn't ready before.
+    /// Whether the node promotes itself to a voter once it has caught up, in place of the voter of its name if there
+    /// is one. The node isn't ready before that.
     pub wants_vote: bool,
-    /// `HOST:PORT` at which other nodes reach its peer port.
+    /// `HOST:PORT` at which other nodes reach this node's peer port.
     pub peer_address: String,
     /// `HOST:PORT` at which clients reach it over HTTP.
     pub http_address: Option<String>,
@@ -55,7 +55,7 @@ pub struct NodeLimits {
     pub max_open_logs: usize,
     /// See [`LocalLogSetConfig::hold_bytes`].
     pub hold_bytes: u64,
-    /// How much of a log's end a new leader reads to recognize retries. Default 64 MiB.
+    /// See [`LocalLogSetConfig::dedup_bytes`].
     pub dedup_bytes: u64,
 }
 

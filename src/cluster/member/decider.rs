@@ -13,14 +13,12 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
+use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{
     Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo, check_batch,
 };
-use crate::service::{
-    Batch, Content, Decision, LogRef, NewRecord, Producer, ProducerTable, kept_for_hold,
-    rebuild_producers,
-};
+use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold};
 
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {
@@ -32,6 +30,8 @@ pub(super) struct Decider {
     catalog: Catalog,
     /// The logs that requests have named. All others are as they were applied.
     tails: BTreeMap<LogId, Tail>,
+    /// By how much the tails' producer tables have grown since some were last forgotten.
+    producer_bytes: u64,
     round: Round<'static>,
     /// Where in the round each log's appends are gathered.
     appends: BTreeMap<LogId, usize>,
@@ -40,6 +40,7 @@ pub(super) struct Decider {
 /// The end of a log, with all that was decided.
 struct Tail {
     extent: Extent,
+    /// The batches of this decider. A copy of the applier's table is added once a decision needs it.
     producers: ProducerTable,
 }
 
@@ -64,6 +65,7 @@ impl Decider {
             max_record_bytes,
             catalog,
             tails: Default::default(),
+            producer_bytes: 0,
             round,
             appends: Default::default(),
         }
@@ -81,10 +83,11 @@ impl Decider {
         mem::replace(&mut self.round, next).encode()
     }
 
-    /// Forgets the producers of logs that were closed for lack of use. All rounds have to be applied.
-    pub(super) fn forget_idle(&mut self) {
-        if self.tails.len() > 2 * self.limits.max_open_logs {
+    /// Forgets the tails of closed logs if producers take too much memory. All rounds have to be applied.
+    pub(super) fn limit_memory(&mut self) {
+        if self.producer_bytes > MAX_TABLES_BYTES {
             self.tails.retain(|id, _| self.replica.is_open(*id));
+            self.producer_bytes = 0;
         }
     }
 
@@ -118,9 +121,10 @@ impl Decider {
         let own_limit = self.catalog.find(name, Some(*id))?.settings.max_record_bytes;
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
-        let producer = producer.map(|producer| (producer, Content::of(&batch.records)));
-        while let Some((producer, content)) = &producer {
-            match self.tail(*id).producers.decide(producer, *content, next)? {
+        let records = batch.records.iter().map(NewRecord::borrowed);
+        let producer = producer.map(|producer| (producer.claim, Content::of(records.clone())));
+        while let Some((claim, content)) = &producer {
+            match self.tail(*id).producers.decide(claim, *content, next)? {
                 Some(Decision::Append) => break,
                 Some(Decision::Duplicate(first)) => {
                     return Ok(Outcome::Appended { first, is_duplicate: true });
@@ -128,15 +132,16 @@ impl Decider {
                 None => self.rebuild(*id).await?,
             }
         }
-        let records = batch.records.iter().map(NewRecord::borrowed);
         check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
-        let stamp = producer.map(|(producer, _)| producer.stamp);
+        let stamp = producer.map(|(claim, _)| claim.stamp);
         extent.append(self.frames(*id), records, stamp, now_us());
         let tail = self.tail(*id);
         tail.extent = extent;
-        if let Some((producer, content)) = producer {
-            tail.producers.note(producer.stamp, content, next);
+        if let Some((claim, content)) = producer {
+            let before = tail.producers.memory_bytes();
+            tail.producers.note(claim.stamp, content, next);
+            self.producer_bytes += tail.producers.memory_bytes().saturating_sub(before);
         }
         Ok(Outcome::Appended { first: next, is_duplicate: false })
     }
@@ -154,20 +159,20 @@ impl Decider {
         frames.to_mut()
     }
 
-    /// Reads the producers of the records from before this leader's first one.
+    /// Adds the applier's producers to those of a tail. That reads the log only if the applier's table is incomplete.
     async fn rebuild(&mut self, id: LogId) -> Result<(), LogError> {
         let (Some(log), Some(mut tail)) = (self.replica.log(id), self.tails.remove(&id)) else {
             return Err(LogError::NoLeader);
         };
         let consensus = self.consensus.clone();
-        let max_bytes = self.limits.dedup_bytes;
         let read = spawn_blocking(move || {
-            let rebuild = |log: &_| rebuild_producers(&mut tail.producers, log, max_bytes);
-            let read = consensus.watch_for_stall(|| consensus.replica().with_log(&log, rebuild));
+            let rebuild = || consensus.replica().rebuild_producers(&log, &mut tail.producers);
+            let read = consensus.watch_for_stall(rebuild);
             (tail, read)
         });
         // The tail is lost with a panic, and must not be read again while rounds are in flight.
         let (tail, read) = read.await.expect("reading producers doesn't panic");
+        self.producer_bytes += tail.producers.memory_bytes();
         self.tails.insert(id, tail);
         read
     }

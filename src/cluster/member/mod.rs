@@ -4,6 +4,7 @@
 //! - `local_member`, `membership_guard`: membership changes, leadership transfer, truncation
 //! - `request`, `sequencer`, `decider`, `outcome`: the write path, which turns requests into Raft entries
 //! - `checkpoints`, `snapshot_copy`, `snapshot_fetch`, `receiving`: compacting the WAL, and catching up without it
+//! - `producer_scans`: completes producer tables in the background
 //! - `divergence`: compares what the nodes have executed
 //! - `disk`, `clock`, `lags`: disk watermarks, clock skew, replication lag
 
@@ -18,6 +19,7 @@ pub(super) mod local_member;
 pub(super) mod membership_guard;
 pub(super) mod node_state;
 pub(super) mod outcome;
+pub(super) mod producer_scans;
 mod receiving;
 pub(super) mod request;
 pub(super) mod sequencer;

@@ -102,6 +102,8 @@ impl NodeState {
             log: self.config.log.clone(),
             wal_bytes,
             max_open_logs: self.limits.max_open_logs,
+            dedup_bytes: self.limits.dedup_bytes,
+            ..ReplicaConfig::default()
         }
     }
 

@@ -1,5 +1,6 @@
 //! A request that only the leader can decide, and its encoding for a node that forwards it.
 
+use crate::log::producers::Claim;
 use crate::log::{
     Change, CursorUpdate, Expected, LogId, LogName, Offset, ProducerStamp, SegmentInfo,
     SettingsChange,
@@ -49,11 +50,12 @@ impl Request {
                 records: batch.records.iter().cloned().map(v1::Record::from).collect(),
                 expected_offset: batch.expected_offset.map(|offset| offset.0),
                 log: from_log(&log.0, log.1),
-                producer: producer.map(|Producer { stamp, not_before }| peers::Producer {
-                    id: stamp.id.to_vec().into(),
-                    epoch: stamp.epoch.into(),
-                    sequence: stamp.sequence,
-                    not_before: not_before.map(|offset| offset.0),
+                producer: producer.map(|Producer { claim }| peers::Producer {
+                    id: claim.stamp.id.to_vec().into(),
+                    epoch: claim.stamp.epoch.into(),
+                    sequence: claim.stamp.sequence,
+                    not_before: claim.not_before.map(|offset| offset.0),
+                    may_start_anywhere: claim.may_start_anywhere,
                 }),
                 ..peers::Proposal::default()
             },
@@ -70,10 +72,11 @@ impl Request {
             return to_change(change).map(Request::Change);
         }
         let producer = match message.producer {
-            Some(peers::Producer { id, epoch, sequence, not_before }) => {
+            Some(peers::Producer { id, epoch, sequence, not_before, may_start_anywhere }) => {
                 let id = id[..].try_into().ok()?;
                 let stamp = ProducerStamp { id, epoch: epoch.try_into().ok()?, sequence };
-                Some(Producer { stamp, not_before: not_before.map(Offset) })
+                let not_before = not_before.map(Offset);
+                Some(Producer { claim: Claim { stamp, not_before, may_start_anywhere } })
             }
             None => None,
         };
@@ -201,7 +204,8 @@ mod tests {
             ]),
             Change::DeleteCursor { name: name.clone(), id, cursor: "c".to_owned(), expected },
         ];
-        let producer = Producer::key("", b"k").expect("a key").not_before(Some(Offset(0)));
+        let producer =
+            Producer::key("", b"k").expect("a key").not_before(Some(Offset(0))).starting_anywhere();
         let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
         let append = Request::Append { log: (name, id), batch, producer: Some(producer) };
         for request in changes.map(Request::Change).into_iter().chain([append]) {

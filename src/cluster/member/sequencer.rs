@@ -260,7 +260,7 @@ impl Rounds {
             return deliver(proposals, Err(ProposeError::NotLeader));
         };
         if self.in_flight.is_empty() {
-            decider.forget_idle();
+            decider.limit_memory();
         }
         let mut outcomes = Vec::with_capacity(proposals.len());
         for proposal in &proposals {

@@ -128,6 +128,8 @@ fn repair_segments(
         return Ok(repaired);
     }
     let mut quarantine = Quarantine::create(dir, quarantine)?;
+    // The table may list records that are about to be discarded.
+    dir.remove_producers()?;
     // Empty segments go before anything is rewritten: after a tombstone they would look as if records were missing.
     for files in planned.leftovers.drain(..) {
         dir.remove_segment(files)?;

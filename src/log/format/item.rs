@@ -1,4 +1,5 @@
-//! An item: a message between its length and its checksum. The catalog and all files in `raft/` consist of items.
+//! An item: a message between its length and its checksum. The catalog, a saved producer table and all files in
+//! `raft/` consist of items.
 //!
 //! Invariant: an item's length is a multiple of 4. So neither its length prefix nor its checksum ever lies in two
 //! sectors of a disk, and a sector that a power cut has lost shows as zeros where there can't be any.
@@ -26,6 +27,7 @@ pub(in crate::log) enum FileKind {
     Durable = 6,
     Catalog = 7,
     Checkpoint = 8,
+    Producers = 9,
 }
 
 impl FileKind {
@@ -39,6 +41,7 @@ impl FileKind {
             FileKind::Durable => "durable",
             FileKind::Catalog => "catalog",
             FileKind::Checkpoint => "checkpoint",
+            FileKind::Producers => "producers",
         }
     }
 }

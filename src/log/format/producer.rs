@@ -12,7 +12,7 @@ pub(crate) struct ProducerStamp {
 }
 
 impl ProducerStamp {
-    pub(super) fn to_field(self) -> [u8; FIELD_BYTES] {
+    pub(in crate::log) fn to_field(self) -> [u8; FIELD_BYTES] {
         let mut field = [0; FIELD_BYTES];
         field[..16].copy_from_slice(&self.id);
         field[16..].copy_from_slice(&self.epoch.to_be_bytes());
@@ -20,7 +20,7 @@ impl ProducerStamp {
     }
 
     /// `None` for fields that no version writes. They are no damage, since earlier versions accept them.
-    pub(super) fn from_fields(field: &[u8], sequence: u64) -> Option<ProducerStamp> {
+    pub(in crate::log) fn from_fields(field: &[u8], sequence: u64) -> Option<ProducerStamp> {
         let (id, epoch) = field.split_first_chunk()?;
         let epoch = u16::from_be_bytes(epoch.try_into().ok()?);
         Some(ProducerStamp { id: *id, epoch, sequence: sequence.try_into().ok()? })

@@ -11,7 +11,7 @@ use crate::log::opening::segment_state::SegmentReport;
 use crate::log::raft::RaftDir;
 use crate::log::reading::view::View;
 use crate::log::segments::segment::Lookup;
-use crate::log::system::dir::{LogDir, SegmentFiles};
+use crate::log::system::dir::{Listing, LogDir, SegmentFiles};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::threading::Mutex;
 use crate::log::system::writer_lock::WriterLock;
@@ -115,7 +115,11 @@ impl Log {
 
 /// Examines all segments and repairs what costs no records. Changes nothing if there is damage.
 fn recover_all(dir: &LogDir, config: &LogConfig) -> Result<RecoveryPlan, LogError> {
-    let segments = dir.list()?.segments;
+    let Listing { segments, has_producers, .. } = dir.list()?;
+    if has_producers && segments.is_empty() {
+        // The table is that of an earlier log.
+        dir.remove_producers()?;
+    }
     let n_segments = segments.len() as u64;
     let mut n_listed = 0;
     let examine = |(n_examined, files): (u64, SegmentFiles)| {

@@ -7,6 +7,7 @@ use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::catalog::{Extent, StoredLog};
 use crate::log::log::Log;
 use crate::log::open_logs::{Files, LogFiles};
+use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{CatalogError, LogError, LogId, LogName, Offset};
@@ -17,6 +18,7 @@ pub(crate) struct AppliedLog {
     pub(crate) id: LogId,
     pub(crate) name: LogName,
     pub(super) dir: LogDir,
+    pub(super) producers: LogProducers,
     extent: Mutex<Extent>,
     files: LogFiles,
     is_deleted: AtomicBool,
@@ -34,11 +36,19 @@ impl AppliedLog {
         dir: LogDir,
         extent: Extent,
         segments: Vec<SegmentInfo>,
+        budget: &Arc<ProducerBudget>,
     ) -> Arc<AppliedLog> {
+        let producers = LogProducers::new(budget);
         let extent = Mutex::new(extent);
         let files = LogFiles::new(id, Files::Closed(segments));
         let is_deleted = AtomicBool::new(false);
-        Arc::new(AppliedLog { id, name, dir, extent, files, is_deleted })
+        Arc::new(AppliedLog { id, name, dir, producers, extent, files, is_deleted })
+    }
+
+    /// Drops the producer table, as a start does.
+    #[cfg(test)]
+    pub(crate) fn forget_producers(&self) {
+        self.producers.forget();
     }
 
     pub(super) fn files(&self) -> RwLockReadGuard<'_, Files> {

@@ -12,6 +12,7 @@ use crate::log::format::message::DecodeError;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
+use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
 
 impl Replica {
@@ -134,7 +135,12 @@ impl Replica {
         buffer: &mut WriteBuffer,
     ) -> Result<(), LogError> {
         self.with_log(log, |open| {
-            let appended = open.append_frames(frames, Some(entry), buffer);
+            let appended = log.producers.with_table(open, |producers| {
+                let received = ReceivedBatch::copied(frames, Some(entry))?;
+                open.append_received(&received, buffer)?;
+                producers.note_received(open, &received);
+                Ok(())
+            });
             appended.map_err(|error| match open.permanent_rejection() {
                 Some(_) => self.fail(error),
                 None => error,
@@ -160,7 +166,8 @@ impl Replica {
         let base_offset = Offset(0);
         let next_offset = Offset(0);
         let first = SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 };
-        let log = AppliedLog::new((name.clone(), id), dir, Extent::default(), vec![first]);
+        let budget = &self.producer_budget;
+        let log = AppliedLog::new((name.clone(), id), dir, Extent::default(), vec![first], budget);
         let mut state = self.state();
         state.change(|catalog| catalog.put_log(name, id, settings));
         state.logs.insert(id, log);

@@ -7,6 +7,7 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::catalog::{Checkpoint, StoredLog};
 use crate::log::member::Boundary;
+use crate::log::producers::TableCopy;
 use crate::log::raft::RaftDir;
 use crate::log::types::{LogError, Offset};
 
@@ -21,6 +22,8 @@ struct Captured {
     checkpoint: Checkpoint,
     logs: Vec<(Arc<AppliedLog>, StoredLog)>,
     deleted: Vec<Arc<AppliedLog>>,
+    /// The producer tables that have changed since they were saved.
+    tables: Vec<(Arc<AppliedLog>, TableCopy)>,
 }
 
 impl StoredLog {
@@ -35,7 +38,8 @@ fn is_older(timestamp_us: Option<u64>, age: Duration, now_us: u64) -> bool {
 }
 
 impl Replica {
-    /// Whether files wait for a checkpoint to be removed or listed, or a start would have much to replay.
+    /// Whether files wait for a checkpoint to be removed or listed, producer tables wait to be saved and dropped,
+    /// or a start would have much to replay.
     pub(crate) fn needs_checkpoint(&self, now_us: u64) -> bool {
         let (durable, next_index, reshaped_before) = {
             let state = self.state();
@@ -51,7 +55,8 @@ impl Replica {
         durable.is_installed
             || reshaped_before > durable.next_index()
             || durable.logs.values().any(StoredLog::needs_sealing)
-            || next_index > durable.next_index() && is_behind()
+            || next_index > durable.next_index()
+                && (self.producer_budget.is_exceeded() || is_behind())
     }
 
     /// Makes the applied state durable, and then removes what was trimmed or deleted. After a full disk it can be
@@ -64,7 +69,9 @@ impl Replica {
             // Removing the other segments may be what frees space. The sync below reports any other failure.
             let _ = self.ballast.retry(|| self.seal(log));
         }
-        let Some(Captured { checkpoint, logs, deleted }) = self.capture()? else { return Ok(()) };
+        let Some(Captured { checkpoint, logs, deleted, tables }) = self.capture()? else {
+            return Ok(());
+        };
         let durable = self.durable();
         if checkpoint == *durable {
             return Ok(());
@@ -78,6 +85,8 @@ impl Replica {
         self.check_working()?;
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
+        // A table counts only while all records after it are there.
+        self.save_producers(tables);
         // Deleted logs go first, since removing them needs no free space.
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
         logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))
@@ -105,6 +114,9 @@ impl Replica {
         let deleted = state.deleted.clone();
         let logs = Vec::from_iter(state.logs.values().cloned());
         drop(state);
+        let copy =
+            |log: &Arc<AppliedLog>| Some((Arc::clone(log), log.producers.copy_if_changed()?));
+        let tables = logs.iter().filter_map(copy).collect();
         let logs = Vec::from_iter(logs.iter().map(|log| (Arc::clone(log), log.stored())));
         let stored = logs.iter().map(|(log, stored)| (log.id, *stored)).collect();
         let is_installed = false;
@@ -117,7 +129,7 @@ impl Replica {
             catalog,
             logs: stored,
         };
-        Ok(Some(Captured { checkpoint, logs, deleted }))
+        Ok(Some(Captured { checkpoint, logs, deleted, tables }))
     }
 
     /// The last applied entry, and the membership as of that one.

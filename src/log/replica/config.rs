@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
 use crate::log::types::{
     Commit, LogConfig, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Recovery, RecoveryProgress,
 };
@@ -23,11 +24,21 @@ pub(crate) struct ReplicaConfig {
     pub(crate) log: LogConfig,
     pub(crate) wal_bytes: u64,
     pub(crate) max_open_logs: usize,
+    /// How much of a log is read to complete a producer table.
+    pub(crate) dedup_bytes: u64,
+    /// The memory for the producer tables of all closed logs.
+    pub(crate) producer_bytes: u64,
 }
 
 impl Default for ReplicaConfig {
     fn default() -> ReplicaConfig {
-        ReplicaConfig { log: LogConfig::default(), wal_bytes: DEFAULT_WAL_BYTES, max_open_logs: 16 }
+        ReplicaConfig {
+            log: LogConfig::default(),
+            wal_bytes: DEFAULT_WAL_BYTES,
+            max_open_logs: 16,
+            dedup_bytes: DEFAULT_DEDUP_BYTES,
+            producer_bytes: MAX_TABLES_BYTES,
+        }
     }
 }
 

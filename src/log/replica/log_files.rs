@@ -62,6 +62,7 @@ impl Replica {
             Files::Open(open) if open.permanent_rejection().is_none() => open.resume()?,
             _ => {}
         }
+        files.log().inspect(|open| log.producers.note_close(open));
         self.open.remove(log.id);
         files.close().map_err(|failure| self.fail(failure))
     }

@@ -17,6 +17,7 @@ use crate::log::format::item::FileKind;
 use crate::log::format::message::DecodeError;
 use crate::log::member::{Boundary, MemberLog, StoredPayload};
 use crate::log::open_logs::OpenLogs;
+use crate::log::producers::ProducerBudget;
 use crate::log::raft::RaftDir;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
@@ -110,11 +111,12 @@ impl Replica {
         config: ReplicaConfig,
     ) -> Result<Replica, LogError> {
         let folder = LogsFolder::of(root);
+        let budget = ProducerBudget::new(config.dedup_bytes, config.producer_bytes);
         let logs = BTreeMap::from_iter(checkpoint.catalog.logs().map(|log| {
             let dir = folder.log_dir(&log.name, log.id);
             let extent = checkpoint.logs[&log.id].extent;
             let segments = segments.remove(&log.id).unwrap_or_default();
-            (log.id, AppliedLog::new((log.name.clone(), log.id), dir, extent, segments))
+            (log.id, AppliedLog::new((log.name.clone(), log.id), dir, extent, segments, &budget))
         }));
         let default = Arc::clone(&logs[&LogId::default()]);
         let wal = Arc::new(wal);
@@ -126,6 +128,7 @@ impl Replica {
             config,
             default,
             ballast: Ballast::of(root),
+            producer_budget: budget,
             checkpointing: Default::default(),
             applier: Default::default(),
             state,

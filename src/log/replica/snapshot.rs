@@ -161,11 +161,13 @@ impl Replica {
             let log = match old.get(&entry.id).zip(paused.get_mut(&entry.id)) {
                 Some((log, files)) => {
                     **files = Files::Closed(segments);
+                    log.producers.forget();
                     log.set_extent(stored.extent);
                     Arc::clone(log)
                 }
                 None => {
-                    AppliedLog::new((entry.name.clone(), entry.id), dir, stored.extent, segments)
+                    let key = (entry.name.clone(), entry.id);
+                    AppliedLog::new(key, dir, stored.extent, segments, &self.producer_budget)
                 }
             };
             logs.insert(entry.id, log);

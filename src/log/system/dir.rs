@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile};
+use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile, write_full};
 use super::system_names::is_systems;
 use crate::log::types::{LogError, LogId, Offset};
 
@@ -29,6 +29,9 @@ const INCOMPLETE_FILE: &str = "incomplete";
 
 /// The file that tells one backup from another. It's no stray.
 pub(in crate::log) const BACKUP_ID_FILE: &str = "backup-id";
+
+/// The file with the log's saved producer table. It's no stray.
+const PRODUCERS_FILE: &str = "producers";
 
 /// The suffix of the temporary file that [`LogDir::replace_file`] writes.
 const UNFINISHED: &str = ".new";
@@ -68,6 +71,8 @@ pub(in crate::log) struct Listing {
     pub(in crate::log) strays: Vec<String>,
     /// Whether the directory is marked as a first copy that hasn't finished.
     pub(in crate::log) is_incomplete: bool,
+    /// Whether there is a saved producer table.
+    pub(in crate::log) has_producers: bool,
 }
 
 impl LogDir {
@@ -137,6 +142,19 @@ impl LogDir {
         self.path.join(format!("{base}.index"))
     }
 
+    pub(in crate::log) fn producers_path(&self) -> PathBuf {
+        self.path.join(PRODUCERS_FILE)
+    }
+
+    /// Removes the saved producer table durably, if there is one.
+    pub(in crate::log) fn remove_producers(&self) -> Result<(), LogError> {
+        if !self.list()?.has_producers {
+            return Ok(());
+        }
+        self.remove_if_there(&self.producers_path())?;
+        self.sync()
+    }
+
     pub(in crate::log) fn open_file(
         &self,
         path: &Path,
@@ -172,18 +190,38 @@ impl LogDir {
         path: &Path,
         write: impl FnOnce(&Arc<dyn StorageFile>) -> io::Result<()>,
     ) -> Result<Arc<dyn StorageFile>, LogError> {
-        let mut new = path.as_os_str().to_owned();
-        new.push(UNFINISHED);
-        let new = PathBuf::from(new);
-        // A crash may have left one.
-        self.remove_if_there(&new)?;
-        let file = self.open_file(&new, Access::CreateNew)?;
+        let (new, file) = self.create_successor(path)?;
         write(&file).map_err(|error| LogError::io("write", &new, error))?;
         file.sync_all().map_err(|error| LogError::io("sync", &new, error))?;
         let renamed = self.fs.rename(&new, path);
         renamed.map_err(|error| LogError::io("rename to", path, error))?;
         self.sync().map_err(LogError::into_unknown)?;
         Ok(file)
+    }
+
+    /// Replaces a file without a sync: after a kill it's the old file or the new one, but a power cut may tear it.
+    pub(in crate::log) fn replace_unsynced(
+        &self,
+        path: &Path,
+        bytes: &[u8],
+    ) -> Result<(), LogError> {
+        let (new, file) = self.create_successor(path)?;
+        if let Err(error) = write_full(&*file, bytes, 0) {
+            // The disk may be full.
+            self.remove_if_there(&new)?;
+            return Err(LogError::io("write", &new, error));
+        }
+        self.fs.rename(&new, path).map_err(|error| LogError::io("rename to", path, error))
+    }
+
+    /// Creates the empty file that will replace `path`.
+    fn create_successor(&self, path: &Path) -> Result<(PathBuf, Arc<dyn StorageFile>), LogError> {
+        let mut new = path.as_os_str().to_owned();
+        new.push(UNFINISHED);
+        let new = PathBuf::from(new);
+        // A crash may have left one.
+        self.remove_if_there(&new)?;
+        self.open_file(&new, Access::CreateNew).map(|file| (new, file))
     }
 
     /// Removes the files that killed writers have left unfinished. The caller holds the lock.
@@ -243,6 +281,7 @@ impl LogDir {
                     && [RAFT_DIR, QUARANTINE_DIR, LOGS_DIR, WAL_DIR].contains(&&*entry.name) => {}
                 _ if is_systems(&entry.name) || entry.name == BACKUP_ID_FILE => {}
                 _ if !entry.is_dir && entry.name == INCOMPLETE_FILE => listing.is_incomplete = true,
+                _ if !entry.is_dir && entry.name == PRODUCERS_FILE => listing.has_producers = true,
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);
                 }
@@ -279,9 +318,10 @@ fn parse_name(name: &str) -> Option<FileName> {
     }
 }
 
-/// Whether this is the name of a new file that has to take the place of a segment's.
+/// Whether this is the name of a new file that has to take the place of a segment's, or of the producer table.
 fn is_unfinished(name: &str) -> bool {
-    name.strip_suffix(UNFINISHED).and_then(parse_name).is_some()
+    name.strip_suffix(UNFINISHED)
+        .is_some_and(|old| old == PRODUCERS_FILE || parse_name(old).is_some())
 }
 
 fn note(segments: &mut BTreeMap<Offset, SegmentFiles>, name: FileName) {

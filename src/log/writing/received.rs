@@ -20,6 +20,8 @@ pub(in crate::log) struct ReceivedBatch<'a> {
     pub(in crate::log) is_one_batch: bool,
     /// Whether they are for a standalone log, whose frames have no Raft index.
     pub(in crate::log) is_standalone: bool,
+    /// Whether one of the batches has a producer.
+    pub(in crate::log) has_producers: bool,
     pub(in crate::log) size: BatchSize,
     pub(in crate::log) first_offset: Offset,
     /// The first timestamp, if a record has one. No later one is lower.
@@ -62,6 +64,7 @@ impl<'a> ReceivedBatch<'a> {
         let mut last: Option<RecordRef<'a>> = None;
         let mut first_timestamp_us = None;
         let mut last_timestamp_us = 0;
+        let mut has_producers = false;
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
             rest = after;
@@ -94,6 +97,8 @@ impl<'a> ReceivedBatch<'a> {
             size.n_records += 1;
             size.content_bytes += content_bytes;
             size.max_content_bytes = size.max_content_bytes.max(content_bytes);
+            let begins_batch = last.is_none_or(|last| !last.batch().has_more);
+            has_producers |= begins_batch && record.producer().is_some();
             first.get_or_insert(record);
             last = Some(record);
         }
@@ -109,6 +114,7 @@ impl<'a> ReceivedBatch<'a> {
             entry,
             is_one_batch,
             is_standalone: false,
+            has_producers,
             size,
             first_offset: first.offset,
             first_timestamp_us,

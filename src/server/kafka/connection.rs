@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 use std::io;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,6 +26,7 @@ use super::protocol::api_key::ApiKey;
 use super::protocol::error_code::{BROKER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR, NONE};
 use super::protocol::request::{Header, Other, Request};
 use super::protocol::writer::Writer;
+use super::unacknowledged::Unacknowledged;
 use crate::server::Shutdown;
 use crate::server::connection::open_calls::OpenCall;
 use crate::server::connection::slot_holder::SlotHolder;
@@ -82,6 +84,7 @@ struct Connection<'a, S> {
     stream: BufWriter<S>,
     frames: FrameReader<'a>,
     in_flight: VecDeque<InFlight>,
+    unacknowledged: Arc<Unacknowledged>,
     login: Login<'a>,
     broker: &'a Broker,
     client: &'a Client,
@@ -106,6 +109,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         stream: BufWriter::new(stream),
         frames: FrameReader::new(&broker.request_budget, broker.config.body_read_timeout),
         in_flight: VecDeque::new(),
+        unacknowledged: Arc::default(),
         login: Login::new(
             &broker.admission,
             client.certificate.as_ref(),
@@ -270,9 +274,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             Request::Produce(request) => {
                 let wants_response = request.acks != 0;
                 let call = call(self.broker, self.client, &self.login, &self.header)?;
-                let in_flight = self.in_flight.iter().map(|it| &it.request.sequences);
-                let in_flight = Vec::from_iter(in_flight.filter(|sequences| !sequences.is_empty()));
-                let request = produce::submit(&call, request, &in_flight, out).await;
+                let request = produce::submit(&call, request, &self.unacknowledged, out).await;
                 self.is_ending |= !request.may_continue;
                 self.in_flight.push_back(InFlight { open, request, wants_response });
                 return Ok(());

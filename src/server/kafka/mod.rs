@@ -30,6 +30,7 @@ mod frames;
 mod groups;
 mod login;
 pub(crate) mod protocol;
+mod unacknowledged;
 
 pub(super) use broker::{Broker, PROTOCOL};
 pub(crate) use broker::{Endpoint, KafkaConfig, MAX_PARTITIONS, TopicDefaults};

@@ -11,10 +11,10 @@ use tokio::time::timeout;
 
 use crate::locks::Mutex;
 use crate::log::DEFAULT_MAX_WAITING_BYTES;
+use crate::log::producers::{Claim, Content};
 use crate::service::appends::append_span::AppendSpan;
-use crate::service::producer::Content;
 use crate::service::types::record::BatchSize;
-use crate::service::{AppendAnswer, Batch, PendingAppend, Producer, ServiceError};
+use crate::service::{AppendAnswer, Batch, PendingAppend, ServiceError};
 
 /// The limits of the appends that wait for the storage thread of a [`LocalLog`](crate::service::LocalLog).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ impl Default for LocalLogConfig {
 pub(crate) struct Job {
     pub(crate) batch: Batch,
     pub(crate) size: BatchSize,
-    pub(in crate::service) producer: Option<(Producer, Content)>,
+    pub(in crate::service) producer: Option<(Claim, Content)>,
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,

@@ -9,12 +9,11 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use super::slot::Slot;
+use crate::log::producers::{Decision, LoadedTable, LogProducers};
 use crate::log::{Appended, Log, LogError, Offset, WriteBuffer};
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::appends::queue::Job;
 use crate::service::meter::{AppendStats, Meter};
-use crate::service::producer::rebuild::rebuild;
-use crate::service::producer::table::{Decision, ProducerTable};
 use crate::service::{NewRecord, Receipt, ServiceError};
 
 /// The jobs of a group, their outcomes, and what counts them.
@@ -26,7 +25,6 @@ pub(super) struct GroupWriter {
     /// A task that delivers results: waking each caller from a storage thread takes a system call, which would delay
     /// the next group. `None` without a runtime.
     task: Option<mpsc::UnboundedSender<Results>>,
-    dedup_bytes: u64,
 }
 
 /// The decision about a batch, made before the write.
@@ -40,8 +38,18 @@ enum Plan {
     Rejected(LogError),
 }
 
+/// A group after its write.
+struct Written {
+    /// One for each job.
+    plans: Vec<Plan>,
+    /// One for each batch that was added to the group.
+    results: Vec<Result<Appended, LogError>>,
+    /// Why batches that the log had accepted weren't stored.
+    failure: Option<LogError>,
+}
+
 impl GroupWriter {
-    pub(super) fn start(dedup_bytes: u64) -> GroupWriter {
+    pub(super) fn start() -> GroupWriter {
         // The channel is bounded by the queue budget: the jobs in it still hold their share.
         let (sender, mut results) = mpsc::unbounded_channel();
         let task = Handle::try_current().ok().map(|runtime| {
@@ -52,7 +60,7 @@ impl GroupWriter {
             });
             sender
         });
-        GroupWriter { task, dedup_bytes }
+        GroupWriter { task }
     }
 
     pub(super) fn write(&self, slot: &Arc<Slot>, mut jobs: Vec<Job>, buffer: &mut WriteBuffer) {
@@ -60,12 +68,15 @@ impl GroupWriter {
         let mut unanswered = Some((jobs, commit));
         let opened = slot.with_log(|log| {
             let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
-            let results =
-                commit.in_scope(|| self.append(log, &mut slot.producers(), &jobs, buffer));
+            let results = commit.in_scope(|| append(log, &slot.producers, &jobs, buffer));
             drop(commit);
             tracing::debug!(batches = jobs.len(), "appended a group");
             self.send((jobs, results, slot.meter.clone()));
             slot.publish(log);
+            if slot.producers.save_if_due(log) {
+                // The sync may have failed.
+                slot.publish(log);
+            }
             Ok(())
         });
         if let (Err(error), Some((jobs, _))) = (opened, unanswered) {
@@ -81,71 +92,84 @@ impl GroupWriter {
             None => deliver(results),
         }
     }
+}
 
-    fn append(
-        &self,
-        log: &Log,
-        producers: &mut ProducerTable,
-        jobs: &[Job],
-        buffer: &mut WriteBuffer,
-    ) -> Vec<Result<Receipt, LogError>> {
-        let mut plans = Vec::with_capacity(jobs.len());
-        let mut staged = Vec::with_capacity(jobs.len());
-        let mut next = log.next_offset();
-        let mut records = Vec::new();
-        let written = log.append_with(buffer, |group| {
-            for job in jobs {
-                let decision = match group.failure() {
-                    Some(failure) => Err(failure.clone()),
-                    None => self.decide(log, producers, job, next),
-                };
-                plans.push(match decision {
-                    Ok(Decision::Append) => {
-                        records.clear();
-                        records.extend(job.batch.records.iter().map(NewRecord::borrowed));
-                        let stamp = job.producer.map(|(producer, _)| producer.stamp);
-                        let added = group.add(records.iter(), job.batch.expected_offset, 0, stamp);
-                        if let (Some(added), Some((producer, content))) = (added, job.producer) {
-                            producers.note(producer.stamp, content, added.first_offset);
-                        }
-                        next = added.map_or(next, |added| added.last_offset.next());
-                        staged.push(added.map(|added| added.first_offset));
-                        Plan::Added(staged.len() - 1)
-                    }
-                    Ok(Decision::Duplicate(first)) => duplicate(log, job, first, &staged),
-                    Err(error) => Plan::Rejected(error),
-                });
-            }
-        });
-        let mut of_staged = written.iter().zip(&staged).filter(|(_, staged)| staged.is_some());
-        let failure = of_staged.find_map(|(result, _)| result.as_ref().err());
-        if failure.is_some() {
-            // The write failed, so the producer table lists batches that were never stored. Reset it.
-            *producers = ProducerTable::new(log.next_offset());
-        }
-        let receipt = |is_duplicate| move |appended| Receipt { appended, is_duplicate };
-        let outcome = |plan| match plan {
-            Plan::Added(number) => written[number].clone().map(receipt(false)),
-            Plan::Repeats(number) => written[number].clone().map(receipt(true)),
-            Plan::Stored(appended) => Ok(receipt(true)(appended)),
-            Plan::Rejected(error) => Err(failure.cloned().unwrap_or(error)),
-        };
-        plans.into_iter().map(outcome).collect()
+fn append(
+    log: &Log,
+    producers: &LogProducers,
+    jobs: &[Job],
+    buffer: &mut WriteBuffer,
+) -> Vec<Result<Receipt, LogError>> {
+    let Written { plans, results, failure } =
+        producers.with_table(log, |producers| decide_and_write(log, producers, jobs, buffer));
+    if failure.is_some() {
+        // The table lists batches that were never stored.
+        producers.forget();
     }
+    let receipt = |is_duplicate| move |appended| Receipt { appended, is_duplicate };
+    let outcome = |plan| match plan {
+        Plan::Added(number) => results[number].clone().map(receipt(false)),
+        Plan::Repeats(number) => results[number].clone().map(receipt(true)),
+        Plan::Stored(appended) => Ok(receipt(true)(appended)),
+        Plan::Rejected(error) => Err(failure.clone().unwrap_or(error)),
+    };
+    plans.into_iter().map(outcome).collect()
+}
 
-    fn decide(
-        &self,
-        log: &Log,
-        producers: &mut ProducerTable,
-        job: &Job,
-        next: Offset,
-    ) -> Result<Decision, LogError> {
-        let Some((producer, content)) = &job.producer else { return Ok(Decision::Append) };
-        loop {
-            match producers.decide(producer, *content, next)? {
-                Some(decision) => return Ok(decision),
-                None => rebuild(producers, log, self.dedup_bytes)?,
-            }
+fn decide_and_write(
+    log: &Log,
+    producers: &mut LoadedTable,
+    jobs: &[Job],
+    buffer: &mut WriteBuffer,
+) -> Written {
+    let mut plans = Vec::with_capacity(jobs.len());
+    let mut staged = Vec::with_capacity(jobs.len());
+    let mut next = log.next_offset();
+    let mut records = Vec::new();
+    let mut n_bytes = 0;
+    let results = log.append_with(buffer, |group| {
+        for job in jobs {
+            let decision = match group.failure() {
+                Some(failure) => Err(failure.clone()),
+                None => decide(log, producers, job, next),
+            };
+            plans.push(match decision {
+                Ok(Decision::Append) => {
+                    records.clear();
+                    records.extend(job.batch.records.iter().map(NewRecord::borrowed));
+                    let stamp = job.producer.map(|(claim, _)| claim.stamp);
+                    let added = group.add(records.iter(), job.batch.expected_offset, 0, stamp);
+                    if let (Some(added), Some((claim, content))) = (added, job.producer) {
+                        producers.table.note(claim.stamp, content, added.first_offset);
+                    }
+                    next = added.map_or(next, |added| added.last_offset.next());
+                    // A frame adds no more to a record than its memory does.
+                    n_bytes += added.map_or(0, |_| job.size.memory_bytes);
+                    staged.push(added.map(|added| added.first_offset));
+                    Plan::Added(staged.len() - 1)
+                }
+                Ok(Decision::Duplicate(first)) => duplicate(log, job, first, &staged),
+                Err(error) => Plan::Rejected(error),
+            });
+        }
+    });
+    let mut of_staged = results.iter().zip(&staged).filter(|(_, staged)| staged.is_some());
+    let failure = of_staged.find_map(|(result, _)| result.as_ref().err().cloned());
+    producers.advance(next, n_bytes);
+    Written { plans, results, failure }
+}
+
+fn decide(
+    log: &Log,
+    producers: &mut LoadedTable,
+    job: &Job,
+    next: Offset,
+) -> Result<Decision, LogError> {
+    let Some((claim, content)) = &job.producer else { return Ok(Decision::Append) };
+    loop {
+        match producers.table.decide(claim, *content, next)? {
+            Some(decision) => return Ok(decision),
+            None => producers.rebuild(log)?,
         }
     }
 }

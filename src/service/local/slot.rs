@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-use crate::locks::{Mutex, MutexGuard};
+use crate::locks::Mutex;
 use crate::log::open_logs::{Files, LogFiles, OpenLogs};
+use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
     Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, SegmentInfo,
 };
 use crate::service::meter::Meter;
-use crate::service::producer::table::ProducerTable;
 use crate::service::retention::enforcer::{RetainedLog, timestamps};
 use crate::service::{LogInfo, ServedLog, ServiceError};
 
@@ -41,7 +41,7 @@ pub(in crate::service) struct Slot {
     pub(in crate::service) meter: Meter,
     pub(super) owner: Option<Arc<dyn SlotOwner>>,
     files: LogFiles,
-    producers: Mutex<ProducerTable>,
+    pub(super) producers: LogProducers,
     state: watch::Sender<LogState>,
     /// Makes reading the log and publishing the result one step, so that an old state never replaces a newer one.
     publishing: Mutex<()>,
@@ -74,6 +74,7 @@ impl Slot {
         config: &LogConfig,
         meter: Meter,
         owner: Option<Arc<dyn SlotOwner>>,
+        producer_budget: &Arc<ProducerBudget>,
     ) -> Slot {
         let next = segments.last().map_or(Offset(0), |segment| segment.next_offset);
         let state = LogState {
@@ -90,7 +91,7 @@ impl Slot {
             meter,
             owner,
             files: LogFiles::new(id, Files::Closed(segments)),
-            producers: Mutex::new(ProducerTable::new(next)),
+            producers: LogProducers::new(producer_budget),
             state: watch::Sender::new(state),
             publishing: Mutex::default(),
         }
@@ -101,8 +102,10 @@ impl Slot {
         log: Arc<Log>,
         meter: Meter,
         owner: Option<Arc<dyn SlotOwner>>,
+        producer_budget: &Arc<ProducerBudget>,
     ) -> Slot {
-        let slot = Slot::new(Default::default(), Vec::new(), log.config(), meter, owner);
+        let slot =
+            Slot::new(Default::default(), Vec::new(), log.config(), meter, owner, producer_budget);
         *slot.files.lock.write() = Files::Open(slot.install(log));
         slot
     }
@@ -114,10 +117,6 @@ impl Slot {
 
     pub(super) fn subscribe(&self) -> watch::Receiver<LogState> {
         self.state.subscribe()
-    }
-
-    pub(super) fn producers(&self) -> MutexGuard<'_, ProducerTable> {
-        self.producers.lock()
     }
 
     /// Works with the log, and opens it first if need be. Blocks.
@@ -147,7 +146,6 @@ impl Slot {
 
     /// Publishes a log that has just been opened.
     fn install(&self, log: Arc<Log>) -> Arc<Log> {
-        *self.producers() = ProducerTable::new(log.next_offset());
         let refusal = log.refusal().map(ServiceError::from);
         if let (Some(name), Some(refusal)) = (self.label(), &refusal) {
             tracing::error!(
@@ -189,6 +187,7 @@ impl Slot {
 
     /// Syncs and closes the log: a named one once nobody uses it. The default log stays readable.
     pub(in crate::service) fn close(&self) -> Result<(), LogError> {
+        self.if_open(|log| self.producers.save_at_shutdown(log));
         if !self.name.is_default() {
             return self.close_files(&mut self.files.lock.write());
         }
@@ -216,10 +215,10 @@ impl Slot {
     }
 
     fn close_files(&self, files: &mut Files) -> Result<(), LogError> {
-        let Some(next) = files.log().map(Log::next_offset) else { return Ok(()) };
+        let Some(log) = files.log() else { return Ok(()) };
+        self.producers.save_before_close(log);
         let closed = files.close();
         self.owner.iter().for_each(|owner| owner.open_logs().remove(self.id));
-        *self.producers() = ProducerTable::new(next);
         self.state.send_modify(|now| {
             now.files = files.clone();
             now.refusal = None;
@@ -240,7 +239,10 @@ impl Slot {
         if before < offset && before <= lowest {
             return Ok(lowest);
         }
-        self.changing(|log| log.trim(before))
+        self.changing(|log| {
+            self.producers.save_before_trim(log, before);
+            log.trim(before)
+        })
     }
 
     /// Does something that may make the log reject appends.

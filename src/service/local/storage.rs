@@ -14,9 +14,6 @@ use crate::service::appends::queue::{LocalLogConfig, QueueBudget};
 use crate::service::disk::DiskLevel;
 use crate::service::periodic::Background;
 
-/// The default of how much of a log is read to recognize retries from before it was opened.
-pub(in crate::service) const DEFAULT_DEDUP_BYTES: u64 = 64 << 20;
-
 #[derive(Debug)]
 pub(in crate::service) struct Storage {
     pub(super) budget: QueueBudget,
@@ -26,11 +23,8 @@ pub(in crate::service) struct Storage {
 }
 
 impl Storage {
-    pub(in crate::service) fn start(
-        config: &LocalLogConfig,
-        dedup_bytes: u64,
-    ) -> io::Result<Storage> {
-        let writer = GroupWriter::start(dedup_bytes);
+    pub(in crate::service) fn start(config: &LocalLogConfig) -> io::Result<Storage> {
+        let writer = GroupWriter::start();
         let write = move |slot: &_, group, buffer: &mut _| writer.write(slot, group, buffer);
         Ok(Storage {
             budget: QueueBudget::new(config),

@@ -1,7 +1,7 @@
 //! The limits of a server's logs.
 
+use crate::log::producers::DEFAULT_DEDUP_BYTES;
 use crate::log::{DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS};
-use crate::service::local::storage::DEFAULT_DEDUP_BYTES;
 use crate::service::{LocalLogConfig, Retention};
 
 /// The limits of a [`LocalLogSet`](super::LocalLogSet).
@@ -18,7 +18,7 @@ pub struct LocalLogSetConfig {
     pub max_open_logs: usize,
     /// The most bytes of a log that holding cursors keep from being removed. Default 10 GiB.
     pub hold_bytes: u64,
-    /// How much of a log's end is read to recognize retries from before it was opened. Default 64 MiB.
+    /// How much of a log's end is read to recognize retries, if no saved producer table covers it. Default 64 MiB.
     pub dedup_bytes: u64,
 }
 

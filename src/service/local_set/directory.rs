@@ -7,6 +7,7 @@ use std::{io, thread};
 use super::config::LocalLogSetConfig;
 use super::served_catalog::ServedCatalog;
 use crate::log::open_logs::OpenLogs;
+use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     Catalog, Change, Changed, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
     SyncPolicy,
@@ -26,6 +27,7 @@ pub(super) struct Directory {
     pub(super) log_config: LogConfig,
     pub(super) config: LocalLogSetConfig,
     pub(super) served: ServedCatalog,
+    pub(super) producer_budget: Arc<ProducerBudget>,
     open: OpenLogs<Slot>,
 }
 
@@ -37,7 +39,8 @@ impl Directory {
     ) -> io::Result<Directory> {
         let served = ServedCatalog::start(Arc::clone(&logs.catalog().file))?;
         let open = OpenLogs::new(config.max_open_logs);
-        Ok(Directory { logs, log_config, config, served, open })
+        let producer_budget = ProducerBudget::new(config.dedup_bytes, MAX_TABLES_BYTES);
+        Ok(Directory { logs, log_config, config, served, producer_budget, open })
     }
 
     /// The catalog in memory. Never blocks.

@@ -72,6 +72,7 @@ impl Slots {
                 &config,
                 meter,
                 owner,
+                &directory.producer_budget,
             ))
         });
         let slot = Arc::clone(slot);

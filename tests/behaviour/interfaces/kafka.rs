@@ -63,6 +63,7 @@ impl Interface for Kafka {
             (Feature::AtomicCursors, "each partition of a commit has its own error"),
             (Feature::SettingHolds, "a commit has no hold"),
             (Feature::RetryExtensions, "Kafka has only numbered batches"),
+            (Feature::CheckedFirstSequences, "as in Kafka, an unknown producer may start anywhere"),
         ]
     }
 

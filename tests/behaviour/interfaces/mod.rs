@@ -46,6 +46,8 @@ pub(crate) enum Feature {
     Producers,
     /// Idempotency keys, `not_before`, and being told of a duplicate.
     RetryExtensions,
+    /// Rejecting an unknown producer that doesn't start at sequence 0.
+    CheckedFirstSequences,
 }
 
 /// The log of a call.

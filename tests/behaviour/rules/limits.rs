@@ -84,13 +84,7 @@ pub(super) fn a_retry_of_removed_records_is_not_appended_again(case: &Case<'_>) 
     assert_eq!(case.elsewhere(&log).truncate(1), Ok(1));
     close_logs(case);
     let retry = log.append_with(&[b"a"], first_attempt);
-    // Both are allowed. A standalone server forgets a log's producers when it closes the log. The leader of a cluster
-    // does so only once it has those of more than twice `max_open_logs`, which depends on the earlier cases.
-    if case.is_in_cluster && retry.is_ok() {
-        assert_eq!(retry, Ok(Ack { offsets: (0, 0), is_duplicate: true }));
-    } else {
-        case.rejects(retry, "producer_unknown");
-    }
+    assert_eq!(retry, Ok(Ack { offsets: (0, 0), is_duplicate: true }));
     assert_eq!(log.append_as(Sender::Key(unique()), &[b"b"]), Ok((1, 1)));
 }
 

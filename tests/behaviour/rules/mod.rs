@@ -73,7 +73,7 @@ rules! {
 
         cursors::cursors_of_several_logs_move_all_or_none: AtomicCursors;
 
-        producers::an_unknown_producer_starts_at_0: Producers;
+        producers::an_unknown_producer_starts_at_0: Producers, CheckedFirstSequences;
         producers::each_log_has_its_own_producers: Producers;
     }
 

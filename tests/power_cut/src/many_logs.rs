@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::mem;
 use std::path::Path;
 use std::thread;
 
@@ -20,6 +21,12 @@ use crate::serve::with_server;
 
 /// The batches that a producer sends in a round, unless the power is cut first.
 const BATCHES_PER_ROUND: u64 = 12;
+
+/// So small that producer tables are saved every few batches.
+const DEDUP_BYTES: &str = "512";
+
+/// More batches than fit into `DEDUP_BYTES`.
+const BEYOND_A_SCAN: u64 = 8;
 
 const JSON: &str = "Content-Type: application/json\r\n";
 
@@ -52,6 +59,8 @@ struct Producer {
     has_keys: bool,
     n_acknowledged: u64,
     cursor: u64,
+    /// How often the first key was recognized although no scan reaches it.
+    n_recalled: u64,
 }
 
 impl Producer {
@@ -60,6 +69,9 @@ impl Producer {
         let path = format!("/v1/logs/{}", self.log);
         if self.n_acknowledged == 0 && self.log != "@default" {
             call(connection, &format!("PUT {path}"), "", "", &[201, 409])?;
+        }
+        if self.has_keys && self.n_acknowledged > BEYOND_A_SCAN {
+            self.retry_first_key(connection, &path)?;
         }
         for batch in (self.n_acknowledged.saturating_sub(1)..).take(BATCHES_PER_ROUND as usize) {
             let first = 2 * batch;
@@ -79,6 +91,19 @@ impl Producer {
             let body = format!("{{\"offset\":{},\"note\":\"{note}\"}}", first + 2);
             call(connection, &format!("PUT {path}/cursors/c"), JSON, &body, &[200])?;
             self.cursor = first + 2;
+        }
+        Ok(())
+    }
+
+    /// Only a saved table has that key. If the cut has torn the table, the retry has to be rejected.
+    fn retry_first_key(&mut self, connection: &mut Connection, path: &str) -> Result<(), Stop> {
+        let request = format!("POST {path}/records?split=lines");
+        let headers = "Idempotency-Key: 0\r\nX-Proglog-Not-Before: 0\r\n";
+        let response = call(connection, &request, headers, "0\n1\n", &[201, 409])?;
+        if response["first_offset"] == 0 {
+            self.n_recalled += 1;
+        } else if response["code"] != "producer_unknown" {
+            return Err(Stop::Wrong(format!("TWICE: {path}, the first key: {response}")));
         }
         Ok(())
     }
@@ -112,8 +137,10 @@ struct Clients {
 
 impl Clients {
     fn new() -> Clients {
-        let producers = [("@default", true), ("keys", true), ("sequences", false)]
-            .map(|(log, has_keys)| Producer { log, has_keys, n_acknowledged: 0, cursor: 0 });
+        let producers =
+            [("@default", true), ("keys", true), ("sequences", false)].map(|(log, has_keys)| {
+                Producer { log, has_keys, n_acknowledged: 0, cursor: 0, n_recalled: 0 }
+            });
         Clients { producers, exists: BTreeMap::new() }
     }
 
@@ -195,6 +222,7 @@ pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Res
     let mut n_batches = 0;
     let mut n_deleted = 0;
     let mut n_tails = 0;
+    let mut n_recalled = 0;
     for round in 0..n_cuts {
         let is_new = numbers.one_in(8);
         let needs_padding = round == 0 || is_new && !numbers.one_in(3);
@@ -207,7 +235,8 @@ pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Res
         let session = fuse::mount(&device, mount)?;
         let plan = CutPlan { after_ops: Some(numbers.below(400)), late_writes: numbers.one_in(2) };
         device.arm(if needs_padding { CutPlan::NEVER } else { plan });
-        let ran = with_server(&program, &device, &["--segment-bytes", "1KiB"], |address| {
+        let flags = ["--segment-bytes", "1KiB", "--dedup-bytes", DEDUP_BYTES];
+        let ran = with_server(&program, &device, &flags, |address| {
             if needs_padding {
                 pad_catalog(address).map_err(|_| "the catalog can't be padded")?;
                 device.arm(plan);
@@ -225,14 +254,16 @@ pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Res
         fuse::unmount(session)?;
         checked.map_err(failed)?;
         n_batches += clients.producers.iter().map(|producer| producer.n_acknowledged).sum::<u64>();
+        n_recalled +=
+            clients.producers.iter_mut().map(|it| mem::take(&mut it.n_recalled)).sum::<u64>();
         n_deleted += clients.exists.values().filter(|exists| !**exists).count();
     }
     println!(
         "{n_cuts} power cuts with many logs, {n_amid_work} of them amid work: {n_batches} times an acknowledged \
          batch was there exactly once, {n_deleted} times a deleted log was still gone, {n_tails} times the catalog had \
-         a tail"
+         a tail, {n_recalled} times a saved table recognized a retry"
     );
-    if n_cuts >= 20 && (n_batches == 0 || n_deleted == 0 || n_tails == 0) {
+    if n_cuts >= 20 && [n_batches, n_deleted, n_tails, n_recalled].contains(&0) {
         return Err("too little was acknowledged to test many logs".to_owned());
     }
     Ok(())

@@ -24,7 +24,9 @@ pub(super) struct LogSetArgs {
     #[arg(value_parser = parse_bytes)]
     hold_bytes: u64,
 
-    /// Read this much of a log's end to recognize retries of appends from before a restart or a failover
+    /// Read this much of a log's end to recognize retries of appends, if it has no saved producer table
+    ///
+    /// A standalone server also syncs a log that has producers, and saves its table, each time it has grown this much.
     #[arg(long, env = "PROGLOG_DEDUP_BYTES", value_name = "SIZE", default_value = "64MiB")]
     #[arg(value_parser = parse_bytes)]
     dedup_bytes: u64,

@@ -124,6 +124,7 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
     // This closes the log.
     let configure = Change::Configure { name: name.clone(), id, change: SettingsChange::default() };
     first.submit(Arc::new(Request::Change(configure))).await;
+    consensus.replica().log(id).expect("the log").forget_producers();
     device.hang_at_list();
     let second = start();
     let last = consensus.wal().last();

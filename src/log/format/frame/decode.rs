@@ -25,12 +25,6 @@ impl RecordRef<'_> {
         }
     }
 
-    /// Whether the next record belongs to the same batch.
-    #[cfg(feature = "program")]
-    pub(crate) fn has_more(&self) -> bool {
-        self.batch().has_more
-    }
-
     /// The producer of the batch that begins with this record, if it has one.
     pub(crate) fn producer(&self) -> Option<crate::log::format::producer::ProducerStamp> {
         let mut fields = Fields { rest: self.headers.split_encoded().1 };

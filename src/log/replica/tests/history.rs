@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::random::Random;
+use crate::log::format::producer::ProducerStamp;
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{Cursor, LogId, LogName, LogSettings, NewRecord, Offset};
 
@@ -89,23 +90,32 @@ impl History {
     }
 
     /// Adds a round that follows one which never came into the log.
-    fn push_orphan(&mut self, commands: Vec<(LogId, Command<'_>)>) {
+    pub(super) fn push_orphan(&mut self, commands: Vec<(LogId, Command<'_>)>) {
         self.rounds.push(Round { id: u64::MAX, after: u64::MAX - 1, commands }.encode());
         self.models.push(self.last().clone());
     }
 }
 
-fn value_at(log: LogId, offset: u64) -> String {
+pub(super) fn value_at(log: LogId, offset: u64) -> String {
     format!("record {offset} of log {log}, {}", "x".repeat(offset as usize * 37 % 200))
 }
 
 /// The command that appends `n_records` to a log whose next offset is `next`.
 pub(super) fn append(log: LogId, next: u64, n_records: u64) -> (LogId, Command<'static>) {
+    append_by(None, log, next, n_records)
+}
+
+pub(super) fn append_by(
+    producer: Option<ProducerStamp>,
+    log: LogId,
+    next: u64,
+    n_records: u64,
+) -> (LogId, Command<'static>) {
     let values = Vec::from_iter((next..next + n_records).map(|offset| value_at(log, offset)));
     let mut extent = Extent { next: Offset(next), ..Extent::default() };
     let mut frames = Vec::new();
     let records = values.iter().map(|value| NewRecord::new(value.as_bytes()));
-    extent.append(&mut frames, records, None, next + 1);
+    extent.append(&mut frames, records, producer, next + 1);
     (log, Command::Append(frames.into()))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! - `crashes`: the applier, checkpoints and the start
 //! - `snapshots`, `migration`: the other ways to a node's state
+//! - `producers`: the producer tables
 //! - `golden`: the bytes
 //!
 //! Helpers: a seeded `history` with its model, and a `node` that follows it.
@@ -17,6 +18,7 @@ mod history;
 mod memory_disk;
 mod migration;
 mod node;
+mod producers;
 #[path = "../../../../tests/support/random.rs"]
 mod random;
 mod snapshots;

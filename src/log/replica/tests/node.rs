@@ -19,7 +19,7 @@ pub(super) fn dir() -> &'static Path {
 /// So small that segments roll, logs are closed and the WAL is purged all the time.
 pub(super) fn config() -> ReplicaConfig {
     let log = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
-    ReplicaConfig { log, wal_bytes: 1024, max_open_logs: 2 }
+    ReplicaConfig { log, wal_bytes: 1024, max_open_logs: 2, ..ReplicaConfig::default() }
 }
 
 pub(super) fn create(disk: &MemoryDisk) -> Replica {

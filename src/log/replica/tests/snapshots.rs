@@ -9,7 +9,11 @@ use crate::log::replica::{Checkpoint, Replica};
 const N_ROUNDS: usize = 36;
 const SNAPSHOT_AT: usize = 26;
 
-fn copy(leader: &Replica, snapshot: &Checkpoint, follower: &Replica) -> Result<(), LogError> {
+pub(super) fn copy(
+    leader: &Replica,
+    snapshot: &Checkpoint,
+    follower: &Replica,
+) -> Result<(), LogError> {
     for entry in snapshot.catalog.logs() {
         let extent = snapshot.logs[&entry.id].extent;
         if follower.lacks(entry.id, extent).is_empty() {

@@ -1,19 +1,20 @@
 //! Produce and InitProducerId. Each batch is one append, with the log's durability whatever `acks` says.
 
-use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{LogError, LogId, Offset, ProducerError};
+use crate::log::{LogError, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::protocol::batch::RecordBatch;
 use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
 use crate::server::kafka::protocol::request::Produce;
 use crate::server::kafka::protocol::writer::Writer;
+use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
@@ -40,19 +41,14 @@ const WITH_START_OFFSET: [ErrorCode; 7] = [
 /// An append in flight.
 struct Submitted {
     pending: PendingAppend,
-    /// Whether its producer has an earlier batch in flight to that log.
+    /// Whether its producer has an earlier batch for that log that isn't acknowledged.
     is_pipelined: bool,
 }
-
-/// A log, and the id and the epoch of a producer.
-pub(in crate::server::kafka) type Sequence = (LogId, i64, i16);
 
 /// A request whose batches are in flight.
 pub(in crate::server::kafka) struct Accepted {
     pub(in crate::server::kafka) response: BoxFuture<'static, Writer>,
-    /// The sequences that its batches belong to.
-    pub(in crate::server::kafka) sequences: BTreeSet<Sequence>,
-    /// False after a transient failure.
+    /// False after a transient failure, or too many others.
     pub(in crate::server::kafka) may_continue: bool,
 }
 
@@ -77,19 +73,15 @@ pub(super) fn init_producer_id(transactional_id: Option<&str>, out: &mut Writer)
     };
 }
 
-/// Submits the batches in order. `in_flight` has the sequences of the connection's earlier requests.
+/// Submits the batches in order.
 pub(in crate::server::kafka) async fn submit(
     call: &Call<'_>,
     request: Produce,
-    in_flight: &[&BTreeSet<Sequence>],
+    unacknowledged: &Arc<Unacknowledged>,
     mut out: Writer,
 ) -> Accepted {
-    let mut sequences = BTreeSet::new();
-    let mut is_pipelined = |sequence| {
-        !sequences.insert(sequence) || in_flight.iter().any(|earlier| earlier.contains(&sequence))
-    };
     let mut topics = Vec::with_capacity(request.topics.len());
-    let mut may_continue = true;
+    let mut may_continue = !unacknowledged.has_too_many_failures();
     for (name, batches) in request.topics {
         let topic = match request.acks {
             _ if request.is_transactional => Err(no_transactions()),
@@ -98,21 +90,27 @@ pub(in crate::server::kafka) async fn submit(
         };
         let mut partitions = Vec::with_capacity(batches.len());
         for (index, bytes) in batches {
+            let producer = RecordBatch::producer_in(&bytes);
+            let listed = producer.map(|producer| unacknowledged.add((&name, index), producer));
+            let is_pipelined = listed.is_some_and(|(_, follows_another)| follows_another);
             let log = call.partition(&topic, index).await;
             let lowest = log.as_ref().map_or(-1, |log| log.info().lowest.0.cast_signed());
-            let submitted =
-                async { submit_batch(call, &log?, &bytes, &mut is_pipelined).await }.await;
+            let submitted = async { submit_batch(call, &log?, &bytes, is_pipelined).await }.await;
             may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
-            partitions.push((index, lowest, submitted));
+            partitions.push((index, lowest, listed.map(|(id, _)| id), submitted));
         }
         topics.push((name, partitions));
     }
+    let unacknowledged = Arc::clone(unacknowledged);
     let respond = async move {
         out.count(topics.len());
         for (name, partitions) in topics {
             out.string(&name).count(partitions.len());
-            for (index, lowest, submitted) in partitions {
+            for (index, lowest, batch_id, submitted) in partitions {
                 let appended = async { first_offset(submitted?).await }.await;
+                if let Some(id) = batch_id {
+                    unacknowledged.finish(id, appended.is_ok());
+                }
                 out.i32(index).outcome(Resource::Partition(&name, index), &appended);
                 write_offsets(&mut out, &appended, lowest);
             }
@@ -120,7 +118,7 @@ pub(in crate::server::kafka) async fn submit(
         out.throttle(1);
         out
     };
-    Accepted { response: Box::pin(respond), sequences, may_continue }
+    Accepted { response: Box::pin(respond), may_continue }
 }
 
 /// Writes the fields of a partition that follow its error code.
@@ -155,16 +153,19 @@ async fn submit_batch(
     call: &Call<'_>,
     log: &LogHandle,
     bytes: &Bytes,
-    is_pipelined: impl FnOnce(Sequence) -> bool,
+    is_pipelined: bool,
 ) -> Result<Submitted, Failure> {
     let mut batch = RecordBatch::check(bytes)?;
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
-    // A log accepts any sequence number from a producer that it may have forgotten. If it doesn't know one whose
-    // earlier batch was just sent, that batch has failed, and this one must not overtake it.
-    let is_pipelined = batch
-        .producer
-        .is_some_and(|(id, epoch, sequence)| is_pipelined((log.id, id, epoch)) && sequence > 0);
-    let producer = producer.map(|producer| producer.not_before(is_pipelined.then_some(Offset(0))));
+    // An unknown producer may start at any sequence. But if its previous batch isn't acknowledged and the log doesn't
+    // know it, that batch has failed, and this one must not overtake it: no log accepts that with `not_before` 0.
+    let producer = producer.map(|producer| {
+        if is_pipelined {
+            producer.not_before(Some(Offset(0)))
+        } else {
+            producer.starting_anywhere()
+        }
+    });
     let budget = &call.broker.decoding_budget;
     let info = log.info();
     let max_bytes = MAX_BATCH_BYTES.max(info.max_record_bytes + (1 << 20)) as usize;

@@ -15,6 +15,9 @@ pub(super) const HEADER_BYTES: usize = 61;
 pub(super) const MAGIC_AT: usize = 16;
 pub(super) const CHECKSUMMED_AT: usize = 21;
 
+/// Where the producer's id, epoch and sequence are.
+const PRODUCER_AT: usize = 43;
+
 const CODEC_BITS: i16 = 0x07;
 pub(super) const TRANSACTION_BITS: i16 = 0x30;
 
@@ -42,6 +45,12 @@ fn invalid(reason: &str) -> Failure {
 }
 
 impl RecordBatch {
+    /// The producer in the header of a batch that isn't checked yet, if it is idempotent.
+    pub(crate) fn producer_in(bytes: &[u8]) -> Option<(i64, i16, i32)> {
+        let mut fields = bytes.get(PRODUCER_AT..HEADER_BYTES)?;
+        Some((fields.get_i64(), fields.get_i16(), fields.get_i32())).filter(|(id, ..)| *id >= 0)
+    }
+
     pub(crate) fn check(bytes: &Bytes) -> Result<RecordBatch, Failure> {
         if matches!(bytes.get(MAGIC_AT), Some(0 | 1)) {
             let message =

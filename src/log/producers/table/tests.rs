@@ -1,18 +1,20 @@
 //! The rules of the producer table, row by row, and against a log that forgets nothing.
 
 use super::*;
+use crate::log::producers::SEQUENCE_MODULUS;
 
 const NEXT: Offset = Offset(1000);
 
-fn producer(id: u64, epoch: u64, sequence: u64) -> Producer {
-    Producer::new("", &id.to_le_bytes(), epoch, sequence).expect("valid")
+fn producer(id: u64, epoch: u16, sequence: u64) -> Claim {
+    let id = u128::from(id).to_le_bytes();
+    Claim::of(ProducerStamp { id, epoch, sequence: sequence as u32 })
 }
 
 const fn content(n_records: u32) -> Content {
     Content { n_records, checksum: 7 }
 }
 
-fn code(table: &ProducerTable, producer: Producer) -> Result<Decision, &'static str> {
+fn code(table: &ProducerTable, producer: Claim) -> Result<Decision, &'static str> {
     table.apply_rules(&producer, content(2), NEXT).map_err(|error| error.code())
 }
 
@@ -55,9 +57,42 @@ fn an_unknown_producer_is_rejected_if_it_may_have_been_forgotten() {
         (5, 2, Some(5), Ok(Decision::Append)),
         (5, 0, Some(4), Err("producer_unknown")),
     ] {
-        let producer = producer(1, 0, sequence).not_before(not_before.map(Offset));
+        let producer = Claim { not_before: not_before.map(Offset), ..producer(1, 0, sequence) };
         assert_eq!(code(&ProducerTable::new(Offset(horizon)), producer), expected, "{producer:?}");
     }
+}
+
+#[test]
+fn a_leader_adds_only_its_batches_that_are_not_applied_yet() {
+    let mut applied = ProducerTable::new(Offset(0));
+    let mut own = ProducerTable::new(Offset(4));
+    for number in 0..5 {
+        let stamp = producer(1, 0, 2 * number).stamp;
+        if number < 4 {
+            applied.note(stamp, content(2), Offset(2 * number));
+        }
+        if number >= 2 {
+            own.note(stamp, content(2), Offset(2 * number));
+        }
+    }
+    own.rebuild(applied, Offset(8));
+    for sequence in [0, 2, 4, 6, 8] {
+        assert_eq!(code(&own, producer(1, 0, sequence)), Ok(Decision::Duplicate(Offset(sequence))));
+    }
+}
+
+#[test]
+fn many_new_producers_do_not_evict_the_older_keys() {
+    let key = producer(9, KEY_EPOCH, 0);
+    let mut older = ProducerTable::new(Offset(0));
+    older.note(key.stamp, content(1), Offset(0));
+    older.note(producer(2, 0, 0).stamp, content(1), Offset(1));
+    let mut table = ProducerTable { capacities: [3, 3], ..ProducerTable::new(Offset(2)) };
+    (2..7).for_each(|id| table.note(producer(id, 0, 1).stamp, content(1), Offset(id)));
+    table.rebuild(older, Offset(2));
+    assert_eq!(table.apply_rules(&key, content(1), NEXT), Ok(Decision::Duplicate(Offset(0))));
+    let evicted = Claim { not_before: Some(Offset(2)), ..producer(2, 0, 1) };
+    assert_eq!(code(&table, evicted), Err("producer_unknown"));
 }
 
 /// A tiny table, which restarts and rebuilds from a few batches, gets retries of all earlier batches.
@@ -68,7 +103,7 @@ fn with_not_before_no_retry_is_appended_twice() {
     let mut n_duplicates = 0;
     let mut n_unknown = 0;
     let mut table = tiny(0);
-    let mut log = Vec::<Producer>::new();
+    let mut log = Vec::<Claim>::new();
     let mut sequences = [0; 8];
     for _ in 0..20_000 {
         let next = Offset(log.len() as u64);
@@ -80,16 +115,16 @@ fn with_not_before_no_retry_is_appended_twice() {
         let retried = log.len().saturating_sub(random.usize(1..20));
         let batch = match is_retry {
             true => log[retried],
-            false if id == 0 => Producer::key("", &next.0.to_le_bytes()).expect("valid"),
+            false if id == 0 => producer(8 + next.0, KEY_EPOCH, 0),
             false => producer(id as u64, 0, sequences[id]),
         };
-        let batch = batch.not_before(batch.not_before.or(Some(next)));
-        if table.needs_rebuild(&batch, next) {
+        let batch = Claim { not_before: batch.not_before.or(Some(next)), ..batch };
+        if table.decide(&batch, content(1), next) == Ok(None) {
             let mut older = tiny(table.start.0.saturating_sub(6));
             for at in older.start.0..table.start.0 {
                 older.note(log[at as usize].stamp, content(1), Offset(at));
             }
-            table.prepend(older);
+            table.rebuild(older, table.start);
         }
         match table.apply_rules(&batch, content(1), next) {
             Ok(Decision::Append) => {

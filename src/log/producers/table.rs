@@ -1,13 +1,14 @@
 //! The producer table of a log: the rules that decide whether a batch is new, a duplicate, or out of order.
 //!
-//! The table is a cache of the log's newest frames, and does no I/O.
+//! The table does no I/O.
 //!
 //! Invariant: of each batch that begins at the horizon or later, the table knows the producer's newest one.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use super::{Content, KEY_EPOCH, Producer, SEQUENCE_MODULUS};
-use crate::log::{Offset, ProducerError, ProducerStamp};
+use super::batch::{Claim, Content, KEY_EPOCH, StoredBatch};
+use crate::log::format::producer::ProducerStamp;
+use crate::log::types::{Offset, ProducerError};
 
 /// How many batches of a producer are remembered: as many as Kafka's clients keep in flight.
 const BATCHES_PER_PRODUCER: usize = 5;
@@ -15,10 +16,13 @@ const BATCHES_PER_PRODUCER: usize = 5;
 /// How many producers are remembered, and how many idempotency keys.
 const CAPACITIES: [usize; 2] = [4096, 65_536];
 
+/// The memory that a producer takes, and a key, about.
+const ENTRY_BYTES: [u64; 2] = [512, 192];
+
 type ProducerId = [u8; 16];
 
 /// The newest batches of the producers of one log.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ProducerTable {
     producers: HashMap<ProducerId, VecDeque<StoredBatch>>,
     /// Producers, and keys, by the offset of their newest batch.
@@ -29,13 +33,6 @@ pub(crate) struct ProducerTable {
     /// The offset after the newest batch that was evicted.
     evicted_before: Offset,
     is_rebuilt: bool,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct StoredBatch {
-    stamp: ProducerStamp,
-    content: Content,
-    first_offset: Offset,
 }
 
 /// The decision about a batch that isn't rejected.
@@ -59,49 +56,74 @@ impl ProducerTable {
         }
     }
 
-    pub(super) const fn start(&self) -> Offset {
+    /// A complete table with these batches, in ascending order.
+    pub(super) fn of(horizon: Offset, batches: &[StoredBatch]) -> ProducerTable {
+        let mut table = ProducerTable { is_rebuilt: true, ..ProducerTable::new(horizon) };
+        batches.iter().for_each(|batch| table.note_stored(*batch));
+        table
+    }
+
+    pub(crate) const fn start(&self) -> Offset {
         self.start
     }
 
-    fn horizon(&self) -> Offset {
+    pub(super) fn horizon(&self) -> Offset {
         self.start.max(self.evicted_before)
     }
 
-    /// Whether frames before the table's start may change the decision about this batch, and haven't been read yet.
-    fn needs_rebuild(&self, producer: &Producer, next: Offset) -> bool {
+    /// Whether a rebuild has nothing to add.
+    pub(super) fn is_complete(&self) -> bool {
+        self.is_rebuilt || self.start == Offset(0)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.producers.is_empty()
+    }
+
+    /// The memory that the table takes, about.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.by_age.iter().zip(ENTRY_BYTES).map(|(ids, n_bytes)| ids.len() as u64 * n_bytes).sum()
+    }
+
+    /// All batches, in any order.
+    pub(super) fn batches(&self) -> Vec<StoredBatch> {
+        self.producers.values().flatten().copied().collect()
+    }
+
+    fn needs_rebuild(&self, claim: &Claim, next: Offset) -> bool {
         // An offset beyond the end is from before a power cut or a restore, and proves nothing.
-        let is_recent = producer.not_before.is_some_and(|at| (self.horizon()..=next).contains(&at));
-        let newest = self.producers.get(&producer.stamp.id).and_then(VecDeque::back);
-        let is_next = newest.is_some_and(|newest| newest.is_followed_by(&producer.stamp));
-        !self.is_rebuilt && self.start > Offset(0) && !is_recent && !is_next
+        let is_recent = claim.not_before.is_some_and(|at| (self.horizon()..=next).contains(&at));
+        let newest = self.producers.get(&claim.stamp.id).and_then(VecDeque::back);
+        let is_next = newest.is_some_and(|newest| newest.is_followed_by(&claim.stamp));
+        !is_recent && !is_next
     }
 
     /// Decides a batch for a log whose next offset is `next`. `None` if the table has to be rebuilt first.
     pub(crate) fn decide(
         &self,
-        producer: &Producer,
+        claim: &Claim,
         content: Content,
         next: Offset,
     ) -> Result<Option<Decision>, ProducerError> {
-        let can_decide = !self.needs_rebuild(producer, next);
-        can_decide.then(|| self.apply_rules(producer, content, next)).transpose()
+        let can_decide = self.is_complete() || !self.needs_rebuild(claim, next);
+        can_decide.then(|| self.apply_rules(claim, content, next)).transpose()
     }
 
     fn apply_rules(
         &self,
-        producer: &Producer,
+        claim: &Claim,
         content: Content,
         next: Offset,
     ) -> Result<Decision, ProducerError> {
-        let stamp = &producer.stamp;
+        let stamp = &claim.stamp;
         let batches = self.producers.get(&stamp.id);
         let Some(newest) = batches.and_then(VecDeque::back) else {
-            let may_be_forgotten = producer.not_before.is_some_and(|at| at < self.horizon());
+            let may_be_forgotten = claim.not_before.is_some_and(|at| at < self.horizon());
             let has_lost_batches = stamp.sequence > 0 && self.horizon() == Offset(0);
-            return match may_be_forgotten || has_lost_batches {
-                true => Err(ProducerError::Unknown { next }),
-                false => Ok(Decision::Append),
-            };
+            if may_be_forgotten || has_lost_batches && !claim.may_start_anywhere {
+                return Err(ProducerError::Unknown { next });
+            }
+            return Ok(Decision::Append);
         };
         match batches.into_iter().flatten().find(|stored| stored.stamp == *stamp) {
             Some(stored) if stored.content == content => {
@@ -144,35 +166,26 @@ impl ProducerTable {
         }
     }
 
+    pub(super) fn note_stored(&mut self, batch: StoredBatch) {
+        self.note(batch.stamp, batch.content, batch.first_offset);
+    }
+
     /// Notes that batches before `offset` may be missing, since their frames can't be read.
     pub(super) fn lose_before(&mut self, offset: Offset) {
         self.start = self.start.max(offset);
     }
 
-    /// Adds a table of the batches right before this one's start.
-    pub(super) fn prepend(&mut self, mut older: ProducerTable) {
-        // A producer that was evicted here may have newer batches than `older` knows.
-        if self.evicted_before == Offset(0) {
-            let mut newer: Vec<_> = self.producers.values().flatten().collect();
-            newer.sort_unstable_by_key(|batch| batch.first_offset);
-            older.capacities = self.capacities;
-            for batch in newer {
-                older.note(batch.stamp, batch.content, batch.first_offset);
-            }
-            *self = older;
-        }
+    /// Completes the table with one of the batches before `end`, which is this table's start or later.
+    pub(crate) fn rebuild(&mut self, mut older: ProducerTable, end: Offset) {
+        let mut newer = self.batches();
+        newer.retain(|batch| batch.first_offset >= end);
+        newer.sort_unstable_by_key(|batch| batch.first_offset);
+        older.capacities = self.capacities;
+        older.evicted_before = older.evicted_before.max(self.evicted_before);
+        // A producer that was evicted here may have newer batches than `older` knows. These evict it there, too.
+        newer.into_iter().for_each(|batch| older.note_stored(batch));
+        *self = older;
         self.is_rebuilt = true;
-    }
-}
-
-impl StoredBatch {
-    fn next_sequence(&self, epoch: u16) -> u32 {
-        let after = u64::from(self.stamp.sequence) + u64::from(self.content.n_records);
-        if epoch == self.stamp.epoch { (after % SEQUENCE_MODULUS) as u32 } else { 0 }
-    }
-
-    fn is_followed_by(&self, stamp: &ProducerStamp) -> bool {
-        stamp.epoch >= self.stamp.epoch && stamp.sequence == self.next_sequence(stamp.epoch)
     }
 }
 

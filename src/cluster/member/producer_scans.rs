@@ -1,0 +1,43 @@
+//! Completes the producer tables that no file covers, as after an upgrade or a snapshot, before a failover needs them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::local_member::Member;
+use super::node_state::NodeState;
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::log::LogError;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The pause after a failed scan, which may have read much.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+
+/// Runs forever, also while a new node catches up.
+pub(crate) async fn run(state: Arc<NodeState>) {
+    loop {
+        sleep(INTERVAL).await;
+        let Some(member) = state.member() else { continue };
+        if let Some(error) = scan_all(member).await {
+            tracing::warn!(%error, "reading the producers of a log failed, and will be retried");
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+/// Scans log by log, so that a shutdown waits for only one. Returns the last failure.
+async fn scan_all(member: &Member) -> Option<LogError> {
+    let replica = member.consensus.replica();
+    let listing = Arc::clone(replica);
+    let mut failure = None;
+    for log in spawn_blocking(move || listing.logs_to_scan()).await.ok()? {
+        let replica = Arc::clone(replica);
+        match spawn_blocking(move || replica.scan_producers(&log)).await.ok()? {
+            Ok(()) | Err(LogError::Closed | LogError::Catalog(_)) => {}
+            Err(error) => failure = Some(error),
+        }
+    }
+    failure
+}

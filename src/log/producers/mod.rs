@@ -1,0 +1,28 @@
+//! The producer tables of a server or a node, by which it recognizes a retry. A table is a cache of its log's frames.
+//!
+//! - `batch`, `table`: a producer's batch, and the rules that decide it
+//! - `file`, `scan`: a saved table, and reading a table from a file and from frames
+//! - `loaded`: a table in memory, and how much of it is saved
+//! - `budget`, `log_producers`: the memory of closed logs' tables, and the table of one log
+//!
+//! Invariants
+//! - Whoever writes a log keeps its table, and the table outlives the log's open files.
+//! - A saved table is never ahead of the records that a start keeps.
+//! - A saved table counts only if the log still has the record that it ends with, and all records after it.
+
+mod batch;
+mod budget;
+pub(in crate::log) mod file;
+mod loaded;
+mod log_producers;
+mod scan;
+mod table;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use self::batch::{Claim, Content, KEY_EPOCH, SEQUENCE_MODULUS};
+pub(crate) use self::budget::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
+pub(crate) use self::loaded::LoadedTable;
+pub(crate) use self::log_producers::LogProducers;
+pub(in crate::log) use self::log_producers::TableCopy;
+pub(crate) use self::table::{Decision, ProducerTable};

@@ -1,0 +1,145 @@
+//! Reads the producers of a log's older records: from its saved table and the frames after that, or else from its
+//! newest frames alone.
+
+use std::ops::Range;
+
+use super::batch::BatchFinder;
+use super::file::{SavedTable, discard};
+use super::table::ProducerTable;
+use crate::log::log::Log;
+use crate::log::reading::frames::tag_before;
+use crate::log::types::{LogError, Offset};
+
+/// The producers of the records before some offset.
+pub(super) struct Older {
+    pub(super) table: ProducerTable,
+    /// Whether the saved table has counted.
+    pub(super) has_file: bool,
+}
+
+/// The saved table, if it fits the log up to `end`, and the bytes of the frames between them. Any other is removed.
+pub(super) fn read_saved(
+    log: &Log,
+    end: Offset,
+    dedup_bytes: u64,
+) -> Result<Option<(SavedTable, u64)>, LogError> {
+    let Some(saved) = SavedTable::read(log.dir())? else { return Ok(None) };
+    let lowest = log.lowest_offset();
+    let reason = if saved.end > end {
+        "it is ahead of the log"
+    } else if saved.end < lowest {
+        "records after it were removed"
+    } else if saved.end > lowest && tag_before(log.view(), saved.end)? != saved.tag {
+        "it ends with another record than the log has there"
+    } else {
+        let n_bytes = frame_bytes(log, saved.end..end)?;
+        if n_bytes <= dedup_bytes.saturating_mul(2) {
+            return Ok(Some((saved, n_bytes)));
+        }
+        "too many records follow it"
+    };
+    discard(log.dir(), reason).map(|()| None)
+}
+
+/// Reads the producers of the records before `end`.
+pub(super) fn read_older(log: &Log, end: Offset, dedup_bytes: u64) -> Result<Older, LogError> {
+    loop {
+        let lowest = log.lowest_offset();
+        match read_once(log, end, dedup_bytes) {
+            // Retention has removed some of the frames meanwhile.
+            Err(_) if log.lowest_offset() > lowest => {}
+            older => return older,
+        }
+    }
+}
+
+fn read_once(log: &Log, end: Offset, dedup_bytes: u64) -> Result<Older, LogError> {
+    if let Some((saved, _)) = read_saved(log, end, dedup_bytes)? {
+        let mut table = saved.to_table();
+        if scan(log, saved.end..end, &mut table)? {
+            return Ok(Older { table, has_file: true });
+        }
+        discard(log.dir(), "records after it are damaged or lost")?;
+    }
+    let start = offset_before(log, end, dedup_bytes)?;
+    let mut table = ProducerTable::new(start);
+    scan(log, start..end, &mut table)?;
+    Ok(Older { table, has_file: false })
+}
+
+/// Notes the batches in a range. Returns whether all of its records could be read.
+fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bool, LogError> {
+    if range.is_empty() {
+        return Ok(true);
+    }
+    let mut scan = log.scan(range.start)?;
+    let mut finder = BatchFinder::default();
+    let mut expected = range.start;
+    let mut is_whole = true;
+    while expected < range.end {
+        let record = match scan.next_record() {
+            Some(Ok(record)) if record.offset < range.end => record,
+            Some(Ok(_)) | None => break,
+            Some(Err(error @ LogError::Corrupt(_))) => {
+                tracing::warn!(%error, "a retry of a damaged record may not be recognized");
+                if scan.skip_corrupt()?.is_empty() {
+                    break;
+                }
+                continue;
+            }
+            Some(Err(error)) => return Err(error),
+        };
+        if record.offset != expected {
+            table.lose_before(record.offset);
+            finder = BatchFinder::default();
+            is_whole = false;
+        }
+        expected = record.offset.next();
+        if let Some(batch) = finder.push(&record) {
+            table.note_stored(batch);
+        }
+    }
+    if expected < range.end {
+        table.lose_before(range.end);
+    }
+    Ok(is_whole && expected == range.end)
+}
+
+/// The bytes that the frames of a range take.
+fn frame_bytes(log: &Log, range: Range<Offset>) -> Result<u64, LogError> {
+    let mut n_bytes = 0;
+    for segment in log.view().segments().iter() {
+        let start = range.start.max(segment.base);
+        if start < range.end.min(segment.next()) {
+            n_bytes += segment.position_of(range.end)?.saturating_sub(segment.position_of(start)?);
+        }
+    }
+    Ok(n_bytes)
+}
+
+/// The lowest offset from which the frames up to `end` take at most `n_bytes`.
+fn offset_before(log: &Log, end: Offset, mut n_bytes: u64) -> Result<Offset, LogError> {
+    let segments = log.view().segments();
+    let lowest = log.lowest_offset();
+    let older = segments.iter().filter(|segment| (lowest..end).contains(&segment.base));
+    let mut start = end;
+    for segment in Vec::from_iter(older).into_iter().rev() {
+        let end_position = segment.position_of(start)?;
+        if end_position <= n_bytes {
+            start = segment.base;
+            n_bytes -= end_position;
+            continue;
+        }
+        let mut too_far = segment.base;
+        while too_far.next() < start {
+            let middle = too_far.plus(start.since(too_far) / 2);
+            if segment.position_of(middle)? >= end_position - n_bytes {
+                start = middle;
+            } else {
+                too_far = middle;
+            }
+        }
+        break;
+    }
+    Ok(start)
+}

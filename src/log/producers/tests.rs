@@ -1,0 +1,100 @@
+//! The bytes of a saved table, and the budget of a standalone server.
+
+use std::fs;
+use std::path::Path;
+
+use super::file::SavedTable;
+use super::*;
+use crate::log::format::producer::ProducerStamp;
+use crate::log::types::{LogConfig, Offset, SyncPolicy};
+use crate::log::{Append, Log, NewRecord};
+
+fn stamp(id: u8, epoch: u16, sequence: u32) -> ProducerStamp {
+    ProducerStamp { id: [id; 16], epoch, sequence }
+}
+
+fn record(value: &[u8]) -> NewRecord<'_> {
+    NewRecord { timestamp_us: Some(1_700_000_000_000_000), ..NewRecord::new(value) }
+}
+
+/// A log that may have a saved table.
+fn open(dir: &Path) -> Log {
+    fs::create_dir_all(dir.join("logs")).unwrap();
+    Log::open(dir, LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() }).unwrap()
+}
+
+fn append(producers: &LogProducers, log: &Log, stamp: ProducerStamp, records: &[NewRecord<'_>]) {
+    producers.with_table(log, |loaded| {
+        let appended = log.append(&Append::new(records)).unwrap();
+        loaded.table.note(stamp, Content::of(records.iter().copied()), appended.first_offset);
+        loaded.advance(log.next_offset(), 100);
+    });
+    producers.save_if_due(log);
+}
+
+fn golden() -> Vec<u8> {
+    fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/producer-table/producers"))
+        .unwrap()
+}
+
+#[test]
+fn a_table_is_written_and_read_as_ever() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open(dir.path());
+    let producers = LogProducers::new(&ProducerBudget::new(0, MAX_TABLES_BYTES));
+    let batch = [record(b"a"), record(b"b")];
+    append(&producers, &log, stamp(1, 3, 0), &batch);
+    append(&producers, &log, stamp(2, KEY_EPOCH, 0), &[record(b"c")]);
+    append(&producers, &log, stamp(1, 3, 2), &[record(b"d")]);
+    assert_eq!(fs::read(dir.path().join("producers")).unwrap(), golden());
+    let table = SavedTable::decode(&golden()).unwrap().to_table();
+    let retry = table.decide(&Claim::of(stamp(1, 3, 0)), Content::of(batch.into_iter()), Offset(4));
+    assert_eq!(retry, Ok(Some(Decision::Duplicate(Offset(0)))));
+}
+
+#[test]
+fn a_table_with_any_flipped_bit_or_cut_short_is_rejected() {
+    let golden = golden();
+    for bit in 0..golden.len() * 8 {
+        let mut damaged = golden.clone();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        assert_eq!(SavedTable::decode(&damaged), None, "bit {bit}");
+        assert_eq!(SavedTable::decode(&golden[..bit / 8]), None);
+    }
+}
+
+#[test]
+fn the_least_recently_used_table_is_dropped_and_comes_back() {
+    // Two tables of one producer fit.
+    let budget = ProducerBudget::new(DEFAULT_DEDUP_BYTES, 1400);
+    let dir = tempfile::tempdir().unwrap();
+    let logs =
+        ["a", "b", "c"].map(|name| (LogProducers::new(&budget), open(&dir.path().join(name))));
+    for (number, sequence) in [(0, 0), (1, 0), (0, 1), (2, 0)] {
+        let (producers, log) = &logs[number];
+        append(producers, log, stamp(1, 0, sequence), &[record(b"x")]);
+        producers.save_before_close(log);
+        assert!(!budget.is_exceeded());
+    }
+    let is_loaded = logs.each_ref().map(|(it, _)| it.complete_table(Offset(0)).is_some());
+    assert_eq!(is_loaded, [true, false, true]);
+    let (producers, log) = &logs[1];
+    let content = Content::of([record(b"x")].into_iter());
+    let claim = Claim::of(stamp(1, 0, 0));
+    let retry = producers.with_table(log, |it| it.table.decide(&claim, content, Offset(1)));
+    assert_eq!(retry, Ok(Some(Decision::Duplicate(Offset(0)))));
+}
+
+#[test]
+fn an_open_log_keeps_its_table_beyond_the_budget() {
+    let budget = ProducerBudget::new(DEFAULT_DEDUP_BYTES, 1);
+    let dir = tempfile::tempdir().unwrap();
+    let logs = ["a", "b"].map(|name| (LogProducers::new(&budget), open(&dir.path().join(name))));
+    for (producers, log) in &logs {
+        append(producers, log, stamp(1, 0, 0), &[record(b"x")]);
+    }
+    let (closed, log) = &logs[1];
+    closed.save_before_close(log);
+    let is_loaded = logs.each_ref().map(|(it, _)| it.complete_table(Offset(0)).is_some());
+    assert_eq!(is_loaded, [true, false]);
+}

@@ -1,0 +1,152 @@
+//! The applier keeps the producer tables, checkpoints save them, and neither gets ahead of the logs.
+
+use std::sync::Arc;
+
+use super::history::{self, History, value_at};
+use super::memory_disk::{End, MemoryDisk};
+use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
+use super::random::Random;
+use super::snapshots;
+use crate::log::format::producer::ProducerStamp;
+use crate::log::member::Boundary;
+use crate::log::producers::{Claim, Content, Decision, KEY_EPOCH, ProducerTable};
+use crate::log::replica::{Command, Replica, ReplicaConfig};
+use crate::log::{LogId, NewRecord, Offset};
+
+const LOG: LogId = LogId(1);
+
+/// With this, only the applier and a saved table can know a key.
+const NO_SCAN: u64 = 0;
+
+fn key(number: u64) -> ProducerStamp {
+    ProducerStamp { id: u128::from(number).to_le_bytes(), epoch: KEY_EPOCH, sequence: 0 }
+}
+
+fn keyed(number: u64) -> (LogId, Command<'static>) {
+    history::append_by(Some(key(number)), LOG, number, 1)
+}
+
+/// Creates the log, and appends each key at its own offset.
+fn with_keys(n_keys: u64) -> History {
+    let mut history = History::empty();
+    history.push(vec![history::create(LOG, "a")]);
+    (0..n_keys).for_each(|number| history.push(vec![keyed(number)]));
+    history
+}
+
+fn config(dedup_bytes: u64) -> ReplicaConfig {
+    ReplicaConfig { dedup_bytes, ..node::config() }
+}
+
+fn create(disk: &MemoryDisk, config: ReplicaConfig) -> Replica {
+    Replica::create(Arc::new(disk.clone()), node::dir(), config, IDS, Boundary::default()).unwrap()
+}
+
+fn open(disk: &MemoryDisk, dedup_bytes: u64) -> Replica {
+    let replica = Replica::open(Arc::new(disk.clone()), node::dir(), config(dedup_bytes)).unwrap();
+    apply_all(&replica).unwrap();
+    replica
+}
+
+/// This node's decision about a retry, as a new leader. `None` if it can't rule out a duplicate.
+fn retry(replica: &Replica, number: u64) -> Option<Decision> {
+    let log = replica.log(LOG).unwrap();
+    let next = log.extent().next;
+    let mut table = ProducerTable::new(next);
+    replica.rebuild_producers(&log, &mut table).unwrap();
+    let claim = Claim { not_before: Some(Offset(number)), ..Claim::of(key(number)) };
+    let value = value_at(LOG, number);
+    let content = Content::of([NewRecord::new(value.as_bytes())].into_iter());
+    table.decide(&claim, content, next).ok().map(Option::unwrap)
+}
+
+fn duplicate(number: u64) -> Option<Decision> {
+    Some(Decision::Duplicate(Offset(number)))
+}
+
+#[test]
+fn the_applier_notes_the_rounds_that_it_executes() {
+    let mut history = with_keys(2);
+    history.push_orphan(vec![keyed(2)]);
+    let replica = create(&MemoryDisk::new(true), config(NO_SCAN));
+    follow(&replica, &history, history.rounds.len(), &mut 0).unwrap();
+    assert_eq!([retry(&replica, 0), retry(&replica, 1)], [duplicate(0), duplicate(1)], "TWICE");
+    assert_eq!(retry(&replica, 2), Some(Decision::Append), "NOT STORED");
+}
+
+#[test]
+fn a_restarted_node_needs_no_scan() {
+    let history = with_keys(9);
+    let disk = MemoryDisk::new(true);
+    let replica = create(&disk, config(NO_SCAN));
+    // A checkpoint covers the first four keys, and the WAL has the others.
+    follow(&replica, &history, history.rounds.len(), &mut 0).unwrap();
+    let restarted = open(&disk.after(End::Killed, &mut Random::new(1)), NO_SCAN);
+    assert!(restarted.logs_to_scan().is_empty());
+    (0..9).for_each(|number| assert_eq!(retry(&restarted, number), duplicate(number), "TWICE"));
+}
+
+#[test]
+fn no_crash_lets_a_saved_table_double_or_swallow_a_retry() {
+    const N_KEYS: u64 = 13;
+    let history = with_keys(N_KEYS);
+    let work = |disk: &MemoryDisk, n_calls| {
+        let replica = create(disk, config(NO_SCAN));
+        follow(&replica, &history, 2, &mut 0).unwrap();
+        disk.end_after(n_calls);
+        let result = follow(&replica, &history, history.rounds.len(), &mut 0);
+        assert!(result.is_ok() || disk.has_ended(), "{result:?}");
+        replica
+    };
+    let mut n_loaded = 0;
+    for_each_end(1, work, |disk, _, _| {
+        let replica = open(disk, 200);
+        let n_stored = n_entries(&replica) as u64 - 1;
+        for number in 0..N_KEYS {
+            let decision = retry(&replica, number);
+            if number < n_stored {
+                assert!(decision.is_none() || decision == duplicate(number), "TWICE: {number}");
+            } else {
+                assert_eq!(decision, Some(Decision::Append), "NOT STORED: {number}");
+            }
+        }
+        let saved_end = replica.durable().logs.get(&LOG).map_or(0, |log| log.extent.next.0);
+        n_loaded += u64::from(saved_end >= 4 && retry(&replica, 0) == duplicate(0));
+    });
+    assert!(n_loaded > 0, "no saved table was ever loaded");
+}
+
+#[test]
+fn after_a_snapshot_the_table_is_scanned_once_and_saved() {
+    let history = with_keys(6);
+    let leader = create(&MemoryDisk::new(true), config(NO_SCAN));
+    follow(&leader, &history, 7, &mut 0).and_then(|()| leader.checkpoint()).unwrap();
+    let disk = MemoryDisk::new(true);
+    let follower = create(&disk, config(1 << 20));
+    follow(&follower, &history, 3, &mut 0).unwrap();
+    snapshots::copy(&leader, &leader.durable(), &follower).unwrap();
+    follower.install(&leader.durable()).unwrap();
+    let logs = follower.logs_to_scan();
+    assert_eq!(Vec::from_iter(logs.iter().map(|log| log.id)), [LOG]);
+    follower.scan_producers(&logs[0]).unwrap();
+    assert!(follower.logs_to_scan().is_empty());
+    let restarted = open(&disk.after(End::Killed, &mut Random::new(1)), NO_SCAN);
+    (0..6).for_each(|number| assert_eq!(retry(&restarted, number), duplicate(number)));
+}
+
+#[test]
+fn a_table_beyond_the_budget_is_dropped_once_it_is_saved() {
+    let history = with_keys(3);
+    let config = ReplicaConfig { producer_bytes: 1, wal_bytes: 1 << 30, ..config(NO_SCAN) };
+    let replica = create(&MemoryDisk::new(true), config);
+    follow(&replica, &history, 2, &mut 0).and_then(|()| replica.checkpoint()).unwrap();
+    follow(&replica, &history, 4, &mut 0).unwrap();
+    let log = replica.log(LOG).unwrap();
+    replica.close_log(&log, &mut log.exclusive()).unwrap();
+    assert!(replica.logs_to_scan().is_empty());
+    assert!(replica.producer_budget.is_exceeded() && replica.needs_checkpoint(0));
+    replica.checkpoint().unwrap();
+    assert!(!replica.producer_budget.is_exceeded());
+    assert!(!replica.is_open(LOG), "saving the table has opened the log");
+    (0..3).for_each(|number| assert_eq!(retry(&replica, number), duplicate(number)));
+}
