@@ -92,6 +92,8 @@ struct DiskState {
     pending: Space,
     /// Written since the last measurement began.
     written: Space,
+    /// Reserved since the last measurement.
+    unmeasured_bytes: u64,
     /// Set if no quorum has free space.
     quorum_rejection: Option<ServiceError>,
     /// When replicated entries were last rejected.
@@ -114,6 +116,18 @@ impl Drop for Reservation {
 }
 
 impl DiskState {
+    fn ballast_bytes(&self) -> Option<u64> {
+        let headroom = self.watermarks?.headroom(self.level.usage?.bytes());
+        Some((headroom / 4).min(MAX_BALLAST_BYTES))
+    }
+
+    /// Whether the last measurement is too old for a reservation. Another program may have filled the disk since, and
+    /// the ballast has to cover what is written until a measurement shows that. Inodes can all be taken at once.
+    fn needs_measurement(&self, space: Space) -> bool {
+        let n_bytes = self.unmeasured_bytes + space.n_bytes;
+        space.n_inodes > 0 || self.ballast_bytes().is_some_and(|ballast| n_bytes > ballast / 2)
+    }
+
     /// Rejects space that doesn't fit beside the other reservations.
     fn check(&self, space: Space, claimant: Claimant) -> Result<(), ServiceError> {
         let Some((marks, usage)) = self.watermarks.zip(self.level.usage) else { return Ok(()) };
@@ -174,8 +188,7 @@ impl Disk {
     /// The size of the ballast, if there are watermarks and space for it.
     pub(crate) fn ballast_bytes(&self) -> Option<u64> {
         let state = self.state.lock();
-        let headroom = state.watermarks?.headroom(state.level.usage?.bytes());
-        let n_bytes = (headroom / 4).min(MAX_BALLAST_BYTES);
+        let n_bytes = state.ballast_bytes()?;
         state.check(Space { n_bytes, n_inodes: 0 }, Claimant::Leader).is_ok().then_some(n_bytes)
     }
 
@@ -183,6 +196,7 @@ impl Disk {
         let mut state = self.state.lock();
         state.check(space, claimant)?;
         state.pending = state.pending + space;
+        state.unmeasured_bytes += space.n_bytes;
         Ok(Reservation { state: Arc::clone(&self.state), space })
     }
 
@@ -195,10 +209,8 @@ impl Disk {
         space: Space,
         claimant: Claimant,
     ) -> Result<Reservation, ServiceError> {
-        // New logs always get a new measurement: another program can take all inodes in less than its interval.
-        if space.n_inodes == 0
-            && let Ok(reservation) = self.try_reserve(space, claimant)
-        {
+        let needs_measurement = self.state.lock().needs_measurement(space);
+        if !needs_measurement && let Ok(reservation) = self.try_reserve(space, claimant) {
             return Ok(reservation);
         }
         let disk = Arc::clone(self);
@@ -251,7 +263,11 @@ impl Disk {
     pub(crate) fn measure(&self) -> Option<Duration> {
         let mut check = self.check.lock();
         let check = check.as_mut()?;
-        let written = self.state.lock().written;
+        let written = {
+            let mut state = self.state.lock();
+            state.unmeasured_bytes = 0;
+            state.written
+        };
         if let Some((usage, inodes)) = check.measure() {
             let mut state = self.state.lock();
             state.level.note(usage, inodes, check.watch.watermarks);

@@ -47,6 +47,20 @@ async fn a_burst_between_two_measurements_does_not_fill_the_disk() {
 }
 
 #[tokio::test]
+async fn a_disk_that_another_program_has_just_filled_takes_less_than_the_ballast() {
+    for n_bytes in [1, 5, 300] {
+        let (disk, used) = disk_at(100);
+        let ballast = disk.ballast_bytes().expect("a ballast");
+        used.store(1000, Ordering::Relaxed);
+        let mut index = 0;
+        while disk.reserve_entry(index, bytes(n_bytes)).await.is_ok() {
+            index += 1;
+        }
+        assert!(index * n_bytes < ballast, "{index} entries of {n_bytes} bytes");
+    }
+}
+
+#[tokio::test]
 async fn a_follower_stores_what_a_leader_with_the_same_disk_would_reject() {
     let (disk, _) = disk_at(900);
     disk.reserve(bytes(60), Claimant::Leader).await.expect_err("half of the headroom stays free");
