@@ -3,12 +3,18 @@
 use std::fmt::{self, Display};
 use std::net::SocketAddr;
 
+use futures_util::future::join_all;
+
 use super::broker::{Broker, Endpoint};
 use super::groups::coordinator::GENERATION_FLOOR;
 use super::protocol::error_code::{self as code, Failure};
+use super::protocol::reader::Topics;
 use crate::log::{Catalog, Cursor, LogEntry, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs};
+
+/// How many partitions of a request are looked up at a time.
+const CONCURRENT_LOOKUPS: usize = 30;
 
 /// The client of a connection: its address, endpoint and certificate.
 #[derive(Debug)]
@@ -86,6 +92,27 @@ impl Call<'_> {
         let id =
             self.set.backend.cached_catalog().and_then(|catalog| Some(catalog.get(&name).ok()?.id));
         Ok(self.set.handle(&name, id).await?)
+    }
+
+    /// The logs of all partitions that a consumer names, in the request's order. After a crash the first lookup of a
+    /// log recovers it, so several run at a time, and their syncs overlap.
+    pub(super) async fn consumed_partitions<T>(
+        &self,
+        topics: &Topics<T>,
+        index_of: impl Fn(&T) -> i32,
+    ) -> Vec<Result<LogHandle, Failure>> {
+        let names =
+            Vec::from_iter(topics.iter().map(|(name, _)| self.led_topic(name, Action::Consume)));
+        let mut wanted = Vec::new();
+        for (topic, (_, partitions)) in names.iter().zip(topics) {
+            wanted.extend(partitions.iter().map(|partition| (topic, index_of(partition))));
+        }
+        let mut logs = Vec::with_capacity(wanted.len());
+        for some in wanted.chunks(CONCURRENT_LOOKUPS) {
+            let lookups = some.iter().map(|&(topic, index)| self.partition(topic, index));
+            logs.extend(join_all(lookups).await);
+        }
+        logs
     }
 
     /// Checks the name of a group, which its cursors have, and the permission to use it.

@@ -60,17 +60,14 @@ pub(super) async fn fetch(
     }
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
+    let mut logs = call.consumed_partitions(&request.topics, |it| it.index).await.into_iter();
     let mut topics = Vec::with_capacity(request.topics.len());
-    let mut may_wait = true;
     for (name, requests) in &request.topics {
-        let topic = call.led_topic(name, Action::Consume);
-        let mut partitions = Vec::with_capacity(requests.len());
-        for request in requests {
-            let log = call.partition(&topic, request.index).await;
-            partitions.push(Partition { request: *request, log });
-        }
-        topics.push((name.clone(), partitions));
+        let found = requests.iter().zip(logs.by_ref());
+        let partitions = found.map(|(&request, log)| Partition { request, log });
+        topics.push((name.clone(), Vec::from_iter(partitions)));
     }
+    let mut may_wait = true;
     loop {
         let read = || async { Ok(read_all(call, &topics, request, out.clone()).await) };
         let (attempt, memory) =

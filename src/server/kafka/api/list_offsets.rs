@@ -1,6 +1,5 @@
 //! ListOffsets: the two ends of a partition, and the first record of a time.
 
-use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::fetched::FetchedRecord;
@@ -25,11 +24,11 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
         .iter()
         .flat_map(|(name, partitions)| partitions.iter().map(move |(index, _)| (name, *index)));
     let repeated = repeated(keys);
+    let mut logs = call.consumed_partitions(&topics, |(index, _)| *index).await.into_iter();
     out.throttle(2).count(topics.len());
     for (name, partitions) in &topics {
-        let topic = call.led_topic(name, Action::Consume);
         out.string(name).count(partitions.len());
-        for &(index, timestamp) in partitions {
+        for (&(index, timestamp), log) in partitions.iter().zip(logs.by_ref()) {
             let found = async {
                 confirmed.as_ref().map_err(Failure::clone)?;
                 if repeated.contains(&(name, index)) {
@@ -37,8 +36,7 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
                         code::INVALID_REQUEST.because("the request names the partition twice")
                     );
                 }
-                let log = call.partition(&topic, index).await?;
-                find(&log, timestamp, &call.broker.response_budget).await
+                find(&log?, timestamp, &call.broker.response_budget).await
             };
             let found = found.await;
             out.i32(index).outcome(Resource::Partition(name, index), &found);
