@@ -60,7 +60,7 @@ impl Target {
             Target::Directory(dir) => {
                 request.check(offsets)?;
                 if !request.is_dry_run {
-                    return request.execute(dir, &log.name, context);
+                    return request.execute(dir, log, context);
                 }
                 let segments = dir.reader(log)?.segments();
                 let before = request.unheld(dir, &log.name, &segments, context)?;
@@ -114,11 +114,15 @@ impl Truncation {
     fn execute(
         &self,
         dir: &Directory,
-        name: &LogName,
+        LogEntry { name, id, .. }: &LogEntry,
         context: &Context,
     ) -> Result<Removal, Failure> {
         let opened = named_log::open(&dir.root, name, &LogConfig::default());
-        let (log, _lock) = opened.map_err(|error| self.explain(error))?;
+        let (log, locked_set) = opened.map_err(|error| self.explain(error))?;
+        if let Some(set) = &locked_set {
+            // The log may have been replaced before the lock was taken.
+            set.list()?.find(name, Some(*id)).map_err(LogError::from)?;
+        }
         recovery_notes::print(context, log.recovery());
         let segments = log.segments();
         let trimmed = self
