@@ -7,8 +7,8 @@
 //! - `case`: one run of a rule
 //! - `runner`: runs the cases
 //!
-//! `PROGLOG_RULE=words` runs only the cases whose names have these words. `--nocapture` shows which rules an interface
-//! can't express. `--ignored` runs a cluster's rules through all its routes.
+//! `PROGLOG_RULE=words` runs only the cases whose names have these words; name a test that has some. `--nocapture` shows
+//! which rules an interface can't express. `--ignored` runs a cluster's rules through all its routes.
 
 mod case;
 mod deployments;
@@ -47,8 +47,12 @@ fn default_log_and_limits_of_a_cluster() {
 }
 
 #[test]
-fn local_log_sets() {
+fn named_logs_of_a_local_log_set() {
     run_concurrently(&local_log_set(ROOMY));
+}
+
+#[test]
+fn default_log_and_limits_of_a_local_log_set() {
     run_in_turn(&local_log_set(TIGHT));
 }
 

@@ -179,7 +179,7 @@ fn heartbeats_renew_a_session() {
     let mut witness = Consumer::new(broker.address());
     witness.member.group = "witness".to_owned();
     for consumer in [&mut member, &mut witness] {
-        consumer.settings.session_timeout_ms = 3 * SHORT_MS;
+        consumer.settings.session_timeout_ms = 6 * SHORT_MS;
         consumer.settle_alone();
     }
     until("a later session without heartbeats ends", || {

@@ -70,6 +70,10 @@ fn main() -> ExitCode {
     embedded::measure(&options, &scratch, &mut tally);
     servers::measure(&options, &scratch, &mut tally);
     let _ = std::fs::remove_dir_all(&scratch);
+    if tally.is_empty() {
+        eprintln!("no row with a peer has `{}` in its name", options.filter);
+        return ExitCode::FAILURE;
+    }
     println!("the floor is a plain file, or for servers one that stores and replicates nothing");
     println!("{tally}");
     ExitCode::SUCCESS

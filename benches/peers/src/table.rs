@@ -47,6 +47,12 @@ pub(crate) struct Tally {
     n_lines: u32,
 }
 
+impl Tally {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.n_lines == 0
+    }
+}
+
 impl Display for Tally {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let Tally { n_first, n_even, n_lines } = self;
