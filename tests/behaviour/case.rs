@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use proglog::log::{CursorUpdate, Expected, LogSettings, Offset};
 
-use crate::deployments::{Deployment, Route};
+use crate::deployments::Route;
 use crate::interfaces::{Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Tail, Target};
 use crate::nodes::PATIENCE;
 
@@ -34,12 +34,12 @@ pub(crate) struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    pub(crate) fn on_named_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {
+    pub(crate) fn on_named_log(route: &'a Route) -> Case<'a> {
         Case { via: &*route.via, other: &*route.other, route, uses_default_log: false }
     }
 
-    pub(crate) fn on_default_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {
-        Case { uses_default_log: true, ..Case::on_named_log(deployment, route) }
+    pub(crate) fn on_default_log(route: &'a Route) -> Case<'a> {
+        Case { uses_default_log: true, ..Case::on_named_log(route) }
     }
 
     /// Returns an empty log: the default log or a new one.
