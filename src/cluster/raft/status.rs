@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::metrics::RaftServerMetrics;
+use openraft::metrics::{RaftMetrics, RaftServerMetrics};
 use openraft::type_config::alias::WatchReceiverOf;
 use tokio::time::timeout;
 
@@ -55,14 +55,30 @@ impl RaftStatus {
 }
 
 /// Notifies when the Raft status may have changed. Keep one for a whole loop: a new one fires at once.
-pub(crate) struct Changes(WatchReceiverOf<Types, RaftServerMetrics<Types>>);
+pub(crate) struct Changes {
+    /// The part of the metrics that rarely changes.
+    server: WatchReceiverOf<Types, RaftServerMetrics<Types>>,
+    /// The metrics that the status is read from. openraft publishes them after `server`.
+    all: WatchReceiverOf<Types, RaftMetrics<Types>>,
+}
 
 impl Changes {
+    /// Returns once the status shows the next change.
     pub(crate) async fn next(&mut self) {
         // The sender is gone once openraft has stopped, and then nothing changes any more.
-        if self.0.changed().await.is_err() {
+        if self.server.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
+        while !self.is_published() && self.all.changed().await.is_ok() {}
+    }
+
+    fn is_published(&self) -> bool {
+        let server = self.server.borrow_watched().clone();
+        let all = self.all.borrow_watched();
+        all.vote == server.vote
+            && all.state == server.state
+            && all.current_leader == server.current_leader
+            && all.membership_config == server.membership_config
     }
 }
 
@@ -187,12 +203,9 @@ impl Consensus {
 
     /// Returns once the membership lists this node.
     pub(crate) async fn wait_until_listed(&self) {
-        // Not `changes`: it notifies before the metrics that `peer` reads are updated.
-        let mut metrics = self.raft.metrics();
+        let mut changes = self.changes();
         while self.peer(self.id()).is_none() {
-            if metrics.changed().await.is_err() {
-                std::future::pending::<()>().await;
-            }
+            changes.next().await;
         }
     }
 
@@ -203,6 +216,39 @@ impl Consensus {
     }
 
     pub(crate) fn changes(&self) -> Changes {
-        Changes(self.raft.server_metrics())
+        Changes { server: self.raft.server_metrics(), all: self.raft.metrics() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use openraft::async_runtime::watch::WatchSender;
+    use openraft::type_config::TypeConfigExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_change_is_announced_once_the_status_shows_it() {
+        let mut elected = RaftMetrics::<Types>::new_initial(1);
+        let (all_sender, all) = Types::watch_channel(elected.clone());
+        let (server_sender, server) = Types::watch_channel(RaftServerMetrics {
+            id: elected.id,
+            vote: elected.vote,
+            state: elected.state,
+            current_leader: None,
+            membership_config: elected.membership_config.clone(),
+            committed_membership_config: elected.committed_membership_config.clone(),
+        });
+        let mut changes = Changes { server, all };
+        let mut next = pin!(changes.next());
+
+        server_sender.send_if_modified(|server| server.current_leader.replace(2).is_none());
+        assert!((&mut next).now_or_never().is_none(), "the status has no leader yet");
+
+        elected.current_leader = Some(2);
+        all_sender.send(elected).expect("a receiver");
+        assert!(next.now_or_never().is_some());
     }
 }
