@@ -77,6 +77,10 @@ pub(crate) async fn monitor(
             if rejection_before != rejection_now {
                 rejection::report(now.rejection.as_ref(), health.rejection.as_ref());
             }
+            // The health listener tells a probe only the code, and refers to this log.
+            if let (None, Some(reason)) = (&now.unready, &health.unready) {
+                tracing::info!(code = reason.code(), "this node is no longer ready: {reason}");
+            }
             let has_changed = now.kind() != health.kind();
             *now = health;
             has_changed
