@@ -1,8 +1,10 @@
 """Follows the pods of a release through the API's watch, so that no short-lived state is missed."""
 
+import itertools
 import json
 import subprocess
 import threading
+import time
 from dataclasses import dataclass
 
 from manual import wait_until
@@ -21,8 +23,8 @@ class Pods:
     def __init__(self, release: str) -> None:
         # Replaced, never changed, so other threads may iterate over it.
         self.by_name: dict[str, Pod] = {}
-        # The low-water mark since it was last assigned.
-        self.fewest_ready = 0
+        # The time of each event, and how many pods were ready after it.
+        self.history: list[tuple[float, int]] = []
         labels = f"app.kubernetes.io/name=proglog,app.kubernetes.io/instance={release}"
         # Without a resource version, the API server may time out waiting for its cache.
         path = f"/api/v1/namespaces/default/pods?watch=1&resourceVersion=0&timeoutSeconds=86400&labelSelector={labels}"
@@ -45,10 +47,15 @@ class Pods:
                     is_unschedulable=conditions.get("PodScheduled") == "False",
                 )
             self.by_name = pods
-            self.fewest_ready = min(self.fewest_ready, self.n_ready())
+            self.history.append((time.monotonic(), self.n_ready()))
 
     def n_ready(self) -> int:
         return sum(pod.is_ready for pod in self.by_name.values())
+
+    def seconds_below(self, count: int, since: float) -> float:
+        """For how long fewer than `count` pods have been ready, in total."""
+        events = [*(event for event in self.history if event[0] >= since), (time.monotonic(), 0)]
+        return sum(end - start for (start, n_ready), (end, _) in itertools.pairwise(events) if n_ready < count)
 
     def uids(self) -> set[str]:
         return {pod.uid for pod in self.by_name.values()}

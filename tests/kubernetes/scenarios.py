@@ -22,6 +22,8 @@ from pods import Pods
 
 # Bounds while one node at a time stops. A leadership transfer takes under a second, an election a few.
 LONGEST_PAUSE_SECONDS = 15
+# A running pod may fail a probe, which comes every second. A second pod that stops is unready for over 5 s.
+LONGEST_OVERLAP_SECONDS = 4
 # From the end of `cluster remove` until the pod is unready. The probe runs every second.
 UNREADY_SECONDS = 3
 
@@ -59,12 +61,14 @@ class Scenarios:
     def available_throughout(self) -> Iterator[None]:
         """Appends during the block, in which only one pod at a time may be unready."""
         with self.clients.load():
-            self.pods.fewest_ready = 3
+            begun = time.monotonic()
             yield
-        assert self.pods.fewest_ready == 2, f"at one point {self.pods.fewest_ready} pods were ready"
+        assert self.pods.seconds_below(3, begun) > 0, "no pod has stopped"
+        overlap = self.pods.seconds_below(2, begun)
+        assert overlap < LONGEST_OVERLAP_SECONDS, f"two pods were unready for {overlap:.1f} s"
         pause = self.clients.longest_pause
         assert pause < LONGEST_PAUSE_SECONDS, f"nothing was acknowledged for {pause:.1f} s"
-        print(f"    longest pause {pause:.1f} s")
+        print(f"    longest pause {pause:.1f} s, two pods unready for {overlap:.1f} s")
 
     def install(self) -> None:
         _, values, install_and_test = blocks("Install")
@@ -339,6 +343,7 @@ def main(directory: str, *names: str) -> None:
             print(f"    {scenarios.verify()} ({time.monotonic() - begun:.0f} s)", flush=True)
         except Exception:
             print(run("kubectl get pods,pvc -o wide; kubectl logs -l app.kubernetes.io/name=proglog --prefix || true"))
+            print(run("kubectl events --types Warning || true"))
             raise
 
 
