@@ -207,6 +207,11 @@ impl LogProducers {
         !self.is_file_checked.swap(true, Ordering::Relaxed) && saved_end() < next
     }
 
+    /// Makes [`LogProducers::needs_scan`] look at the file again.
+    pub(in crate::log) fn note_failed_scan(&self) {
+        self.is_file_checked.store(false, Ordering::Relaxed);
+    }
+
     /// Completes the table while the applier goes on, and then calls `work` with it and its end.
     pub(in crate::log) fn rebuild_beside<T>(
         &self,
@@ -238,12 +243,15 @@ impl LogProducers {
         TableCopy::of(self.cell.lock().as_ref()?)
     }
 
-    /// Saves a copy whose records a start will keep. Calls must not overlap.
-    pub(in crate::log) fn save_copy(&self, dir: &LogDir, mut copy: TableCopy) {
-        report(copy.write(dir).map(|()| {
+    /// Saves a copy whose records a start will keep. Calls must not overlap. Returns the copy if the disk is full.
+    pub(in crate::log) fn save_copy(&self, dir: &LogDir, mut copy: TableCopy) -> Option<TableCopy> {
+        let saved = copy.write(dir).map(|()| {
             if let Some(loaded) = &mut *self.cell.lock() {
                 copy.mark_saved(loaded);
             }
-        }));
+        });
+        let is_full = saved.as_ref().is_err_and(LogError::is_full_disk);
+        report(saved);
+        is_full.then_some(copy)
     }
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use super::producers::TableCopies;
 use crate::log::catalog::{Checkpoint, StoredLog};
 use crate::log::member::Boundary;
-use crate::log::producers::TableCopy;
 use crate::log::raft::RaftDir;
 use crate::log::types::{LogError, Offset};
 
@@ -23,7 +23,7 @@ struct Captured {
     logs: Vec<(Arc<AppliedLog>, StoredLog)>,
     deleted: Vec<Arc<AppliedLog>>,
     /// The producer tables that have changed since they were saved.
-    tables: Vec<(Arc<AppliedLog>, TableCopy)>,
+    tables: TableCopies,
 }
 
 impl StoredLog {
@@ -86,10 +86,12 @@ impl Replica {
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
         // A table counts only while all records after it are there.
-        self.save_producers(tables);
+        let unsaved = self.save_producers(tables);
         // Deleted logs go first, since removing them needs no free space.
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
-        logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))
+        logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))?;
+        self.save_producers(unsaved);
+        Ok(())
     }
 
     pub(super) fn save(&self, checkpoint: Checkpoint) -> Result<(), LogError> {

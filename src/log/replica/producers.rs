@@ -8,6 +8,8 @@ use super::applied_log::AppliedLog;
 use crate::log::producers::{ProducerTable, TableCopy};
 use crate::log::types::{LogError, Offset};
 
+pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;
+
 impl Replica {
     /// Completes a leader's table of its own batches with a copy of the applier's.
     pub(crate) fn rebuild_producers(
@@ -36,7 +38,8 @@ impl Replica {
     /// Completes the table of a log. Saves it if the log is unchanged since the checkpoint, as no other may follow.
     pub(crate) fn scan_producers(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
         self.check_working()?;
-        self.with_log(log, |open| log.producers.rebuild_beside(open, |_, _| ()))?;
+        let scanned = self.with_log(log, |open| log.producers.rebuild_beside(open, |_, _| ()));
+        scanned.inspect_err(|_| log.producers.note_failed_scan())?;
         let _checkpointing = self.checkpointing.lock();
         self.check_working()?;
         let durable_end = self.durable().logs.get(&log.id).map_or(Offset(0), |it| it.extent.next);
@@ -45,15 +48,18 @@ impl Replica {
         Ok(())
     }
 
-    /// Saves tables as of the durable checkpoint. The caller holds `checkpointing`.
-    pub(super) fn save_producers(&self, copies: Vec<(Arc<AppliedLog>, TableCopy)>) {
+    /// Saves tables as of the durable checkpoint. The caller holds `checkpointing`. Returns the tables that the disk
+    /// had no space for.
+    pub(super) fn save_producers(&self, copies: TableCopies) -> TableCopies {
+        let mut unsaved = Vec::new();
         for (log, mut copy) in copies {
             // The log's next use reports why it can't be opened.
             let has_tag = !copy.needs_tag() || self.with_log(&log, |it| copy.read_tag(it)).is_ok();
             if has_tag && log.check_exists().is_ok() {
-                log.producers.save_copy(&log.dir, copy);
+                unsaved.extend(log.producers.save_copy(&log.dir, copy).map(|copy| (log, copy)));
             }
         }
         self.producer_budget.shrink();
+        unsaved
     }
 }

@@ -241,7 +241,10 @@ impl Slot {
         }
         self.changing(|log| {
             self.producers.save_before_trim(log, before);
-            log.trim(before)
+            let lowest = log.trim(before)?;
+            // On a full disk, the save succeeds only now.
+            self.producers.save_before_trim(log, before);
+            Ok(lowest)
         })
     }
 
