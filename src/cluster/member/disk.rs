@@ -263,16 +263,16 @@ impl Disk {
     pub(crate) fn measure(&self) -> Option<Duration> {
         let mut check = self.check.lock();
         let check = check.as_mut()?;
-        let written = {
-            let mut state = self.state.lock();
-            state.unmeasured_bytes = 0;
-            state.written
+        let (written, unmeasured_bytes) = {
+            let state = self.state.lock();
+            (state.written, state.unmeasured_bytes)
         };
         if let Some((usage, inodes)) = check.measure() {
             let mut state = self.state.lock();
             state.level.note(usage, inodes, check.watch.watermarks);
             state.watermarks = check.watch.watermarks;
             state.written = state.written - written;
+            state.unmeasured_bytes -= unmeasured_bytes;
         }
         Some(check.watch.pause)
     }
