@@ -13,7 +13,7 @@ use crate::log::{Catalog, Cursor, LogEntry, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs};
 
-/// How many partitions of a request are looked up at a time.
+/// How many partitions of a request are looked up at a time. Above 30, `join_all` allocates for each.
 const CONCURRENT_LOOKUPS: usize = 30;
 
 /// The client of a connection: its address, endpoint and certificate.

@@ -74,3 +74,22 @@ impl Unacknowledged {
         self.state.lock().n_failures > MAX_FAILURES
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_failures_count_towards_the_limit() {
+        let batches = Unacknowledged::default();
+        for producer_id in 0..=MAX_FAILURES as i64 {
+            assert!(!batches.has_too_many_failures());
+            for (partition, is_stored) in [(0, true), (1, false)] {
+                let (id, _) = batches.add(("orders", partition), (producer_id, 0, 0));
+                batches.finish(id, is_stored);
+            }
+        }
+        assert!(batches.has_too_many_failures());
+        assert_eq!(batches.state.lock().batches.len(), MAX_FAILURES + 1);
+    }
+}

@@ -24,13 +24,19 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
         .iter()
         .flat_map(|(name, partitions)| partitions.iter().map(move |(index, _)| (name, *index)));
     let repeated = repeated(keys);
-    let mut logs = call.consumed_partitions(&topics, |(index, _)| *index).await.into_iter();
+    let logs = match &confirmed {
+        Ok(_) => call.consumed_partitions(&topics, |(index, _)| *index).await,
+        Err(failure) => {
+            let partitions = topics.iter().flat_map(|(_, partitions)| partitions);
+            partitions.map(|_| Err(failure.clone())).collect()
+        }
+    };
+    let mut logs = logs.into_iter();
     out.throttle(2).count(topics.len());
     for (name, partitions) in &topics {
         out.string(name).count(partitions.len());
         for (&(index, timestamp), log) in partitions.iter().zip(logs.by_ref()) {
             let found = async {
-                confirmed.as_ref().map_err(Failure::clone)?;
                 if repeated.contains(&(name, index)) {
                     return Err(
                         code::INVALID_REQUEST.because("the request names the partition twice")
