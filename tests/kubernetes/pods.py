@@ -16,6 +16,8 @@ class Pod:
     address: str | None
     host: str | None
     is_ready: bool
+    # Whether it has become ready and isn't terminating, even if it fails a probe now.
+    is_running: bool
     is_unschedulable: bool
 
 
@@ -23,6 +25,8 @@ class Pods:
     def __init__(self, release: str) -> None:
         # Replaced, never changed, so other threads may iterate over it.
         self.by_name: dict[str, Pod] = {}
+        # The low-water mark since it was last assigned.
+        self.fewest_running = 0
         # The time of each event, and how many pods were ready after it.
         self.history: list[tuple[float, int]] = []
         labels = f"app.kubernetes.io/name=proglog,app.kubernetes.io/instance={release}"
@@ -39,14 +43,19 @@ class Pods:
             pods = {name: pod for name, pod in self.by_name.items() if name != metadata["name"]}
             if event["type"] != "DELETED":
                 conditions = {each["type"]: each["status"] for each in status.get("conditions", [])}
+                is_terminating = "deletionTimestamp" in metadata
+                is_ready = conditions.get("Ready") == "True"
+                was_running = any(pod.uid == metadata["uid"] and pod.is_running for pod in self.by_name.values())
                 pods[metadata["name"]] = Pod(
                     uid=metadata["uid"],
                     address=status.get("podIP"),
                     host=spec.get("nodeName"),
-                    is_ready=conditions.get("Ready") == "True" and "deletionTimestamp" not in metadata,
+                    is_ready=is_ready and not is_terminating,
+                    is_running=(is_ready or was_running) and not is_terminating,
                     is_unschedulable=conditions.get("PodScheduled") == "False",
                 )
             self.by_name = pods
+            self.fewest_running = min(self.fewest_running, sum(pod.is_running for pod in pods.values()))
             self.history.append((time.monotonic(), self.n_ready()))
 
     def n_ready(self) -> int:

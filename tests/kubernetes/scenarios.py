@@ -22,7 +22,7 @@ from pods import Pods
 
 # Bounds while one node at a time stops. A leadership transfer takes under a second, an election a few.
 LONGEST_PAUSE_SECONDS = 15
-# A running pod may fail a probe, which comes every second. A second pod that stops is unready for over 5 s.
+# A running pod may fail a probe, which comes every second, while another one is down.
 LONGEST_OVERLAP_SECONDS = 4
 # From the end of `cluster remove` until the pod is unready. The probe runs every second.
 UNREADY_SECONDS = 3
@@ -59,11 +59,12 @@ class Scenarios:
 
     @contextlib.contextmanager
     def available_throughout(self) -> Iterator[None]:
-        """Appends during the block, in which only one pod at a time may be unready."""
+        """Appends during the block, in which only one pod at a time may be down."""
         with self.clients.load():
+            self.pods.fewest_running = 3
             begun = time.monotonic()
             yield
-        assert self.pods.seconds_below(3, begun) > 0, "no pod has stopped"
+        assert self.pods.fewest_running == 2, f"at one point {self.pods.fewest_running} pods were running"
         overlap = self.pods.seconds_below(2, begun)
         assert overlap < LONGEST_OVERLAP_SECONDS, f"two pods were unready for {overlap:.1f} s"
         pause = self.clients.longest_pause
