@@ -33,10 +33,9 @@ fn killed(garbage: &[u8]) -> Place {
     wait(&mut child);
     let store = File::options().read(true).write(true).open(place.log().join("0.store"));
     let store = store.expect("there is a store");
-    let mut bytes = vec![0; store.metadata().expect("it has a length").len() as usize];
-    store.read_exact_at(&mut bytes, 0).expect("readable");
-    let end = bytes.iter().rposition(|byte| *byte != 0).expect("not only zeros") + 1;
-    store.write_all_at(garbage, end as u64).expect("written");
+    let mut length = [0; 8];
+    store.read_exact_at(&mut length, 0).expect("readable");
+    store.write_all_at(garbage, 8 + u64::from_be_bytes(length)).expect("written");
     place
 }
 
