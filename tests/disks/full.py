@@ -25,7 +25,7 @@ def check_a_follower_that_has_filled_up_resumes_once_the_records_are_gone() -> N
         wait_until("the status names its disk", lambda: "its disk" in nodes.problems())
         nodes.empty("large")
         nodes.wait_resumed("large")
-        assert nodes.used_percent("c") < 20
+        wait_until("its disk is freed", lambda: nodes.used_percent("c") < 20)
 
 
 def check_a_leader_whose_entry_fits_on_no_other_disk_gives_way() -> None:

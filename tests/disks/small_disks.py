@@ -42,14 +42,18 @@ class SmallDisks(Nodes):
 
         wait_until("appends are rejected", is_rejected)
 
-    def succeed(self, method: str, path: str, body: str | None = None) -> None:
+    def succeed(self, method: str, path: str) -> None:
         """Repeats a request until it succeeds, or finds that an earlier attempt has."""
-        done = {"DELETE": (204, 404), "PUT": (201, 409), "POST": (200,)}[method]
-        wait_until(f"{method} {path}", lambda: self.call(self.leader(), method, path, body)[0] in done)
+        done = {"DELETE": (204, 404), "PUT": (201, 409)}[method]
+        wait_until(f"{method} {path}", lambda: self.call(self.leader(), method, path)[0] in done)
 
     def empty(self, log: str) -> None:
-        before = json.dumps({"before": self.next_offset(self.leader(), log)})
-        self.succeed("POST", f"/v1/logs/{log}/truncate", before)
+        def is_emptied() -> bool:
+            leader = self.leader()
+            before = json.dumps({"before": self.next_offset(leader, log)})
+            return self.call(leader, "POST", f"/v1/logs/{log}/truncate", before)[0] == 200
+
+        wait_until(f"{log} is emptied", is_emptied)
 
     def next_offset(self, name: str, log: str) -> int | None:
         status, body = self.call(name, "GET", f"/v1/logs/{log}")

@@ -72,5 +72,5 @@ def check_what_is_unsupported_fails_at_once() -> None:
         tomorrow = int(time.time() + 86_400) * 1000
         expect_error("INVALID_TIMESTAMP", lambda: produce("a", [{"value": b"x", "timestamp": tomorrow}]))
         scram = "-X security.protocol=sasl_plaintext -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=a"
-        assert "PLAIN,OAUTHBEARER" in run(f"! kcat -b {KAFKA} -L -m 1 {scram} -X sasl.password=b 2>&1")
+        assert "PLAIN,OAUTHBEARER" in run(f"! kcat -b {KAFKA} -L -m 4 {scram} -X sasl.password=b 2>&1")
         assert produce("a", [{"value": b"x"}]) == [0]

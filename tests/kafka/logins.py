@@ -75,7 +75,7 @@ def check_tokens() -> None:
     with server(f"{TLS} --token-key token.pub"):
         expect_the_policy(*(by_password(token(name)) for name in ["root", "shop", "mailer"]))
         expect_no_login("has to be a valid token", **by_password("wrong"))
-        run(f"! kcat -b {KAFKA} -L -m 1 -X security.protocol=ssl -X ssl.ca.location=certs/ca.pem")
+        run(f"! kcat -b {KAFKA} -L -m 4 -X security.protocol=ssl -X ssl.ca.location=certs/ca.pem")
         assert "hasn't logged in" in Path("served").read_text()
         plain = {"sasl_mechanism": "PLAIN", "sasl_plain_username": "any", "sasl_plain_password": token("shop")}
         tls = {"bootstrap_servers": KAFKA, "security_protocol": "SASL_SSL", "ssl_cafile": "certs/ca.pem"}
