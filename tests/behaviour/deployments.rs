@@ -2,8 +2,9 @@
 
 use std::any::Any;
 use std::sync::Arc;
+use std::time::Duration;
 
-use proglog::cluster::{NodeConfig, NodeLimits};
+use proglog::cluster::{NodeConfig, NodeLimits, Timing};
 use proglog::log::{Log, LogConfig};
 use proglog::server::{self, Listeners, ServerConfig};
 use proglog::service::{LocalLog, LocalLogConfig, LocalLogSet, LocalLogSetConfig, Retention};
@@ -13,6 +14,9 @@ use crate::interfaces::{
 };
 use crate::nodes::{Nodes, listen};
 use crate::servers::Servers;
+
+/// Rules don't expect a leader change, so a busy machine must not cause one.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(crate) const MAX_RECORD_BYTES: usize = 20_000;
 const SEGMENT_BYTES: u64 = 1024;
@@ -93,7 +97,8 @@ pub(crate) fn standalone(limits: Limits) -> Deployment {
 }
 
 pub(crate) fn cluster(limits: Limits) -> Deployment {
-    let servers = block_on(Servers::with_kafka(2, &Vec::from_iter(flags(limits).split(' '))));
+    let flags = format!("{} --election-timeout={ELECTION_TIMEOUT:?}", flags(limits));
+    let servers = block_on(Servers::with_kafka(2, &Vec::from_iter(flags.split(' '))));
     let leader = block_on(servers.leader());
     let follower = 1 - leader;
     let http = |number: usize| Http::new(&servers.http[number]);
@@ -128,7 +133,10 @@ pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
     node_limits.max_logs = limits.max_logs;
     node_limits.max_open_logs = limits.max_open_logs;
     node_limits.hold_bytes = HOLD_BYTES;
-    let configure = |node| NodeConfig { log: log_config(), ..node };
+    let configure = |node: NodeConfig| {
+        let timing = Timing { election: ELECTION_TIMEOUT, ..node.timing };
+        NodeConfig { log: log_config(), timing, ..node }
+    };
     let nodes = block_on(async {
         let nodes = Nodes::bootstrap_with_limits(&["a", "b"], configure, node_limits).await;
         for number in 0..nodes.len() {

@@ -355,7 +355,7 @@ fn the_directory_of_a_node_does_not_prune_the_backup() {
 #[test]
 fn a_standby_follows_through_a_restart_and_ends_at_a_signal() {
     let place = Place::new();
-    let server = place.serve();
+    let server = place.serve_with("--grpc-addr 127.0.44.3:0");
     let to = format!("--server {}", server.grpc);
     let mut standbys =
         [place.start("backup a --follow"), place.start(&format!("backup b --follow {to}"))];

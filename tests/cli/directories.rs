@@ -137,7 +137,7 @@ fn following_a_server_ends_when_it_comes_back_with_another_log() {
     let elsewhere = Place::new();
     append_to(&served, "log", "1\n2\n3\n");
     append_to(&served, "other", "101\n102\n103\n104\n105\n");
-    let serving = served.serve();
+    let serving = served.serve_with("--grpc-addr 127.0.44.7:0");
     let address = serving.grpc.to_string();
     let words = ["read", "--follow", "--server", &address];
     let mut tailer = elsewhere.bare_command(words).spawn().expect("it starts");

@@ -157,7 +157,7 @@ fn who_does_not_speak_grpc_is_told_at_once() {
 fn a_server_that_is_yet_to_come_is_waited_for_if_asked() {
     let served = Place::new();
     let elsewhere = Place::new();
-    let serving = served.serve();
+    let serving = serve_at(&served, "127.0.44.4:0");
     let address = serving.grpc.to_string();
     assert_eq!(run_with(&serving, "append", b"one\n").exit, Some(0));
     serving.stop(Signal::TERM);
@@ -172,7 +172,7 @@ fn a_server_that_is_yet_to_come_is_waited_for_if_asked() {
 fn following_continues_when_the_server_is_back_and_ends_with_a_signal() {
     let served = Place::new();
     let elsewhere = Place::new();
-    let serving = served.serve();
+    let serving = serve_at(&served, "127.0.44.5:0");
     let address = serving.grpc.to_string();
     assert_eq!(run_with(&serving, "append", b"one\n").exit, Some(0));
     let words = ["read", "--follow", "--server", &address];
@@ -261,7 +261,7 @@ fn a_server_that_goes_away_is_told_with_what_was_acknowledged() {
 fn an_append_with_an_expected_offset_outlives_a_restart() {
     let served = Place::new();
     let elsewhere = Place::new();
-    let serving = served.serve();
+    let serving = serve_at(&served, "127.0.44.6:0");
     let address = serving.grpc.to_string();
     let words = "append --print-offsets --expect-offset 0 --server";
     let words = words.split(' ').chain([&*address]);

@@ -130,7 +130,7 @@ fn a_directory_shows_what_is_appended_and_is_not_locked() {
 fn a_server_that_goes_is_asked_until_it_is_back() {
     let served = Place::new();
     let elsewhere = Place::new();
-    let serving = served.serve();
+    let serving = served.serve_with("--http-addr 127.0.44.8:0");
     let address = serving.http.to_string();
     let mut top = top(&elsewhere, &format!("--http {address}"));
     assert_eq!(top.next()["state"], "ready");

@@ -44,7 +44,7 @@ async fn assert_is_damaged(servers: &Servers, hurt: usize, finding: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_directory_that_vanishes_stops_its_node() {
     let (servers, hurt, dir) = with_orders().await;
-    fs::remove_dir_all(dir).expect("removed");
+    fs::rename(dir, servers.log_dir(hurt).with_extension("gone")).expect("moved away");
     assert_is_damaged(&servers, hurt, "log orders").await;
     append(&servers, (hurt + 1) % 3).await;
     servers.wait_for_status(hurt, "/readyz", 503).await;

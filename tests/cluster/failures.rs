@@ -289,6 +289,7 @@ async fn a_node_with_an_old_copy_of_its_disk_is_fenced() {
     nodes.start(restored).await;
     nodes.append(restored, &["y"]).await;
     nodes.kill(restored);
+    nodes.wait_for_ends(restored..restored + 1).await;
     std::fs::remove_dir_all(&dir).expect("a directory");
     copy(&backup, &dir);
     // Counting from the backup, this is its second start again.

@@ -10,7 +10,7 @@ use proglog::server::ServerConfig;
 
 use crate::support::{Fake, NDJSON, PATIENCE, Server, defaults, produce_body, request};
 
-const SOON: Duration = Duration::from_millis(150);
+const SOON: Duration = Duration::from_secs(1);
 
 fn server_with(config: ServerConfig) -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -137,7 +137,8 @@ fn a_client_that_reads_slowly_keeps_nobody_else_from_making_way() {
     let (_dir, server) = server_with(ServerConfig { max_connections: 2, ..defaults() });
     let mut slow = server.connect();
     let mut idle = server.connect();
-    assert_eq!(slow.send("POST", "/v1/records", vec![b'x'; 4_000_000]).status, 201);
+    // JSON doubles the quotes, so the response fits into no socket buffer.
+    assert_eq!(slow.send("POST", "/v1/records", vec![b'"'; 4_000_000]).status, 201);
     assert_eq!(idle.send("GET", "/livez", "").status, 200);
     let mut waiting = server.connect();
     waiting.write(request("GET", "/livez", b""));
