@@ -256,7 +256,7 @@ pub(crate) fn cut_often(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Res
         n_batches += clients.producers.iter().map(|producer| producer.n_acknowledged).sum::<u64>();
         n_recalled +=
             clients.producers.iter_mut().map(|it| mem::take(&mut it.n_recalled)).sum::<u64>();
-        n_deleted += clients.exists.values().filter(|exists| !**exists).count();
+        n_deleted += clients.exists.values().filter(|exists| !**exists).count() as u64;
     }
     println!(
         "{n_cuts} power cuts with many logs, {n_amid_work} of them amid work: {n_batches} times an acknowledged \
