@@ -59,7 +59,9 @@ struct Producer {
     has_keys: bool,
     n_acknowledged: u64,
     cursor: u64,
-    /// How often the first key was recognized although no scan reaches it.
+    /// The oldest key that no power cut has made the log forget.
+    oldest_key: u64,
+    /// How often that key was recognized although no scan reaches it.
     n_recalled: u64,
 }
 
@@ -70,8 +72,8 @@ impl Producer {
         if self.n_acknowledged == 0 && self.log != "@default" {
             call(connection, &format!("PUT {path}"), "", "", &[201, 409])?;
         }
-        if self.has_keys && self.n_acknowledged > BEYOND_A_SCAN {
-            self.retry_first_key(connection, &path)?;
+        if self.has_keys && self.n_acknowledged > self.oldest_key + BEYOND_A_SCAN {
+            self.retry_oldest_key(connection, &path)?;
         }
         for batch in (self.n_acknowledged.saturating_sub(1)..).take(BATCHES_PER_ROUND as usize) {
             let first = 2 * batch;
@@ -96,14 +98,19 @@ impl Producer {
     }
 
     /// Only a saved table has that key. If the cut has torn the table, the retry has to be rejected.
-    fn retry_first_key(&mut self, connection: &mut Connection, path: &str) -> Result<(), Stop> {
+    fn retry_oldest_key(&mut self, connection: &mut Connection, path: &str) -> Result<(), Stop> {
         let request = format!("POST {path}/records?split=lines");
-        let headers = "Idempotency-Key: 0\r\nX-Proglog-Not-Before: 0\r\n";
-        let response = call(connection, &request, headers, "0\n1\n", &[201, 409])?;
-        if response["first_offset"] == 0 {
+        let key = self.oldest_key;
+        let first = 2 * key;
+        let headers = format!("Idempotency-Key: {key}\r\nX-Proglog-Not-Before: {first}\r\n");
+        let lines = format!("{first}\n{}\n", first + 1);
+        let response = call(connection, &request, &headers, &lines, &[201, 409])?;
+        if response["first_offset"] == first {
             self.n_recalled += 1;
-        } else if response["code"] != "producer_unknown" {
-            return Err(Stop::Wrong(format!("TWICE: {path}, the first key: {response}")));
+        } else if response["code"] == "producer_unknown" {
+            self.oldest_key = self.n_acknowledged - 1;
+        } else {
+            return Err(Stop::Wrong(format!("TWICE: {path}, key {key}: {response}")));
         }
         Ok(())
     }
@@ -139,7 +146,14 @@ impl Clients {
     fn new() -> Clients {
         let producers =
             [("@default", true), ("keys", true), ("sequences", false)].map(|(log, has_keys)| {
-                Producer { log, has_keys, n_acknowledged: 0, cursor: 0, n_recalled: 0 }
+                Producer {
+                    log,
+                    has_keys,
+                    n_acknowledged: 0,
+                    cursor: 0,
+                    oldest_key: 0,
+                    n_recalled: 0,
+                }
             });
         Clients { producers, exists: BTreeMap::new() }
     }
