@@ -2,6 +2,8 @@
 
 use futures_util::future::join_all;
 use proglog::client::{Client, ClientConfig, RetryConfig};
+use proglog::wire::v1::GetLogRequest;
+use proglog::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 
 use crate::nodes::until;
@@ -65,6 +67,10 @@ async fn a_restarted_node_without_a_leader_shows_its_offsets_only_as_unconfirmed
     servers.start_one(late);
     servers.wait_for_status(late, "/startupz", 200).await;
     assert_eq!(n_fresh_reads(&servers, late).await, 0);
+    // Our own client would also reject an end that comes with `no_leader`.
+    let generated = LogClient::connect(format!("http://{}", servers.grpc[late])).await;
+    let described = generated.expect("a connection").get_log(GetLogRequest::default()).await;
+    assert!(described.is_err(), "STALE: {described:?}");
 
     let about = servers.wait_for_status(late, "/v1/log?allow_unconfirmed=true", 200).await;
     assert!(
