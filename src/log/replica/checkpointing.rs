@@ -89,9 +89,9 @@ impl Replica {
         let unsaved = self.save_producers(tables);
         // Deleted logs go first, since removing them needs no free space.
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
-        logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored))?;
+        let removed = logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored));
         self.save_producers(unsaved);
-        Ok(())
+        removed
     }
 
     pub(super) fn save(&self, checkpoint: Checkpoint) -> Result<(), LogError> {
