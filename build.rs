@@ -60,7 +60,8 @@ const ADDED_FIELDS: [(&str, &str); 5] = [
 /// The methods of services that were released without them. A new method breaks a program that implements the
 /// service's trait, so only `wire::extended` has these.
 #[cfg(feature = "program")]
-const ADDED_METHODS: [&str; 1] = ["TruncateLog"];
+const ADDED_METHODS: &[&str] =
+    &["TruncateLog", "CreateTopic", "ConfigureTopic", "DeleteTopic", "GetTopic", "ListTopics"];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.
 #[cfg(feature = "program")]

@@ -30,7 +30,7 @@ impl Client {
         self.summary(self.unbound().call_with_retries(call).await?)
     }
 
-    /// Replaces the settings of a named log.
+    /// Replaces the settings of one named log. [`Client::configure_topic`] does so for all partitions of a topic.
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `no_such_log` or `bad_log_settings`.
@@ -47,16 +47,13 @@ impl Client {
         name: &LogName,
         change: SettingsChange,
     ) -> Result<LogSummary, ClientError> {
-        let unset =
-            SettingsChange::NAMES.into_iter().zip(change.0).filter(|(_, new)| *new == Some(None));
-        let unset: Vec<String> = unset.map(|(name, _)| name.to_owned()).collect();
         let call = |mut connection: Connection| {
             let (log, log_id) = connection.log_and_id();
             let request = v1::ConfigureLogRequest {
                 log,
                 log_id,
                 settings: Some(change.settings().into()),
-                unset: unset.clone(),
+                unset: change.unset_names(),
             };
             async move { connection.logs.configure_log(request).await.map_err(Connection::explain) }
         };

@@ -51,6 +51,7 @@ mod records;
 mod servers;
 mod status;
 mod token;
+mod topics;
 
 pub(crate) use address::authority;
 pub use appender::{Appender, PendingOffset};

@@ -1,5 +1,8 @@
 //! `LogSet`: creates, opens and deletes the named logs of a directory.
 
+#[cfg(feature = "directory")]
+mod topics;
+
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -160,12 +163,20 @@ impl LogSet {
             // Write the catalog first, so that a log's directory without a catalog always means damage.
             self.file().change_all(&[])?;
         }
+        self.create_directory((name, id), initial_offset)?;
+        Ok(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
+    }
+
+    fn create_directory(
+        &self,
+        (name, id): (&LogName, LogId),
+        initial_offset: Offset,
+    ) -> Result<(), LogError> {
         let folder = &self.file().folder;
         let dir = folder.log_dir(name, id);
         folder.create(&dir)?;
         let config = LogConfig { initial_offset, ..new_log(&self.config) };
-        Log::open_on(dir.fs, &dir.path, config)?.close()?;
-        Ok(Change::Create { name: name.clone(), id, settings, max_logs: self.max_logs })
+        Log::open_on(dir.fs, &dir.path, config)?.close()
     }
 
     /// Removes the new directory of a log whose creation has failed.
@@ -202,17 +213,19 @@ impl LogSet {
     /// `InUse` if it is open for writing, a [`CatalogError`] such as `NoSuchLog`, or an I/O error.
     pub fn delete(&self, name: &LogName) -> Result<(), LogError> {
         let id = self.list()?.get(name)?.id;
-        let lock = match self.file().folder.log_dir(name, id) {
-            _ if name.is_default() => None,
-            dir => match WriterLock::take(&dir) {
-                Err(LogError::NoSuchLog { .. } | LogError::DanglingLink { .. }) => None,
-                lock => Some(lock?),
-            },
-        };
+        let lock = if name.is_default() { None } else { self.exclude_writer(name, id)? };
         self.file().change(Change::Delete { name: name.clone(), id })?;
         // On NFS a locked file can't be removed for good.
         drop(lock);
         self.remove_deleted()
+    }
+
+    /// Locks a named log that is to be deleted. `None` if its directory is gone.
+    fn exclude_writer(&self, name: &LogName, id: LogId) -> Result<Option<WriterLock>, LogError> {
+        match WriterLock::take(&self.file().folder.log_dir(name, id)) {
+            Err(LogError::NoSuchLog { .. } | LogError::DanglingLink { .. }) => Ok(None),
+            lock => lock.map(Some),
+        }
     }
 
     /// Removes the directories of the logs that the catalog marks as deleted, and then the marks.
@@ -224,10 +237,11 @@ impl LogSet {
     /// Removes the directories of the logs that the catalog marks as deleted. Returns the changes that drop the marks.
     pub(crate) fn remove_directories(&self) -> Result<Vec<Change>, LogError> {
         let folder = &self.file().folder;
-        let deleted = BTreeSet::from_iter(self.list()?.deleted());
-        if deleted.is_empty() {
+        if self.list()?.deleted().next().is_none() {
             return Ok(Vec::new());
         }
+        // Under the lock, since a process that is creating a topic has marked its new logs, too.
+        let deleted = BTreeSet::from_iter(self.file().begin()?.catalog().deleted());
         // First the marks have to be durable, whoever has written them. Then an earlier removal, too.
         folder.dir.sync()?;
         for (_, path) in folder.list()?.iter().filter(|(id, _)| deleted.contains(id)) {

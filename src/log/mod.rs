@@ -63,7 +63,9 @@ pub(crate) mod fuzzing;
 pub(crate) mod fuzzing_catalog;
 
 #[cfg(feature = "directory")]
-pub(crate) use catalog::{SettingsChange, held_before};
+pub(crate) use catalog::{
+    MAX_PARTITIONS, SettingsChange, TopicAction, TopicChange, count_partitions, held_before,
+};
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;
 #[cfg(feature = "text")]
@@ -76,6 +78,8 @@ pub(crate) use {
     writing::writer::WriteBuffer,
 };
 
+#[cfg(feature = "directory")]
+pub use catalog::TopicSummary;
 pub use catalog::{
     Catalog, Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogSettings, LogSummary,
 };

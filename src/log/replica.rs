@@ -92,6 +92,8 @@ struct State {
     last_round: u64,
     n_appended: u64,
     catalog: Arc<Catalog>,
+    /// The catalog before the round that is being executed, if that creates, configures or deletes logs.
+    catalog_before_round: Option<Arc<Catalog>>,
     logs: BTreeMap<LogId, Arc<AppliedLog>>,
     /// Logs whose directories wait for a checkpoint.
     deleted: Vec<Arc<AppliedLog>>,
@@ -136,6 +138,12 @@ impl Replica {
 
     pub(crate) fn catalog(&self) -> Arc<Catalog> {
         Arc::clone(&self.state().catalog)
+    }
+
+    /// Like [`Replica::catalog`], but never with some of the logs that a round changes: a topic is whole in it.
+    pub(crate) fn whole_catalog(&self) -> Arc<Catalog> {
+        let state = self.state();
+        Arc::clone(state.catalog_before_round.as_ref().unwrap_or(&state.catalog))
     }
 
     pub(crate) fn settings(&self, name: &LogName) -> LogSettings {

@@ -239,6 +239,11 @@ impl Caller {
         LOG_ACTIONS.into_iter().any(|action| self.may(log, action))
     }
 
+    /// Like [`Caller::may_see`], but a denial is counted and logged.
+    pub(super) fn require_any(&self, log: &LogName) -> Result<(), Refusal> {
+        if self.may_see(log) { Ok(()) } else { self.require(log, Action::Consume) }
+    }
+
     /// The names of the actions that the caller is allowed on a log.
     pub(super) fn permissions(&self, log: &LogName) -> Vec<String> {
         let allowed = LOG_ACTIONS.into_iter().filter(|action| self.may(log, *action));

@@ -87,16 +87,22 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
     match error {
         CatalogError::BadLogName { .. }
         | CatalogError::BadLogSettings(_)
+        | CatalogError::BadTopicName { .. }
+        | CatalogError::BadPartitions { .. }
         | CatalogError::BadCursor { .. } => row(StatusCode::BAD_REQUEST, Code::InvalidArgument),
-        CatalogError::NoSuchLog { .. } | CatalogError::NoSuchCursor { .. } => {
-            row(StatusCode::NOT_FOUND, Code::NotFound)
+        CatalogError::NoSuchLog { .. }
+        | CatalogError::NoSuchTopic { .. }
+        | CatalogError::NoSuchCursor { .. } => row(StatusCode::NOT_FOUND, Code::NotFound),
+        CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
+            row(StatusCode::CONFLICT, Code::AlreadyExists)
         }
-        CatalogError::LogExists { .. } => row(StatusCode::CONFLICT, Code::AlreadyExists),
         CatalogError::CursorMismatch { .. } => {
             row(StatusCode::PRECONDITION_FAILED, Code::FailedPrecondition)
         }
         CatalogError::LogReplaced { .. }
         | CatalogError::TooManyLogs { .. }
+        | CatalogError::TooManyPartitions { .. }
+        | CatalogError::TopicHasHole { .. }
         | CatalogError::Full { .. } => row(StatusCode::CONFLICT, Code::FailedPrecondition),
         CatalogError::Damaged { .. } | CatalogError::LogMissing { .. } => {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::FailedPrecondition)

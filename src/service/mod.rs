@@ -36,7 +36,7 @@ pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
 pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
-pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Outcomes, Reply, ServedLog};
+pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedLog};
 pub use logs::commit_log::CommitLog;
 pub(crate) use logs::handle::LogHandle;
 pub(crate) use logs::reads;

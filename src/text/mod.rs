@@ -27,6 +27,8 @@ pub(crate) mod template;
 mod testing;
 pub(crate) mod time;
 pub(crate) mod time_point;
+#[cfg(feature = "directory")]
+pub(crate) mod topic_json;
 pub(crate) mod unix_time;
 pub(crate) mod values;
 

@@ -1,4 +1,4 @@
-//! The settings of a named log, as JSON.
+//! The settings of a named log or a topic, as JSON.
 
 use std::fmt;
 
@@ -29,6 +29,41 @@ pub(crate) struct Settings {
     #[serde(deserialize_with = "bytes", serialize_with = "write_bytes")]
     #[cfg_attr(feature = "program", schema(value_type = Option<Value>))]
     max_record_bytes: Setting,
+}
+
+/// The number of a topic's partitions, and the settings of all its logs. A change keeps what it leaves out.
+// The fields are repeated, since a flattened `Settings` would accept unknown ones.
+#[cfg(feature = "program")]
+#[derive(Debug, Default, Deserialize, utoipa::ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct TopicSettings {
+    /// At most 10,000. Partitions can be added, but never removed.
+    pub(crate) partitions: Option<u32>,
+    /// As in `Settings`, like the further fields.
+    #[serde(deserialize_with = "age")]
+    #[schema(value_type = Option<String>)]
+    retain_age: Setting,
+    #[serde(deserialize_with = "retained_bytes")]
+    #[schema(value_type = Option<Value>)]
+    retain_bytes: Setting,
+    #[serde(deserialize_with = "bytes")]
+    #[schema(value_type = Option<Value>)]
+    segment_bytes: Setting,
+    #[serde(deserialize_with = "bytes")]
+    #[schema(value_type = Option<Value>)]
+    max_record_bytes: Setting,
+}
+
+#[cfg(feature = "program")]
+impl TopicSettings {
+    pub(crate) const fn change(&self) -> SettingsChange {
+        SettingsChange([
+            self.retain_age,
+            self.retain_bytes,
+            self.segment_bytes,
+            self.max_record_bytes,
+        ])
+    }
 }
 
 /// `None` if it is left out, `Some(None)` if it is `null`.

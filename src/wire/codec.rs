@@ -121,6 +121,12 @@ impl MessageLimits for v1::ConfigureLogRequest {
     }
 }
 
+impl MessageLimits for v1::ConfigureTopicRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        v1::ConfigureLogRequest::check(message)
+    }
+}
+
 fn check_headers(message: &[u8], code: &str, hint: &str) -> Result<(), Status> {
     if message.len() / MIN_FIELD_BYTES <= MAX_HEADERS {
         return Ok(());
@@ -183,6 +189,13 @@ pub(crate) fn bad_filter(reason: &str) -> Status {
 impl MessageLimits for extended::ProduceBatchResponse {}
 impl MessageLimits for extended::ConsumeBatchResponse {}
 impl MessageLimits for extended::GetLogResponse {}
+impl MessageLimits for v1::Topic {}
+impl MessageLimits for v1::CreateTopicRequest {}
+impl MessageLimits for v1::DeleteTopicRequest {}
+impl MessageLimits for v1::DeleteTopicResponse {}
+impl MessageLimits for v1::GetTopicRequest {}
+impl MessageLimits for v1::ListTopicsRequest {}
+impl MessageLimits for v1::ListTopicsResponse {}
 impl MessageLimits for v1::ProduceResponse {}
 impl MessageLimits for v1::ProduceBatchResponse {}
 impl MessageLimits for v1::ConsumeRequest {}

@@ -23,7 +23,7 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 /// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
 /// `ProduceBatchResponse.duplicate`, `GetLogResponse.log_id`, `ConsumeBatchRequest.filter` and
 /// `ConsumeBatchResponse.next_offset` are missing here; [`crate::client::Client`] uses them. Released services get no
-/// new methods either, so `Logs.TruncateLog` is missing, too.
+/// new methods either, so `Logs.TruncateLog` and the methods for topics are missing, too.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {
     tonic::include_proto!("log.v1");

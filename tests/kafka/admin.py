@@ -32,8 +32,8 @@ def check_topics_grow_and_lose_old_records() -> None:
 
 
 def check_a_creation_leaves_no_logs_and_deletes_none() -> None:
-    def create(n_partitions: int, **config: str) -> Callable[[], object]:
-        return lambda: result(admin.create_topics([NewTopic("orders", n_partitions, config=config)]))
+    def create(n_partitions: int) -> Callable[[], object]:
+        return lambda: result(admin.create_topics([NewTopic("orders", n_partitions)]))
 
     def logs() -> list[str]:
         return run(f"proglog logs list --server {GRPC} | grep -o '^orders[^ ]*' || true").split()
@@ -42,13 +42,13 @@ def check_a_creation_leaves_no_logs_and_deletes_none() -> None:
         admin = admin_client()
         expect_error("POLICY_VIOLATION", create(6), "--max-logs")
         assert logs() == []
-        # As after an interrupted request for three partitions.
+        # A hole at partition 0.
         run(f"proglog logs create orders~1 --server {GRPC} && proglog logs create orders~2 --server {GRPC}")
         assert "Leader not available" in run(f"kcat -b {KAFKA} -L -t orders")
-        expect_error("INVALID_PARTITIONS", create(2), "orders~2")
-        expect_error("INVALID_PARTITIONS", create(3, **{"retention.ms": "86400000"}), "orders~1")
+        expect_error("INVALID_PARTITIONS", create(3), "missing partition 0")
         assert logs() == ["orders~1", "orders~2"]
-        create(3)()
+        run(f"proglog logs create orders --server {GRPC}")
+        assert "with 3 partitions" in run(f"kcat -b {KAFKA} -L -t orders")
         run(f"proglog logs delete orders --yes --server {GRPC}")
         result(admin.delete_topics(["orders"]))
         assert logs() == []

@@ -26,7 +26,7 @@ enum Permission {
 }
 
 /// All operations over HTTP.
-const ROUTES: [(&str, &str, Permission); 41] = [
+const ROUTES: [(&str, &str, Permission); 48] = [
     ("POST", "/", Permission::Produce),
     ("GET", "/", Permission::Consume),
     ("POST", "/v1/records", Permission::Produce),
@@ -56,6 +56,14 @@ const ROUTES: [(&str, &str, Permission); 41] = [
     ("HEAD", "/v1/logs/{log}/cursors/{cursor}", Permission::Consume),
     ("PUT", "/v1/logs/{log}/cursors/{cursor}", Permission::Consume),
     ("DELETE", "/v1/logs/{log}/cursors/{cursor}", Permission::Consume),
+    ("GET", "/v1/topics", Permission::Authenticated),
+    ("HEAD", "/v1/topics", Permission::Authenticated),
+    // Any permission on the topic will do.
+    ("GET", "/v1/topics/{topic}", Permission::Consume),
+    ("HEAD", "/v1/topics/{topic}", Permission::Consume),
+    ("PUT", "/v1/topics/{topic}", Permission::Admin),
+    ("PATCH", "/v1/topics/{topic}", Permission::Admin),
+    ("DELETE", "/v1/topics/{topic}", Permission::Admin),
     ("GET", "/v1/servers", Permission::Authenticated),
     ("HEAD", "/v1/servers", Permission::Authenticated),
     ("GET", "/metrics", Permission::Metrics),
@@ -78,7 +86,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 30] = [
+const METHODS: [(&str, Permission); 35] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -102,6 +110,11 @@ const METHODS: [(&str, Permission); 30] = [
     ("/log.v1.Logs/DeleteLog", Permission::Admin),
     ("/log.v1.Logs/TruncateLog", Permission::Admin),
     ("/log.v1.Logs/ListLogs", Permission::Authenticated),
+    ("/log.v1.Logs/CreateTopic", Permission::Admin),
+    ("/log.v1.Logs/ConfigureTopic", Permission::Admin),
+    ("/log.v1.Logs/DeleteTopic", Permission::Admin),
+    ("/log.v1.Logs/GetTopic", Permission::Consume),
+    ("/log.v1.Logs/ListTopics", Permission::Authenticated),
     // The message names no cursor, and so no log; tests/cli has those that do.
     ("/log.v1.Logs/SetCursors", Permission::Authenticated),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),
@@ -213,6 +226,7 @@ async fn try_all(
     for (method, path, needs) in ROUTES.into_iter().chain(ELSEWHERE) {
         let path =
             path.replace("{offset}", "0").replace("{log}", "@default").replace("{cursor}", "c");
+        let path = path.replace("{topic}", "@default");
         let response = caller.http(method, &path).await;
         let outcome =
             response.as_ref().map_or(Outcome::NoConnection, |(status, _)| of_status(*status));

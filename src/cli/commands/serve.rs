@@ -242,7 +242,7 @@ async fn serve(
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
     });
-    let kafka = args.kafka.to_config(ports.kafka, default_settings(args), args.logs.max_logs);
+    let kafka = args.kafka.to_config(ports.kafka, default_settings(args));
     let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);
     let serving = tokio::spawn(server.run(ports.clients, shutdown.clone()));
     tokio::spawn(notifier.clone().watchdog());

@@ -52,6 +52,10 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         | "no_such_log"
         | "log_exists"
         | "too_many_logs"
+        | "no_such_topic"
+        | "topic_exists"
+        | "topic_has_hole"
+        | "too_many_partitions"
         | "catalog_full"
         | "no_such_cursor"
         | "cursor_mismatch"
@@ -60,7 +64,8 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         | "producer_unknown"
         | "producer_fenced"
         | "sequence_out_of_order" => Exit::Precondition,
-        "config" | "bad_log_name" | "bad_log_settings" | "bad_cursor" => Exit::Usage,
+        "config" | "bad_log_name" | "bad_log_settings" | "bad_cursor" | "bad_topic_name"
+        | "bad_partitions" => Exit::Usage,
         _ => Exit::Failed,
     }
 }
@@ -77,6 +82,12 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
             "`proglog logs list` shows the logs, and `proglog logs create NAME` creates one".into(),
         ),
         "log_exists" => Some("`proglog logs set` changes its settings".into()),
+        "no_such_topic" => Some(
+            "`proglog topics list` shows the topics, and `proglog topics create NAME` creates one"
+                .into(),
+        ),
+        "topic_exists" => Some("`proglog topics set` changes its partitions and settings".into()),
+        "bad_partitions" => Some("partitions can be added, but never removed".into()),
         "no_such_cursor" => Some("`proglog cursors list` shows those of the log".into()),
         "cursor_mismatch" => {
             Some("another reader has changed it; `proglog cursors list` shows where it is".into())
@@ -139,6 +150,9 @@ fn hint(error: &LogError) -> Option<String> {
             "restore that directory from a backup, or give the log up with `proglog logs delete NAME --yes`"
         }
         LogError::Catalog(CatalogError::TooManyLogs { .. }) => "delete a log, or raise --max-logs",
+        LogError::Catalog(CatalogError::TooManyPartitions { .. }) => {
+            "ask for fewer, delete a topic, or raise --max-logs"
+        }
         LogError::Catalog(CatalogError::Full { .. }) => {
             "delete cursors or logs, or shorten the notes of cursors"
         }

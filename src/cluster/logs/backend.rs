@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join_all;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -13,14 +12,33 @@ use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
-use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, LogSettings, Offset};
+use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, TopicChange};
 use crate::service::{
-    Backend, BrokerInfo, KafkaAddresses, Limits, LogHandle, LogRef, LogTable, Outcomes, Reply,
+    Backend, BrokerInfo, KafkaAddresses, Limits, LogHandle, LogTable, Reply, ServiceError,
 };
 use crate::wire::peers;
 
-/// The logs that are created or deleted at a time. Appends wait while the applier creates their directories.
-const LOGS_PER_BATCH: usize = 32;
+impl Frontend {
+    /// Routes a change to the leader, and returns the cursors that it has set.
+    async fn submit_change(&self, request: Request) -> Result<Vec<CursorStatus>, ServiceError> {
+        let rejection = self.health.borrow().rejection.clone();
+        rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
+        let (reply, outcome) = oneshot::channel();
+        let request = Arc::new(request);
+        self.queue.send(Submission {
+            request: Arc::clone(&request),
+            deadline: Submission::deadline(),
+            reply: router::Reply::Change(reply),
+        })?;
+        match outcome.await.unwrap_or(Outcome::Unknown) {
+            Outcome::Changed(cursors) => {
+                log_change(&request);
+                Ok(cursors)
+            }
+            other => Err(other.into_error()),
+        }
+    }
+}
 
 impl Backend for Frontend {
     fn table(&self) -> Arc<dyn LogTable> {
@@ -29,11 +47,7 @@ impl Backend for Frontend {
 
     fn limits(&self) -> Limits {
         let max_record_bytes = self.state.config.log.max_record_bytes;
-        Limits {
-            max_record_bytes,
-            max_logs: self.state.limits.max_logs,
-            logs_per_batch: LOGS_PER_BATCH,
-        }
+        Limits { max_record_bytes, max_logs: self.state.limits.max_logs }
     }
 
     fn is_replicated(&self) -> bool {
@@ -51,7 +65,7 @@ impl Backend for Frontend {
             if consensus.leadership().is_some_and(|it| !self.member.is_upgraded(it.leader)) {
                 return Err(LogError::UpgradeNeeded.into());
             }
-            Ok(consensus.replica().catalog())
+            Ok(consensus.replica().whole_catalog())
         })
     }
 
@@ -60,37 +74,11 @@ impl Backend for Frontend {
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
-        Box::pin(async move {
-            let rejection = self.health.borrow().rejection.clone();
-            rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
-            let (reply, outcome) = oneshot::channel();
-            let request = Arc::new(Request::Change(change));
-            self.queue.send(Submission {
-                request: Arc::clone(&request),
-                deadline: Submission::deadline(),
-                reply: router::Reply::Change(reply),
-            })?;
-            match outcome.await.unwrap_or(Outcome::Unknown) {
-                Outcome::Changed(cursors) => {
-                    log_change(&request);
-                    Ok(cursors)
-                }
-                other => Err(other.into_error()),
-            }
-        })
+        Box::pin(self.submit_change(Request::Change(change)))
     }
 
-    fn create_all(&self, logs: Vec<LogRef>, settings: LogSettings) -> Reply<'_, Outcomes> {
-        let max_logs = self.state.limits.max_logs;
-        let create = |(name, id)| Change::Create { name, id, settings, max_logs };
-        commit_together(self, logs.into_iter().map(create).collect())
-    }
-
-    fn delete_all(&self, logs: Vec<LogRef>) -> Reply<'_, Outcomes> {
-        commit_together(
-            self,
-            logs.into_iter().map(|(name, id)| Change::Delete { name, id }).collect(),
-        )
+    fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {
+        Box::pin(async { self.submit_change(Request::Topic(change)).await.map(drop) })
     }
 
     fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
@@ -141,12 +129,6 @@ impl Backend for Frontend {
         };
         Some((member.links.cluster, status.members.iter().cloned().map(broker).collect()))
     }
-}
-
-/// Submits all changes before it waits for the first, so that they share rounds.
-fn commit_together(frontend: &Frontend, changes: Vec<Change>) -> Reply<'_, Outcomes> {
-    let committed = join_all(changes.into_iter().map(|change| frontend.commit(change)));
-    Box::pin(async { Ok(committed.await.into_iter().map(|result| result.map(drop)).collect()) })
 }
 
 fn log_change(request: &Request) {

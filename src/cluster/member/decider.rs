@@ -16,7 +16,7 @@ use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{
-    Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo, check_batch,
+    Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo, TopicChange, check_batch,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold};
 
@@ -98,6 +98,7 @@ impl Decider {
             Request::Change(change) => {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
             }
+            Request::Topic(change) => self.change_topic(change).map(Outcome::Changed),
             Request::AsLeader { term, .. } if *term != self.term => Ok(Outcome::NotLeader),
             Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
             Request::Trim { log, before, segments } => self.trim(log, *before, segments),
@@ -177,7 +178,18 @@ impl Decider {
         read
     }
 
+    fn change_topic(&mut self, change: &TopicChange) -> Result<Vec<CursorStatus>, LogError> {
+        let plan = self.catalog.plan(change, self.limits.max_logs)?;
+        self.change(&Change::All(plan))
+    }
+
     fn change(&mut self, change: &Change) -> Result<Vec<CursorStatus>, LogError> {
+        if let Change::All(changes) = change {
+            // The round must not get the commands of some.
+            self.catalog.clone().apply(change)?;
+            let results = changes.iter().map(|change| self.change(change));
+            return Ok(results.collect::<Result<Vec<_>, _>>()?.concat());
+        }
         let mut change = change.clone();
         if let Change::Create { max_logs, .. } = &mut change {
             *max_logs = self.limits.max_logs;
@@ -195,6 +207,7 @@ impl Decider {
             }
             Change::DeleteCursor { id, cursor, .. } => (id, Command::DeleteCursor(cursor)),
             Change::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
+            Change::All(_) => unreachable!("its changes are decided one by one"),
             Change::SetCursors(updates) => {
                 let set = updates.into_iter().zip(cursors).map(|((_, id, _), cursor)| {
                     self.round.commands.push((id, Command::SetCursor(cursor.clone())));

@@ -72,6 +72,11 @@ impl Member {
         id == self.id() || self.links.peer_table.is_upgraded(id)
     }
 
+    /// Whether a node is known to speak this protocol.
+    pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
+        id == self.id() || self.links.peer_table.speaks(id, protocol)
+    }
+
     /// Whether enough voters are upgraded to elect this node.
     pub(crate) fn can_be_elected(&self) -> bool {
         let voters = self.consensus.status().members.into_iter().filter(|other| other.is_voter);

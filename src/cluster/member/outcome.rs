@@ -90,6 +90,9 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
             CatalogError::NoSuchLog { name }
             | CatalogError::LogExists { name }
             | CatalogError::LogReplaced { name }
+            | CatalogError::NoSuchTopic { name }
+            | CatalogError::TopicExists { name }
+            | CatalogError::TopicHasHole { name, .. }
             | CatalogError::NoSuchCursor { name }
             | CatalogError::CursorMismatch { name, .. },
         )) => name.clone(),
@@ -128,6 +131,17 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
         "log_exists" => CatalogError::LogExists { name }.into(),
         "log_replaced" => CatalogError::LogReplaced { name }.into(),
         "too_many_logs" => CatalogError::TooManyLogs { max: number }.into(),
+        "no_such_topic" => CatalogError::NoSuchTopic { name }.into(),
+        "topic_exists" => CatalogError::TopicExists { name }.into(),
+        "topic_has_hole" => CatalogError::TopicHasHole { name, partition: small(number) }.into(),
+        "bad_partitions" => {
+            let named = |name| small(numbers.get(name).copied().unwrap_or_default());
+            let requested = named("requested");
+            CatalogError::BadPartitions { requested, min: named("min"), max: named("max") }.into()
+        }
+        "too_many_partitions" => {
+            CatalogError::TooManyPartitions { requested: small(number), free: max }.into()
+        }
         "catalog_full" => CatalogError::Full { max: number }.into(),
         "no_such_cursor" => CatalogError::NoSuchCursor { name }.into(),
         "cursor_mismatch" => {
@@ -159,7 +173,7 @@ mod tests {
     fn every_outcome_comes_through_whole() {
         let name = || "a".to_owned();
         let expected = Offset(3);
-        let errors: [LogError; 17] = [
+        let errors: [LogError; 22] = [
             LogError::OffsetMismatch { expected, next: Offset(9) },
             LogError::RecordTooLarge { bytes: 7, max: 5 },
             LogError::BatchTooLarge { bytes: 7, max: 5 },
@@ -170,6 +184,11 @@ mod tests {
             CatalogError::LogExists { name: name() }.into(),
             CatalogError::LogReplaced { name: name() }.into(),
             CatalogError::TooManyLogs { max: 4 }.into(),
+            CatalogError::NoSuchTopic { name: name() }.into(),
+            CatalogError::TopicExists { name: name() }.into(),
+            CatalogError::TopicHasHole { name: name(), partition: 2 }.into(),
+            CatalogError::BadPartitions { requested: 1, min: 2, max: 3 }.into(),
+            CatalogError::TooManyPartitions { requested: 3, free: 2 }.into(),
             CatalogError::Full { max: 4 }.into(),
             CatalogError::NoSuchCursor { name: name() }.into(),
             CatalogError::CursorMismatch { name: name(), expected: None, actual: Some(Offset(0)) }

@@ -1,9 +1,10 @@
 //! A request that only the leader can decide, and its encoding for a node that forwards it.
 
+use crate::cluster::peers::protocol::{TOPICS_PROTOCOL, WAL_PROTOCOL};
 use crate::log::producers::Claim;
 use crate::log::{
     Change, CursorUpdate, Expected, LogId, LogName, Offset, ProducerStamp, SegmentInfo,
-    SettingsChange,
+    SettingsChange, TopicAction, TopicChange,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
@@ -18,6 +19,7 @@ pub(crate) enum Request {
         producer: Option<Producer>,
     },
     Change(Change),
+    Topic(TopicChange),
     /// A change by a Kafka coordinator, which counts only in its term. It is never forwarded.
     AsLeader {
         term: u64,
@@ -38,10 +40,18 @@ impl Request {
         batch.expected_offset
     }
 
-    /// Whether a leader of protocol 1 can take it. That ignores an idempotency key, as it does for its own clients.
-    pub(crate) fn fits_protocol_1(&self) -> bool {
-        matches!(self, Request::Append { log, producer, .. }
-            if log.0.is_default() && producer.is_none_or(|producer| producer.is_key()))
+    /// The oldest protocol whose leaders can take the request. Protocol 1 ignores an idempotency key, as it does for
+    /// its own clients.
+    pub(crate) fn protocol(&self) -> u32 {
+        match self {
+            Request::Append { log, producer, .. }
+                if log.0.is_default() && producer.is_none_or(|producer| producer.is_key()) =>
+            {
+                1
+            }
+            Request::Topic(_) => TOPICS_PROTOCOL,
+            _ => WAL_PROTOCOL,
+        }
     }
 
     pub(crate) fn to_message(&self) -> peers::Proposal {
@@ -62,6 +72,9 @@ impl Request {
             Request::Change(change) => {
                 peers::Proposal { change: from_change(change), ..peers::Proposal::default() }
             }
+            Request::Topic(change) => {
+                peers::Proposal { topic: Some(from_topic(change)), ..peers::Proposal::default() }
+            }
             Request::AsLeader { .. } | Request::Trim { .. } => peers::Proposal::default(),
         }
     }
@@ -70,6 +83,9 @@ impl Request {
     pub(crate) fn of_message(message: peers::Proposal) -> Option<Request> {
         if let Some(change) = message.change {
             return to_change(change).map(Request::Change);
+        }
+        if let Some(change) = message.topic {
+            return to_topic(&change).map(Request::Topic);
         }
         let producer = match message.producer {
             Some(peers::Producer { id, epoch, sequence, not_before, may_start_anywhere }) => {
@@ -98,13 +114,10 @@ pub(crate) fn to_log(log: Option<peers::LogRef>) -> Option<LogRef> {
 }
 
 fn from_change(change: &Change) -> Option<peers::CatalogChange> {
-    let of_log = |kind: Kind, name, id, SettingsChange(settings)| peers::CatalogChange {
+    let of_log = |kind: Kind, name, id, settings| peers::CatalogChange {
         kind: kind.into(),
         log: from_log(name, id),
-        settings: Vec::from_iter(settings.map(|setting| peers::Setting {
-            is_changed: setting.is_some(),
-            value: setting.flatten(),
-        })),
+        settings: from_settings(settings),
         cursors: Vec::new(),
     };
     let of_cursors = |kind: Kind, cursors| peers::CatalogChange {
@@ -126,18 +139,14 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
             let update = CursorUpdate::new(cursor, Offset(0)).expecting(*expected);
             of_cursors(Kind::DeleteCursor, vec![from_update(name, *id, &update)])
         }
-        Change::Forget(_) | Change::SetGroup(..) => return None,
+        Change::Forget(_) | Change::SetGroup(..) | Change::All(_) => return None,
     })
 }
 
 fn to_change(message: peers::CatalogChange) -> Option<Change> {
     let kind = message.kind();
     let (name, id) = to_log(message.log)?;
-    let setting = |number| {
-        let setting: &peers::Setting = message.settings.get(number)?;
-        setting.is_changed.then_some(setting.value)
-    };
-    let change = SettingsChange(std::array::from_fn(setting));
+    let change = to_settings(&message.settings);
     let mut updates = message.cursors.into_iter().map(to_update).collect::<Option<Vec<_>>>()?;
     Some(match kind {
         // The leader has its own limit.
@@ -151,6 +160,52 @@ fn to_change(message: peers::CatalogChange) -> Option<Change> {
         }
         Kind::Unspecified => return None,
     })
+}
+
+fn from_topic(change: &TopicChange) -> peers::TopicChange {
+    let (kind, settings) = match change.action {
+        TopicAction::Create { settings, .. } => (Kind::Create, SettingsChange::to(settings)),
+        TopicAction::Configure { settings, .. } => (Kind::Configure, settings),
+        TopicAction::Delete => (Kind::Delete, SettingsChange::default()),
+    };
+    peers::TopicChange {
+        kind: kind.into(),
+        topic: change.topic.to_string(),
+        id: change.id.map(|id| id.0),
+        settings: from_settings(settings),
+        partitions: change.n_partitions(),
+    }
+}
+
+fn to_topic(message: &peers::TopicChange) -> Option<TopicChange> {
+    let settings = to_settings(&message.settings);
+    let action = match message.kind() {
+        Kind::Create => {
+            TopicAction::Create { n_partitions: message.partitions?, settings: settings.settings() }
+        }
+        Kind::Configure => TopicAction::Configure { n_partitions: message.partitions, settings },
+        Kind::Delete => TopicAction::Delete,
+        _ => return None,
+    };
+    Some(TopicChange {
+        topic: LogName::new(&message.topic).ok()?,
+        id: message.id.map(LogId),
+        action,
+    })
+}
+
+fn from_settings(SettingsChange(settings): SettingsChange) -> Vec<peers::Setting> {
+    let message = |setting: Option<Option<u64>>| peers::Setting {
+        is_changed: setting.is_some(),
+        value: setting.flatten(),
+    };
+    settings.map(message).to_vec()
+}
+
+fn to_settings(messages: &[peers::Setting]) -> SettingsChange {
+    SettingsChange(std::array::from_fn(|number| {
+        messages.get(number).filter(|setting| setting.is_changed).map(|setting| setting.value)
+    }))
 }
 
 fn from_update(name: &LogName, id: LogId, update: &CursorUpdate) -> peers::CursorUpdate {
@@ -204,11 +259,20 @@ mod tests {
             ]),
             Change::DeleteCursor { name: name.clone(), id, cursor: "c".to_owned(), expected },
         ];
+        let actions = [
+            TopicAction::Create { n_partitions: 6, settings },
+            TopicAction::Configure { n_partitions: None, settings: change },
+            TopicAction::Configure { n_partitions: Some(0), settings: change },
+            TopicAction::Delete,
+        ];
+        let topics = actions.map(|action| {
+            Request::Topic(TopicChange { topic: name.clone(), id: Some(id), action })
+        });
         let producer =
             Producer::key("", b"k").expect("a key").not_before(Some(Offset(0))).starting_anywhere();
         let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
         let append = Request::Append { log: (name, id), batch, producer: Some(producer) };
-        for request in changes.map(Request::Change).into_iter().chain([append]) {
+        for request in changes.map(Request::Change).into_iter().chain(topics).chain([append]) {
             let decoded = Request::of_message(request.to_message()).expect("a request");
             assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
         }

@@ -143,13 +143,18 @@ impl Sequencer {
                 let notes = updates.iter().flat_map(|(.., update)| &update.note);
                 (0, notes.map(|note| note.len() as u64 + BARE_CURSOR_BYTES).sum())
             }
+            // A topic may have thousands of logs, so it gets a round of its own.
+            Request::Topic(_) => (0, SHARED_BYTES),
             Request::Change(_) | Request::AsLeader { .. } | Request::Trim { .. } => {
                 (0, CURSOR_BYTES)
             }
         };
         // The other requests may be what frees space.
-        let needs_space =
-            matches!(request, Request::Append { .. } | Request::Change(Change::Create { .. }));
+        let needs_space = match request {
+            Request::Append { .. } | Request::Change(Change::Create { .. }) => true,
+            Request::Topic(change) => change.n_partitions().is_some(),
+            _ => false,
+        };
         if let Some(rejection) = self.disk.rejection_as_leader().filter(|_| needs_space) {
             return Err(rejection);
         }
@@ -218,6 +223,10 @@ impl Rounds {
         let growth = match *proposal.request {
             Request::Append { .. } => Growth { frame_bytes: proposal.n_bytes, n_logs: 0 },
             Request::Change(Change::Create { .. }) => Growth { frame_bytes: 0, n_logs: 1 },
+            Request::Topic(ref change) => {
+                let catalog = self.consensus.replica().whole_catalog();
+                Growth { frame_bytes: 0, n_logs: catalog.n_new_logs(change, self.limits.max_logs) }
+            }
             _ => Growth::default(),
         };
         match disk.reserve(growth.into(), Claimant::Leader).await {

@@ -201,12 +201,18 @@ impl PeerTable {
         peer.protocol = protocol;
     }
 
-    /// Whether a peer is known to speak protocol 2. There is no downgrade.
+    /// Whether a peer is known to speak protocol 2.
     pub(crate) fn is_upgraded(&self, id: u64) -> bool {
-        self.all.lock().get(&id).is_some_and(|peer| {
-            let gossiped = peer.gossip.as_ref().map_or(0, |(info, _)| info.highest_protocol);
-            peer.protocol.max(gossiped) >= WAL_PROTOCOL
-        })
+        self.speaks(id, WAL_PROTOCOL)
+    }
+
+    /// Whether a peer is known to speak this protocol. Every peer speaks the first, and there is no downgrade.
+    pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
+        protocol == 1
+            || self.all.lock().get(&id).is_some_and(|peer| {
+                let gossiped = peer.gossip.as_ref().map_or(0, |(info, _)| info.highest_protocol);
+                peer.protocol.max(gossiped) >= protocol
+            })
     }
 
     /// Whether a peer has acted as the leader within this time. One that has restarted may no longer be the leader.

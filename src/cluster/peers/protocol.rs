@@ -3,10 +3,13 @@
 use std::ops::RangeInclusive;
 
 /// A change of the messages or entries that an older node wouldn't understand needs a new version.
-pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=WAL_PROTOCOL;
+pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=TOPICS_PROTOCOL;
 
 /// The first version with rounds, checkpoints and named logs.
 pub(crate) const WAL_PROTOCOL: u32 = 2;
+
+/// The first version whose leaders change whole topics.
+pub(crate) const TOPICS_PROTOCOL: u32 = 3;
 
 /// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str =
@@ -24,6 +27,6 @@ mod tests {
     #[test]
     fn two_versions_need_one_protocol_in_common() {
         assert!(is_compatible(1, 1) && is_compatible(1, 7) && is_compatible(0, 0));
-        assert!(!is_compatible(3, 7));
+        assert!(!is_compatible(4, 7));
     }
 }

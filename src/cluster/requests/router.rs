@@ -132,7 +132,7 @@ impl Router {
             Some(leader) if leader == self.member.id() => {
                 Some(Box::pin(self.member.sequencer.submit(Arc::clone(request))) as OutcomeFuture)
             }
-            Some(leader) if !request.fits_protocol_1() && !self.member.is_upgraded(leader) => {
+            Some(leader) if !self.member.speaks(leader, request.protocol()) => {
                 Some(Box::pin(ready(Outcome::Rejected(LogError::UpgradeNeeded.into())))
                     as OutcomeFuture)
             }

@@ -38,6 +38,12 @@ pub(crate) enum Change {
     /// Stores the state of a consumer group, or removes it.
     #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has groups"))]
     SetGroup(String, Option<Arc<[u8]>>),
+    /// Applies changes in order: all or none.
+    #[cfg_attr(
+        not(feature = "directory"),
+        allow(dead_code, reason = "only the program has topics")
+    )]
+    All(Vec<Change>),
 }
 
 impl Change {
@@ -53,6 +59,7 @@ impl Change {
                 reject_default(name, "the default log can't be deleted, only truncated")
             }
             Change::Forget(_) => Ok(()),
+            Change::All(changes) => changes.iter().try_for_each(Change::validate),
             Change::SetCursors(updates) => {
                 let mut seen = BTreeSet::new();
                 updates.iter().try_for_each(|(_, id, update)| {

@@ -51,7 +51,7 @@ struct Seen {
 }
 
 /// A change in progress. Dropping it shows `version` to lookups, and releases the locks.
-struct Transaction<'a> {
+pub(in crate::log) struct Transaction<'a> {
     file: &'a CatalogFile,
     version: Option<Version>,
     _lock: DirLock,
@@ -206,7 +206,8 @@ impl CatalogFile {
         if version.is_some_and(|version| version.has_tail()) { self.update(|_| {}) } else { Ok(()) }
     }
 
-    fn begin(&self) -> Result<Transaction<'_>, LogError> {
+    /// Takes the lock, and reads the catalog.
+    pub(in crate::log) fn begin(&self) -> Result<Transaction<'_>, LogError> {
         let changing = self.changing.lock();
         if !self.folder.exists()? {
             self.folder.create(&self.folder.dir)?;
@@ -242,8 +243,16 @@ fn tail_item(changes: &[Change], results: &[Changed]) -> Option<Vec<u8>> {
 }
 
 impl Transaction<'_> {
-    fn catalog(&self) -> Catalog {
+    pub(in crate::log) fn catalog(&self) -> Catalog {
         self.version.as_ref().map(|version| Catalog::clone(&version.catalog)).unwrap_or_default()
+    }
+
+    /// Applies a change durably, and keeps the lock.
+    #[cfg(feature = "directory")]
+    pub(in crate::log) fn commit(&mut self, change: &Change) -> Result<(), LogError> {
+        let mut catalog = self.catalog();
+        catalog.apply(change)?;
+        self.write(catalog, None)
     }
 
     /// Makes `catalog` durable: by appending `item`, which leads to it, or else by replacing the file.

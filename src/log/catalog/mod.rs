@@ -2,6 +2,7 @@
 //!
 //! - `settings`, `cursor`, `entry`, `status`: what it says about one log
 //! - `change`, `state`: all of it in memory, and the rules for changes; pure
+//! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
 //! - `checkpoint`: the file in which a cluster node keeps it
@@ -25,6 +26,10 @@ mod settings;
 mod state;
 mod status;
 pub(in crate::log) mod tail;
+#[cfg(feature = "directory")]
+mod topic;
+#[cfg(feature = "directory")]
+mod topic_summary;
 mod version;
 
 pub(crate) use change::Change;
@@ -44,3 +49,7 @@ pub(crate) use settings::SettingsChange;
 pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;
 pub use status::{CursorStatus, LogSummary};
+#[cfg(feature = "directory")]
+pub(crate) use topic::{MAX_PARTITIONS, TopicAction, TopicChange, count_partitions};
+#[cfg(feature = "directory")]
+pub use topic_summary::TopicSummary;

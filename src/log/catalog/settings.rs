@@ -28,6 +28,13 @@ impl SettingsChange {
     pub(crate) const NAMES: [&str; 4] =
         ["retain_age_ms", "retain_bytes", "segment_bytes", "max_record_bytes"];
 
+    /// The names of the settings that this change unsets.
+    #[cfg(feature = "program")]
+    pub(crate) fn unset_names(self) -> Vec<String> {
+        let settings = SettingsChange::NAMES.into_iter().zip(self.0);
+        settings.filter(|(_, new)| *new == Some(None)).map(|(name, _)| name.to_owned()).collect()
+    }
+
     /// The change that replaces all settings.
     pub(crate) fn to(settings: LogSettings) -> SettingsChange {
         SettingsChange(settings.to_numbers().map(Some))
@@ -67,7 +74,7 @@ impl LogSettings {
     }
 
     /// These settings after a change.
-    pub(super) fn changed(self, change: SettingsChange) -> LogSettings {
+    pub(crate) fn changed(self, change: SettingsChange) -> LogSettings {
         let own = self.to_numbers();
         LogSettings::from_numbers(std::array::from_fn(|n| change.0[n].unwrap_or(own[n])))
     }

@@ -72,7 +72,7 @@ impl Catalog {
     }
 
     /// The logs `TOPIC` and `TOPIC~N`, also those behind a missing one, sorted by name.
-    #[cfg(feature = "program")]
+    #[cfg(feature = "directory")]
     pub(crate) fn logs_of_topic(&self, topic: &LogName) -> impl Iterator<Item = &LogEntry> {
         let others = topic.partition(1).into_iter().flat_map(|second| self.logs.range(second..));
         let others = others.map(|(_, log)| log);
@@ -137,6 +137,7 @@ impl Catalog {
                 self.check_create(name, settings, *max_logs)?;
                 self.check_size(BYTES_PER_LOG + name.as_str().len() as u64, 0)?;
                 self.put_log(name.clone(), *id, *settings);
+                self.deleted.remove_mut(id);
             }
             Change::Configure { name, id, change } => {
                 let settings = self.find(name, Some(*id))?.settings.changed(*change);
@@ -159,8 +160,20 @@ impl Catalog {
                 self.check_size(group_bytes(name, state.as_ref()), old_bytes)?;
                 self.put_group(name, state.clone());
             }
+            Change::All(changes) => return self.apply_all(changes),
         }
         Ok(Vec::new())
+    }
+
+    /// Applies changes in order, or none of them.
+    pub(super) fn apply_all(&mut self, changes: &[Change]) -> Result<Vec<Cursor>, CatalogError> {
+        let mut changed = self.clone();
+        let mut cursors = Vec::new();
+        for change in changes {
+            cursors.extend(changed.apply(change)?);
+        }
+        *self = changed;
+        Ok(cursors)
     }
 
     /// Rejects a log that can't be created, before its directory is.

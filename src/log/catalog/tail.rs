@@ -48,7 +48,8 @@ impl Edit {
             Change::Create { .. }
             | Change::Configure { .. }
             | Change::Delete { .. }
-            | Change::Forget(_) => None,
+            | Change::Forget(_)
+            | Change::All(_) => None,
         }
     }
 

@@ -34,6 +34,10 @@ impl Replica {
         let is_skipped = round.as_ref().is_some_and(|round| round.after != last_round);
         let round = round.filter(|_| !is_skipped);
         let commands = round.as_ref().map_or(&[][..], |round| &round.commands);
+        if applier.n_executed == 0 && commands.iter().any(|(_, command)| command.changes_logs()) {
+            let mut state = self.state();
+            state.catalog_before_round = Some(Arc::clone(&state.catalog));
+        }
         while let Some((log, command)) = commands.get(applier.n_executed) {
             if let n_set @ 1.. = self.set_cursors(&commands[applier.n_executed..]) {
                 applier.n_executed += n_set;
@@ -49,6 +53,7 @@ impl Replica {
         }
         applier.n_executed = 0;
         let mut state = self.state();
+        state.catalog_before_round = None;
         state.applied = Some(id);
         state.last_round = round.map_or(last_round, |round| round.id);
         state.note_fingerprint();

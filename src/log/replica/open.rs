@@ -225,6 +225,7 @@ impl State {
             last_round: durable.last_round,
             n_appended: durable.n_appended,
             catalog: Arc::clone(&durable.catalog),
+            catalog_before_round: None,
             logs,
             deleted: Vec::new(),
             reshaped_before: 0,

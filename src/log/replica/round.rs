@@ -63,6 +63,11 @@ impl<'a> Round<'a> {
 }
 
 impl<'a> Command<'a> {
+    /// Whether the command creates, configures or deletes a log.
+    pub(super) const fn changes_logs(&self) -> bool {
+        matches!(self, Command::Create(..) | Command::Configure(_) | Command::Delete)
+    }
+
     fn write(&self, message: &mut MessageWriter) {
         match self {
             Command::Append(frames) => message.bytes(2, frames),

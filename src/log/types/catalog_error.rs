@@ -57,6 +57,52 @@ pub enum CatalogError {
         /// The limit in force.
         max: u64,
     },
+    /// The name is that of a log, but not of a topic that can be changed.
+    #[error("`{name}` can't be used as a topic: {reason}")]
+    BadTopicName {
+        /// The name that was requested.
+        name: String,
+        /// The reason, as a clause.
+        reason: &'static str,
+    },
+    /// No log belongs to this topic.
+    #[error("there is no topic `{name}`")]
+    NoSuchTopic {
+        /// The name that was requested.
+        name: String,
+    },
+    /// The topic's first partition exists.
+    #[error("topic `{name}` exists already")]
+    TopicExists {
+        /// The name that was requested.
+        name: String,
+    },
+    /// The topic can't be created or grow, since it has logs behind a missing partition.
+    #[error("topic `{name}` has logs behind its missing partition {partition}")]
+    TopicHasHole {
+        /// The topic's name.
+        name: String,
+        /// The lowest partition that is missing.
+        partition: u32,
+    },
+    /// The number of partitions is out of range.
+    #[error("the topic can have {min} to {max} partitions, not {requested}")]
+    BadPartitions {
+        /// The number that was requested.
+        requested: u32,
+        /// The number that the topic has, or 1.
+        min: u32,
+        /// The limit for any topic.
+        max: u32,
+    },
+    /// New partitions would exceed the limit on the number of logs.
+    #[error("each partition is a log, and the limit of logs allows {free} more, not {requested}")]
+    TooManyPartitions {
+        /// The number of new partitions.
+        requested: u32,
+        /// The number of logs that can still be created.
+        free: u64,
+    },
     /// The catalog has no space for the change.
     #[error("the catalog of logs and cursors would exceed its limit of {max} bytes")]
     Full {
@@ -125,6 +171,12 @@ impl CatalogError {
             CatalogError::LogExists { .. } => "log_exists",
             CatalogError::LogReplaced { .. } => "log_replaced",
             CatalogError::TooManyLogs { .. } => "too_many_logs",
+            CatalogError::BadTopicName { .. } => "bad_topic_name",
+            CatalogError::NoSuchTopic { .. } => "no_such_topic",
+            CatalogError::TopicExists { .. } => "topic_exists",
+            CatalogError::TopicHasHole { .. } => "topic_has_hole",
+            CatalogError::BadPartitions { .. } => "bad_partitions",
+            CatalogError::TooManyPartitions { .. } => "too_many_partitions",
             CatalogError::Full { .. } => "catalog_full",
             CatalogError::Damaged { .. } => "catalog_damaged",
             CatalogError::LogMissing { .. } => "log_missing",
@@ -136,6 +188,16 @@ impl CatalogError {
     pub(super) fn numbers(&self) -> Vec<(&'static str, u64)> {
         match self {
             CatalogError::TooManyLogs { max } | CatalogError::Full { max } => vec![("max", *max)],
+            CatalogError::TopicHasHole { partition, .. } => {
+                vec![("partition", (*partition).into())]
+            }
+            CatalogError::BadPartitions { requested, min, max } => {
+                let numbers = [("requested", requested), ("min", min), ("max", max)];
+                numbers.map(|(name, number)| (name, u64::from(*number))).to_vec()
+            }
+            CatalogError::TooManyPartitions { requested, free } => {
+                vec![("requested", (*requested).into()), ("free", *free)]
+            }
             CatalogError::CursorMismatch { expected, actual, .. } => {
                 let offsets = [("expected", expected), ("actual", actual)].into_iter();
                 offsets.filter_map(|(name, offset)| Some((name, offset.as_ref()?.0))).collect()

@@ -308,7 +308,7 @@ pub enum LogError {
     Producer(#[from] ProducerError),
     /// The log has no named logs, cursors or producers, or its cluster's leader is of a version without them.
     #[error(
-        "this server or its leader has only the default log, without cursors or producers: nothing was done"
+        "this server or its leader is too old for this request, or has only the default log: nothing was done"
     )]
     UpgradeNeeded,
     /// The configuration cannot work.

@@ -48,19 +48,51 @@ impl LogName {
     }
 
     /// The name without the number of a partition.
-    #[cfg(feature = "program")]
+    #[cfg(feature = "directory")]
     pub(crate) fn topic(&self) -> &str {
         self.0.split_once('~').map_or(&self.0, |(topic, _)| topic)
     }
 
-    /// A partition of the topic of this name. The default log has only the first.
-    #[cfg(feature = "program")]
-    pub(crate) fn partition(&self, number: i32) -> Option<LogName> {
+    /// The topic that this log belongs to: `orders` for `orders~2`, and for `orders` itself.
+    #[must_use]
+    pub fn topic_name(&self) -> LogName {
+        self.0.split_once('~').map_or_else(|| self.clone(), |(topic, _)| LogName(topic.into()))
+    }
+
+    /// The partition that this log is of its topic: 2 for `orders~2`, and 0 for `orders`.
+    #[must_use]
+    pub fn partition_number(&self) -> u32 {
+        self.0.split_once('~').and_then(|(_, number)| number.parse().ok()).unwrap_or(0)
+    }
+
+    /// The log of a partition of this log's topic. `None` for a negative number. The default log has only partition 0.
+    #[must_use]
+    pub fn partition(&self, number: i32) -> Option<LogName> {
+        let topic = self.topic_name();
         match number {
-            0 => Some(self.clone()),
-            1.. if !self.is_default() => Some(LogName(format!("{}~{number}", self.0).into())),
+            0 => Some(topic),
+            1.. if !self.is_default() => Some(LogName(format!("{topic}~{number}").into())),
             _ => None,
         }
+    }
+
+    /// Rejects the name of a further partition.
+    #[cfg(feature = "directory")]
+    pub(crate) fn check_topic(&self) -> Result<(), CatalogError> {
+        let reason = "it names one partition";
+        if self.partition_number() == 0 { Ok(()) } else { Err(self.bad_topic(reason)) }
+    }
+
+    /// Like [`LogName::check_topic`], and rejects the default log, too.
+    #[cfg(feature = "directory")]
+    pub(crate) fn check_changeable_topic(&self) -> Result<(), CatalogError> {
+        let reason = "the default log has one partition and the settings of its writer's flags, and can't be deleted";
+        if self.is_default() { Err(self.bad_topic(reason)) } else { self.check_topic() }
+    }
+
+    #[cfg(feature = "directory")]
+    fn bad_topic(&self, reason: &'static str) -> CatalogError {
+        CatalogError::BadTopicName { name: self.to_string(), reason }
     }
 
     /// Whether this names the default log, whose segments lie in the directory itself.

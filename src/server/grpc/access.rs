@@ -10,7 +10,7 @@ use crate::security::Refusal;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 30] = [
+pub(super) const METHODS: [(&str, Access); 35] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -36,6 +36,11 @@ pub(super) const METHODS: [(&str, Access); 30] = [
     ("/log.v1.Logs/SetCursors", Access::PerLog),
     ("/log.v1.Logs/DeleteCursor", Access::PerLog),
     ("/log.v1.Logs/ListCursors", Access::PerLog),
+    ("/log.v1.Logs/CreateTopic", Access::PerLog),
+    ("/log.v1.Logs/ConfigureTopic", Access::PerLog),
+    ("/log.v1.Logs/DeleteTopic", Access::PerLog),
+    ("/log.v1.Logs/GetTopic", Access::PerLog),
+    ("/log.v1.Logs/ListTopics", Access::PerLog),
     ("/log.v1.Cluster/GetCluster", Access::Known),
     ("/log.v1.Cluster/ChangeCluster", Access::Needs(Action::Admin)),
     ("/grpc.health.v1.Health/Check", Access::Open),

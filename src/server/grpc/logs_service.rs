@@ -1,4 +1,4 @@
-//! The methods of `log.v1.Logs`: the methods of `Log` for any log, and the management of logs and cursors.
+//! The methods of `log.v1.Logs`: the methods of `Log` for any log, and the management of logs, topics and cursors.
 
 use tonic::{Request, Response, Status, Streaming};
 
@@ -10,6 +10,7 @@ use super::status::{invalid, status};
 use super::{access, target};
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, LogSettings, Offset, SettingsChange,
+    TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
 use crate::service::{self, ServiceError};
@@ -125,7 +126,8 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
-        respond(self.set()?.configure(&name, id, settings_change(message)?).await, Into::into)
+        let change = settings_change(message.settings, &message.unset)?;
+        respond(self.set()?.configure(&name, id, change).await, Into::into)
     }
 
     async fn delete_log(
@@ -159,21 +161,67 @@ impl v1::logs_server::Logs for LogService {
         let caller = target::caller(&request);
         let v1::ListLogsRequest { after, limit, only } = request.into_inner();
         let page = if only.is_empty() {
-            let after = (!after.is_empty()).then(|| LogName::new(&after)).transpose();
-            let after = after.map_err(|error| status(&LogError::from(error).into()))?;
+            let after = page_start(&after)?;
             let limit = (limit > 0).then_some(limit.into());
             self.logs.page(after, limit, move |name| caller.may_see(name)).await
         } else {
             let name = target::log_name(&self.admission, &only)?;
-            if !caller.may_see(&name) {
-                caller
-                    .require(&name, Action::Consume)
-                    .map_err(|refusal| access::status(&refusal))?;
-            }
+            caller.require_any(&name).map_err(|refusal| access::status(&refusal))?;
             self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
         };
         respond(page, |(logs, next_after)| v1::ListLogsResponse {
             logs: logs.into_iter().map(Into::into).collect(),
+            next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
+        })
+    }
+
+    async fn create_topic(&self, request: Request<v1::CreateTopicRequest>) -> Responded<v1::Topic> {
+        let message = request.get_ref();
+        let (topic, id) = self.named(&request, (&message.topic, ""), Action::Admin)?;
+        let n_partitions = message.partitions.unwrap_or(1);
+        let settings = message.settings.unwrap_or_default().into();
+        let action = TopicAction::Create { n_partitions, settings };
+        respond(self.set()?.put_topic(TopicChange { topic, id, action }).await, Into::into)
+    }
+
+    async fn configure_topic(
+        &self,
+        request: Request<v1::ConfigureTopicRequest>,
+    ) -> Responded<v1::Topic> {
+        let message = request.get_ref();
+        let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
+        let settings = settings_change(message.settings, &message.unset)?;
+        let action = TopicAction::Configure { n_partitions: message.partitions, settings };
+        respond(self.set()?.put_topic(TopicChange { topic, id, action }).await, Into::into)
+    }
+
+    async fn delete_topic(
+        &self,
+        request: Request<v1::DeleteTopicRequest>,
+    ) -> Responded<v1::DeleteTopicResponse> {
+        let message = request.get_ref();
+        let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
+        let change = TopicChange { topic, id, action: TopicAction::Delete };
+        respond(self.set()?.change_topic(change).await, |()| v1::DeleteTopicResponse {})
+    }
+
+    async fn get_topic(&self, request: Request<v1::GetTopicRequest>) -> Responded<v1::Topic> {
+        let name = target::log_name(&self.admission, &request.get_ref().topic)?;
+        target::caller(&request).require_any(&name).map_err(|refusal| access::status(&refusal))?;
+        respond(self.set()?.topic(&name).await, Into::into)
+    }
+
+    async fn list_topics(
+        &self,
+        request: Request<v1::ListTopicsRequest>,
+    ) -> Responded<v1::ListTopicsResponse> {
+        let caller = target::caller(&request);
+        let v1::ListTopicsRequest { after, limit } = request.into_inner();
+        let after = page_start(&after)?;
+        let limit = (limit > 0).then_some(limit.into());
+        let page = self.set()?.topics(after, limit, move |name| caller.may_see(name)).await;
+        respond(page, |(topics, next_after)| v1::ListTopicsResponse {
+            topics: topics.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
         })
     }
@@ -234,10 +282,19 @@ impl v1::logs_server::Logs for LogService {
     }
 }
 
-fn settings_change(message: &v1::ConfigureLogRequest) -> Result<SettingsChange, Status> {
-    let settings = LogSettings::from(message.settings.unwrap_or_default());
+/// The name after which a page of logs or topics begins.
+fn page_start(after: &str) -> Result<Option<LogName>, Status> {
+    let after = (!after.is_empty()).then(|| LogName::new(after)).transpose();
+    after.map_err(|error| status(&LogError::from(error).into()))
+}
+
+fn settings_change(
+    set: Option<v1::LogSettings>,
+    unset: &[String],
+) -> Result<SettingsChange, Status> {
+    let settings = LogSettings::from(set.unwrap_or_default());
     let mut change = SettingsChange(settings.to_numbers().map(|setting| setting.map(Some)));
-    for name in &message.unset {
+    for name in unset {
         let unknown = || {
             let hint = format!("use {}", SettingsChange::NAMES.join(", "));
             invalid("bad_log_settings", "`unset` has a name that is no setting", &hint)

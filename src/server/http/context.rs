@@ -45,9 +45,11 @@ pub(super) fn note_offset(response: &mut Response, offset: Offset) {
     }
 }
 
-/// The name of the log in a path; `None` on the routes of the default log.
+/// The name of the log or the topic in a path; `None` on the routes of the default log.
 pub(super) fn log_name(request: &Request) -> Option<Cow<'_, str>> {
-    let name = request.uri().path().strip_prefix(NAMED_PREFIX)?.split('/').next()?;
+    let path = request.uri().path();
+    let rest = path.strip_prefix(NAMED_PREFIX).or_else(|| path.strip_prefix("/v1/topics/"))?;
+    let name = rest.split('/').next()?;
     Some(percent_decode_str(name).decode_utf8_lossy())
 }
 

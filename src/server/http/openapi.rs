@@ -14,7 +14,8 @@ use super::query::Query;
 use super::schemas::{JsonHeader, JsonKey, JsonRecord, Missing, NewRecords, Page, RawBytes};
 use super::{original, v1};
 use crate::text::catalog_json::{CursorDocument, ListedLog};
-use crate::text::settings_json::Settings;
+use crate::text::settings_json::{Settings, TopicSettings};
+use crate::text::topic_json::{Partition, TopicDocument};
 
 /// All of the document but its operations.
 #[derive(OpenApi)]
@@ -28,6 +29,7 @@ use crate::text::settings_json::Settings;
         (name = "records", description = "Appending and reading"),
         (name = "log", description = "The log as a whole"),
         (name = "logs", description = "Named logs"),
+        (name = "topics", description = "All partitions of a topic, each of which is a named log"),
         (name = "cursors", description = "The offsets of consumers"),
         (name = "original", description = "The interface of the Go original, kept for its clients"),
         (name = "server", description = "The server itself"),
@@ -36,6 +38,7 @@ use crate::text::settings_json::Settings;
         Problem, JsonRecord, JsonKey, JsonHeader, RawBytes, NewRecords, Page, Missing,
         v1::Appended, v1::About, v1::Refusal, v1::Truncate, v1::Truncated, v1::Servers,
         v1::LogServer, v1::NodeStatus, v1::Logs, ListedLog, Settings,
+        v1::Topics, TopicDocument, Partition, TopicSettings,
         v1::Cursors, CursorDocument, v1::SetCursor,
         original::ProduceRequest, original::ProduceRecord, original::ProduceResponse,
         original::ConsumeRequest, original::ConsumeResponse, original::ConsumedRecord,

@@ -21,9 +21,6 @@ use crate::telemetry::{MethodMetrics, Metrics};
 /// The protocol's name in metrics and messages.
 pub(in crate::server) const PROTOCOL: &str = "kafka";
 
-/// The most partitions of a topic.
-pub(crate) const MAX_PARTITIONS: i32 = 10_000;
-
 /// The listeners for Kafka's clients, and their topics.
 #[derive(Debug)]
 pub(crate) struct KafkaConfig {
@@ -47,8 +44,6 @@ pub(crate) struct TopicDefaults {
     pub(crate) auto_create: bool,
     /// The settings from the server's flags.
     pub(crate) settings: LogSettings,
-    /// The most partitions of all topics together.
-    pub(crate) max_logs: u64,
 }
 
 #[derive(Debug)]

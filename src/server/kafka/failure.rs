@@ -34,13 +34,22 @@ fn code_of(error: &ServiceError) -> ErrorCode {
             }
         },
         ServiceError::Failed(LogError::Catalog(error)) => match error {
-            CatalogError::NoSuchLog { .. } | CatalogError::LogReplaced { .. } => {
-                code::UNKNOWN_TOPIC_OR_PARTITION
+            CatalogError::NoSuchLog { .. }
+            | CatalogError::NoSuchTopic { .. }
+            | CatalogError::LogReplaced { .. } => code::UNKNOWN_TOPIC_OR_PARTITION,
+            CatalogError::BadLogName { .. } | CatalogError::BadTopicName { .. } => {
+                code::INVALID_TOPIC_EXCEPTION
             }
-            CatalogError::BadLogName { .. } => code::INVALID_TOPIC_EXCEPTION,
             CatalogError::BadLogSettings(_) => code::INVALID_CONFIG,
-            CatalogError::LogExists { .. } => code::TOPIC_ALREADY_EXISTS,
-            CatalogError::TooManyLogs { .. } | CatalogError::Full { .. } => code::POLICY_VIOLATION,
+            CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
+                code::TOPIC_ALREADY_EXISTS
+            }
+            CatalogError::BadPartitions { .. } | CatalogError::TopicHasHole { .. } => {
+                code::INVALID_PARTITIONS
+            }
+            CatalogError::TooManyLogs { .. }
+            | CatalogError::TooManyPartitions { .. }
+            | CatalogError::Full { .. } => code::POLICY_VIOLATION,
             _ => code::KAFKA_STORAGE_ERROR,
         },
         // After these errors, nothing was done, and another node may serve the request.

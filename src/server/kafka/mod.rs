@@ -33,6 +33,6 @@ pub(crate) mod protocol;
 mod unacknowledged;
 
 pub(super) use broker::{Broker, PROTOCOL};
-pub(crate) use broker::{Endpoint, KafkaConfig, MAX_PARTITIONS, TopicDefaults};
+pub(crate) use broker::{Endpoint, KafkaConfig, TopicDefaults};
 pub(super) use call::Client;
 pub(super) use connection::serve;

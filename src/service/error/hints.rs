@@ -21,6 +21,18 @@ pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
         CatalogError::TooManyLogs { .. } => {
             "delete a log, or start the server with a greater --max-logs"
         }
+        CatalogError::BadTopicName { .. } => {
+            "name the topic without ~N, or use the request for one log"
+        }
+        CatalogError::NoSuchTopic { .. } => "list the topics, or create it",
+        CatalogError::TopicExists { .. } => "use it, change it, or choose another name",
+        CatalogError::TopicHasHole { .. } => {
+            "create the missing partition's log, or delete the logs behind it, or the topic"
+        }
+        CatalogError::BadPartitions { .. } => "partitions can be added, but never removed",
+        CatalogError::TooManyPartitions { .. } => {
+            "ask for fewer, delete a topic, or start the server with a greater --max-logs"
+        }
         CatalogError::Full { .. } => "delete cursors or logs, or shorten the notes of cursors",
         CatalogError::Damaged { .. } => {
             "no record is lost; restore the file from a backup, or stop the server and run `proglog verify`, which says what to do"

@@ -2,35 +2,36 @@
 
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{RwLock, Semaphore};
 
 use super::slots::Slots;
 use crate::log::{
-    Catalog, Change, Changed, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName,
-    LogSettings, Offset,
+    Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
+    TopicChange,
 };
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
 use crate::service::{
-    Backend, Limits, LocalLog, LogHandle, LogInfo, LogRef, LogTable, Outcomes, Reply, ServiceError,
+    Backend, Limits, LocalLog, LogHandle, LogInfo, LogTable, Reply, ServiceError,
 };
 
 /// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.
 const MAX_BLOCKING: usize = 64;
-
-/// The logs that are created or deleted with one write of the catalog. A crash leaves at most this many unlisted.
-const LOGS_PER_BATCH: usize = 256;
 
 #[derive(Debug)]
 pub(super) struct Direct {
     pub(super) slots: Arc<Slots>,
     pub(super) storage: Arc<Storage>,
     blocking: Arc<Semaphore>,
+    /// Held from the change of a log's entry until its slot and its directory agree. Creations of single logs share
+    /// it, and so share writes of the catalog.
+    altering: Arc<RwLock<()>>,
 }
 
 impl Direct {
     pub(super) fn new(slots: Arc<Slots>, storage: Arc<Storage>) -> Direct {
-        Direct { slots, storage, blocking: Arc::new(Semaphore::new(MAX_BLOCKING)) }
+        let blocking = Arc::new(Semaphore::new(MAX_BLOCKING));
+        Direct { slots, storage, blocking, altering: Arc::default() }
     }
 
     pub(super) fn local_log(&self, slot: Arc<Slot>) -> LocalLog {
@@ -56,6 +57,20 @@ impl Direct {
         let permit = permit.map_err(|_| ServiceError::Closed)?;
         let slots = Arc::clone(&self.slots);
         blocking(move || (work(&slots), permit).0).await
+    }
+
+    /// Like [`Direct::with_slots`], while no other request creates, configures or deletes a log.
+    async fn alter(
+        &self,
+        work: impl FnOnce(&Slots) -> Result<(), LogError> + Send + 'static,
+    ) -> Result<(), ServiceError> {
+        let exclusive = Arc::clone(&self.altering).write_owned().await;
+        self.with_slots(move |slots| (work(slots), exclusive).0).await
+    }
+
+    /// Rejects new logs while the disk is full or nearly full.
+    fn check_disk(&self) -> Result<(), ServiceError> {
+        self.storage.disk.borrow().rejection.clone().map_or(Ok(()), Err)
     }
 
     async fn set_cursors(
@@ -99,11 +114,7 @@ impl Backend for Direct {
     fn limits(&self) -> Limits {
         let directory = &self.slots.directory;
         let max_record_bytes = directory.log_config.max_record_bytes;
-        Limits {
-            max_record_bytes,
-            max_logs: directory.config.max_logs,
-            logs_per_batch: LOGS_PER_BATCH,
-        }
+        Limits { max_record_bytes, max_logs: directory.config.max_logs }
     }
 
     fn cached_catalog(&self) -> Option<Arc<Catalog>> {
@@ -128,13 +139,13 @@ impl Backend for Direct {
         Box::pin(async move {
             match change {
                 Change::Create { name, id, settings, .. } => {
-                    self.create_all(vec![(name, id)], settings).await?.pop().transpose()?;
+                    self.check_disk()?;
+                    let shared = Arc::clone(&self.altering).read_owned().await;
+                    let create = move |slots: &Slots| slots.directory.create((&name, id), settings);
+                    self.with_slots(move |slots| (create(slots), shared).0).await?;
                 }
-                Change::Configure { name, id, change } => {
-                    self.with_slots(move |slots| slots.configure((name, id), change)).await?;
-                }
-                Change::Delete { name, id } => {
-                    self.delete_all(vec![(name, id)]).await?.pop().transpose()?;
+                Change::Configure { .. } | Change::Delete { .. } => {
+                    self.alter(move |slots| slots.alter_log(change)).await?;
                 }
                 Change::SetCursors(updates) => return self.set_cursors(updates).await,
                 change => drop(self.write(change).await?),
@@ -143,16 +154,13 @@ impl Backend for Direct {
         })
     }
 
-    fn create_all(&self, logs: Vec<LogRef>, settings: LogSettings) -> Reply<'_, Outcomes> {
+    fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {
         Box::pin(async move {
-            self.storage.disk.borrow().rejection.clone().map_or(Ok(()), Err)?;
-            self.with_slots(move |slots| Ok(outcomes(slots.directory.create_all(&logs, settings))))
-                .await
+            if change.n_partitions().is_some() {
+                self.check_disk()?;
+            }
+            self.alter(move |slots| slots.alter_topic(&change)).await
         })
-    }
-
-    fn delete_all(&self, logs: Vec<LogRef>) -> Reply<'_, Outcomes> {
-        Box::pin(self.with_slots(move |slots| Ok(outcomes(slots.delete_all(&logs)))))
     }
 
     fn commit_as_leader(&self, _term: u64, change: Change) -> Reply<'_, ()> {
@@ -179,8 +187,4 @@ impl Backend for Direct {
             Ok(())
         }))
     }
-}
-
-fn outcomes(results: Vec<Changed>) -> Outcomes {
-    results.into_iter().map(|result| Ok(result.map(drop)?)).collect()
 }

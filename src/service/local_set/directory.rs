@@ -1,23 +1,19 @@
 //! A server's directory: its catalog, and which named logs are open.
 
-use std::panic::resume_unwind;
+use std::io;
 use std::sync::Arc;
-use std::{io, thread};
 
 use super::config::LocalLogSetConfig;
 use super::served_catalog::ServedCatalog;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
-    Catalog, Change, Changed, Log, LogConfig, LogError, LogReader, LogSet, LogSettings, Offset,
-    SyncPolicy,
+    Catalog, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet, LogSettings,
+    Offset, SyncPolicy,
 };
+use crate::service::kept_for_hold;
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
-use crate::service::{LogRef, kept_for_hold};
-
-/// How many directories one thread creates. More logs get more threads, so that their syncs overlap.
-const LOGS_PER_THREAD: usize = 32;
 
 /// The state of the directory that slots share. It doesn't own the slots.
 #[derive(Debug)]
@@ -58,25 +54,22 @@ impl Directory {
         self.served.latest()
     }
 
-    /// Creates empty logs durably, with one write of the catalog. Returns a result for each. Blocks.
-    pub(super) fn create_all(&self, logs: &[LogRef], settings: LogSettings) -> Vec<Changed> {
-        let prepare = |(name, id): &LogRef| self.logs.prepare((name, *id), settings, Offset(0));
-        let prepare_all = |share: &[LogRef]| Vec::from_iter(share.iter().map(prepare));
-        let prepared = thread::scope(|scope| {
-            let shares = logs.chunks(LOGS_PER_THREAD);
-            let threads = Vec::from_iter(shares.map(|share| scope.spawn(|| prepare_all(share))));
-            let joined = threads.into_iter().map(|thread| thread.join());
-            Vec::from_iter(joined.flat_map(|it| it.unwrap_or_else(|panic| resume_unwind(panic))))
-        });
-        let changes = prepared.iter().flatten().cloned().collect();
-        let mut committed = self.served.commit_all(changes).into_iter();
-        let finish = |((name, id), prepared): (&LogRef, Result<Change, LogError>)| {
-            let created = prepared.and_then(|_| committed.next().unwrap_or(Err(LogError::Closed)));
-            created
-                .inspect(|_| tracing::info!(log = name.as_str(), %id, "a log was created"))
-                .inspect_err(|_| self.logs.abandon(name, *id))
-        };
-        logs.iter().zip(prepared).map(finish).collect()
+    /// Creates an empty log durably. Blocks.
+    pub(super) fn create(
+        &self,
+        (name, id): (&LogName, LogId),
+        settings: LogSettings,
+    ) -> Result<(), LogError> {
+        let prepared = self.logs.prepare((name, id), settings, Offset(0));
+        prepared
+            .and_then(|change| self.commit(change))
+            .inspect(|()| tracing::info!(log = name.as_str(), %id, "a log was created"))
+            .inspect_err(|_| self.logs.abandon(name, id))
+    }
+
+    /// Applies a change durably. Blocks.
+    pub(super) fn commit(&self, change: Change) -> Result<(), LogError> {
+        self.served.commit_all(vec![change]).pop().transpose().map(drop)
     }
 
     /// Removes the directories of the deleted logs, and then their marks. Blocks.

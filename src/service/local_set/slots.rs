@@ -9,11 +9,9 @@ use tokio::sync::watch;
 
 use super::directory::Directory;
 use crate::locks::Mutex;
-use crate::log::{
-    Catalog, CatalogError, Change, Changed, LogEntry, LogError, LogId, LogName, SettingsChange,
-};
+use crate::log::{Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, TopicChange};
 use crate::service::local::slot::{Slot, SlotOwner};
-use crate::service::{DiskLevel, LogRef, LogTable, ServedLog};
+use crate::service::{DiskLevel, LogTable, ServedLog};
 
 /// The slots of the default log, and of the named logs that have been used.
 #[derive(Debug)]
@@ -23,8 +21,6 @@ pub(super) struct Slots {
     disk: watch::Receiver<DiskLevel>,
     /// `None` once the server has closed its logs.
     named: Mutex<Option<HashMap<LogId, Arc<Slot>>>>,
-    /// Held from the change of a log's entry until its slot agrees.
-    altering: Mutex<()>,
 }
 
 impl Slots {
@@ -33,13 +29,7 @@ impl Slots {
         default: Arc<Slot>,
         disk: watch::Receiver<DiskLevel>,
     ) -> Slots {
-        Slots {
-            directory,
-            default,
-            disk,
-            named: Mutex::new(Some(HashMap::new())),
-            altering: Mutex::default(),
-        }
+        Slots { directory, default, disk, named: Mutex::new(Some(HashMap::new())) }
     }
 
     /// The slot of a log, if it has one. Never blocks.
@@ -84,42 +74,63 @@ impl Slots {
         Ok(slot)
     }
 
-    pub(super) fn configure(
-        &self,
-        (name, id): (LogName, LogId),
-        change: SettingsChange,
-    ) -> Result<(), LogError> {
-        let _altering = self.altering.lock();
-        let change = Change::Configure { name: name.clone(), id, change };
-        self.directory.served.commit_all(vec![change]).pop().transpose()?;
-        let catalog = self.directory.catalog()?;
-        let entry = catalog.find(&name, Some(id))?;
-        let Some(slot) = self.existing(entry.id) else { return Ok(()) };
-        slot.reconfigure(&self.directory.config_of(&entry.settings, &slot.meter))
+    /// Configures or deletes one log durably.
+    pub(super) fn alter_log(&self, change: Change) -> Result<(), LogError> {
+        self.directory.commit(change.clone())?;
+        if let Change::Delete { name, id } = &change {
+            tracing::info!(log = name.as_str(), %id, "a log was deleted");
+        }
+        self.finish(&[change])
     }
 
-    /// Deletes logs durably, all with the same writes of the catalog. Returns a result for each.
-    pub(super) fn delete_all(&self, logs: &[LogRef]) -> Vec<Changed> {
-        let _altering = self.altering.lock();
-        let changes = logs.iter().cloned().map(|(name, id)| Change::Delete { name, id });
-        let results = self.directory.served.commit_all(changes.collect());
-        // A write that has failed may have marked the logs all the same. Their slots are open, so their files stay.
-        if !results.iter().any(Result::is_ok) {
-            return results;
+    /// Changes all logs of a topic durably, or none.
+    pub(super) fn alter_topic(&self, change: &TopicChange) -> Result<(), LogError> {
+        let directory = &self.directory;
+        let plan = directory.logs.plan(change)?;
+        let committed = directory.logs.execute(&plan, |change| directory.commit(change));
+        if committed.is_err() && change.n_partitions().is_some() {
+            self.remove_deleted();
         }
-        for ((name, id), _) in logs.iter().zip(&results).filter(|(_, result)| result.is_ok()) {
-            tracing::info!(log = name.as_str(), %id, "a log was deleted");
-            let slot = self.named.lock().as_mut().and_then(|named| named.remove(id));
-            if let Some(slot) = slot {
-                slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
-                // The log is deleted, so a failure to sync its records doesn't matter.
-                let _ = slot.close();
+        committed.and_then(|()| self.finish(&plan))
+    }
+
+    /// Makes slots and directories agree with committed changes, and returns the first error.
+    fn finish(&self, changes: &[Change]) -> Result<(), LogError> {
+        let mut result = Ok(());
+        for change in changes {
+            match change {
+                Change::Configure { name, id, .. } => {
+                    result = result.and(self.reconfigure(name, *id));
+                }
+                Change::Delete { name, id } => self.close_deleted(name, *id),
+                _ => {}
             }
         }
+        if changes.iter().any(|change| matches!(change, Change::Delete { .. })) {
+            self.remove_deleted();
+        }
+        result
+    }
+
+    fn reconfigure(&self, name: &LogName, id: LogId) -> Result<(), LogError> {
+        let settings = self.directory.catalog()?.find(name, Some(id))?.settings;
+        let Some(slot) = self.existing(id) else { return Ok(()) };
+        slot.reconfigure(&self.directory.config_of(&settings, &slot.meter))
+    }
+
+    fn close_deleted(&self, name: &LogName, id: LogId) {
+        let slot = self.named.lock().as_mut().and_then(|named| named.remove(&id));
+        if let Some(slot) = slot {
+            slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
+            // The log is deleted, so a failure to sync its records doesn't matter.
+            let _ = slot.close();
+        }
+    }
+
+    fn remove_deleted(&self) {
         if let Err(error) = self.directory.remove_deleted() {
             tracing::warn!(%error, "the files of a deleted log stay until the next start");
         }
-        results
     }
 
     /// Syncs the named logs that are open. After a failure, a log rejects appends.

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::handle::LogHandle;
 use crate::log::{
-    Catalog, Change, CursorStatus, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    Catalog, Change, CursorStatus, LogEntry, LogError, LogId, LogName, Offset, TopicChange,
 };
 use crate::service::{BrokerInfo, Meter, RetainedLog, ServiceError};
 
@@ -15,9 +15,6 @@ pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
 /// A log by name and id, so that a request never reaches one that was created again.
 pub(crate) type LogRef = (LogName, LogId);
-
-/// The result for each log of a batch.
-pub(crate) type Outcomes = Vec<Result<(), ServiceError>>;
 
 /// A way to commit: directly to a directory, or through Raft. The defaults are those of a standalone server.
 pub(crate) trait Backend: Send + Sync {
@@ -47,11 +44,8 @@ pub(crate) trait Backend: Send + Sync {
     /// Applies a change durably, and returns the cursors that it has set. None may point beyond the end of its log.
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>>;
 
-    /// Creates empty logs, independently of each other.
-    fn create_all(&self, logs: Vec<LogRef>, settings: LogSettings) -> Reply<'_, Outcomes>;
-
-    /// Deletes logs in order, independently of each other.
-    fn delete_all(&self, logs: Vec<LogRef>) -> Reply<'_, Outcomes>;
+    /// Applies a change of a topic durably, to all of its logs or to none.
+    fn change_topic(&self, change: TopicChange) -> Reply<'_, ()>;
 
     /// Stores a group, or cursors, which may point beyond their logs. Fails with `no_leader` unless this server still
     /// leads in `term`, so a deposed coordinator never overwrites what its successor has stored.
@@ -79,8 +73,6 @@ pub(crate) trait Backend: Send + Sync {
 pub(crate) struct Limits {
     pub(crate) max_record_bytes: u64,
     pub(crate) max_logs: u64,
-    /// The most logs in one call of [`Backend::create_all`] or [`Backend::delete_all`].
-    pub(crate) logs_per_batch: usize,
 }
 
 /// This server's copies of the logs. Its methods may block. Unlike a [`Backend`] it owns no thread, so background

@@ -1,6 +1,7 @@
 //! The logs of a server, as its protocols see them: one service over two ways to commit.
 //!
 //! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
+//! - `topics`: the calls about all logs of a topic
 //! - `backend`: what these need of a standalone server or of a node
 //! - `commit_log`, `handle`, `search`: one log
 //! - `registry`, `starting`: the logs while they are still being opened
@@ -15,3 +16,4 @@ pub(super) mod search;
 pub(super) mod service;
 pub(super) mod starting;
 pub(super) mod stats;
+mod topics;

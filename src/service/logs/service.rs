@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
-use super::backend::{Backend, LogRef, LogTable};
+use super::backend::{Backend, LogTable};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
@@ -104,23 +104,6 @@ impl Logs {
         Ok(LogSummary::of_new(name.clone(), id, settings))
     }
 
-    /// Creates those of these logs that don't exist, in batches. After a failure, some may have been created.
-    pub(crate) async fn create_missing(
-        &self,
-        names: &[LogName],
-        settings: LogSettings,
-    ) -> Result<(), ServiceError> {
-        self.check_record_limit(&settings)?;
-        settings.validate().map_err(LogError::from)?;
-        for names in names.chunks(self.backend.limits().logs_per_batch) {
-            let logs = Vec::from_iter(names.iter().map(|name| (name.clone(), LogId::random())));
-            let outcomes = self.backend.create_all(logs, settings).await?;
-            let mut failures = outcomes.into_iter().filter_map(Result::err);
-            failures.find(|error| error.code() != "log_exists").map_or(Ok(()), Err)?;
-        }
-        Ok(())
-    }
-
     pub(crate) async fn configure(
         &self,
         name: &LogName,
@@ -130,13 +113,7 @@ impl Logs {
         self.check_record_limit(&change.settings())?;
         let id = self.resolve(name, id).await?;
         self.commit(Change::Configure { name: name.clone(), id, change }).await?;
-        match self.describe(name, Some(id)).await {
-            // The change is made, so the error must not say that nothing was done.
-            Err(error) if error.code() == NO_LEADER || matches!(error, ServiceError::Closed) => {
-                Err(ServiceError::AnswerLost)
-            }
-            described => described,
-        }
+        after_change(self.describe(name, Some(id)).await)
     }
 
     /// Deletes a log with its records and cursors.
@@ -147,18 +124,6 @@ impl Logs {
     ) -> Result<(), ServiceError> {
         let id = self.resolve(name, id).await?;
         self.commit(Change::Delete { name: name.clone(), id }).await.map(drop)
-    }
-
-    /// Deletes logs in order, in batches. After a failure, some may have been deleted.
-    pub(crate) async fn delete_all(&self, logs: &[LogRef]) -> Result<(), ServiceError> {
-        for (name, id) in logs {
-            Change::Delete { name: name.clone(), id: *id }.validate().map_err(LogError::from)?;
-        }
-        for logs in logs.chunks(self.backend.limits().logs_per_batch) {
-            let outcomes = self.backend.delete_all(logs.to_vec()).await?;
-            outcomes.into_iter().collect::<Result<(), _>>()?;
-        }
-        Ok(())
     }
 
     /// The cursors of a log, sorted by name; with `only`, just that one.
@@ -211,7 +176,7 @@ impl Logs {
     }
 
     /// Rejects a limit on records above the server's own, from which its limit on requests follows.
-    fn check_record_limit(&self, settings: &LogSettings) -> Result<(), LogError> {
+    pub(super) fn check_record_limit(&self, settings: &LogSettings) -> Result<(), LogError> {
         let max = self.backend.limits().max_record_bytes;
         let Some(bytes) = settings.max_record_bytes.filter(|bytes| *bytes > max) else {
             return Ok(());
@@ -219,7 +184,7 @@ impl Logs {
         Err(CatalogError::BadLogSettings(ConfigError::RecordLimit { bytes, max }).into())
     }
 
-    async fn with_table<T: Send + 'static>(
+    pub(super) async fn with_table<T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn LogTable) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
@@ -227,6 +192,16 @@ impl Logs {
         let table = self.backend.table();
         self.backend.run_blocking(Box::new(move || drop(sender.send(work(&*table))))).await?;
         Ok(result.await.unwrap_or(Err(LogError::Closed))?)
+    }
+}
+
+/// The result of a read that follows a change. The change is made, so no error may say that nothing was done.
+pub(super) fn after_change<T>(read: Result<T, ServiceError>) -> Result<T, ServiceError> {
+    match read {
+        Err(error) if error.code() == NO_LEADER || matches!(error, ServiceError::Closed) => {
+            Err(ServiceError::AnswerLost)
+        }
+        read => read,
     }
 }
 
@@ -243,7 +218,7 @@ fn find<'a>(
 }
 
 /// `None` if the log has just been deleted.
-fn summary(table: &dyn LogTable, entry: &LogEntry) -> Option<LogSummary> {
+pub(super) fn summary(table: &dyn LogTable, entry: &LogEntry) -> Option<LogSummary> {
     match table.log(entry) {
         Ok(log) => {
             let problem = log.problem().map(|problem| problem.to_string());

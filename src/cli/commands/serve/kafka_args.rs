@@ -7,8 +7,8 @@ use super::address::ListenAddress;
 use super::advertised_address::parse_advertised;
 use super::interface::{Exposure, Interface};
 use crate::cli::reporting::failure::Failure;
-use crate::log::LogSettings;
-use crate::server::kafka::{Endpoint, KafkaConfig, MAX_PARTITIONS, TopicDefaults};
+use crate::log::{LogSettings, MAX_PARTITIONS};
+use crate::server::kafka::{Endpoint, KafkaConfig, TopicDefaults};
 use crate::service::KafkaAddresses;
 
 /// The listeners for Kafka's clients, and their topics.
@@ -77,11 +77,10 @@ impl KafkaArgs {
         &self,
         listeners: Vec<(TcpListener, Endpoint)>,
         settings: LogSettings,
-        max_logs: u64,
     ) -> Option<KafkaConfig> {
         let n_partitions = self.kafka_partitions;
         let auto_create = !self.no_kafka_auto_create;
-        let topics = TopicDefaults { n_partitions, auto_create, settings, max_logs };
+        let topics = TopicDefaults { n_partitions, auto_create, settings };
         (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics })
     }
 }

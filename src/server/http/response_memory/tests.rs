@@ -44,6 +44,7 @@ impl Server {
     async fn send(&self, method: &str, path: &str, accept: &str) -> Unread {
         // A change gets another log, so that the large one stays.
         let log = if method == "GET" { LOG } else { "other" };
+        let path = path.replace("{topic}", log);
         let path = path.replace("{log}", log).replace("{offset}", "0").replace("{cursor}", "0");
         let body = Body::from(if path == "/" { r#"{"offset":0}"# } else { "" });
         let request = Request::builder().method(method).uri(path).header("accept", accept);
@@ -81,10 +82,12 @@ fn largest(method: &str, path: &str) -> (&'static [&'static str], Size) {
         ("GET", "/" | "/openapi.json" | "/v1/logs/{log}/cursors") => (&[JSON], Size::Large),
         ("HEAD", _)
         | ("GET", "/livez" | "/readyz" | "/startupz" | "/metrics")
-        | ("GET", "/v1/log" | "/v1/logs" | "/v1/servers")
+        | ("GET", "/v1/log" | "/v1/logs" | "/v1/topics" | "/v1/servers")
         | ("POST", "/" | "/v1/records" | "/v1/log/truncate")
         | ("POST", "/v1/logs/{log}/records" | "/v1/logs/{log}/truncate")
-        | (_, "/v1/logs/{log}" | "/v1/logs/{log}/cursors/{cursor}") => (&[JSON], Size::Small),
+        | (_, "/v1/topics/{topic}" | "/v1/logs/{log}" | "/v1/logs/{log}/cursors/{cursor}") => {
+            (&[JSON], Size::Small)
+        }
         _ => panic!("{method} {path} is new: add the formats of its largest response"),
     }
 }

@@ -28,6 +28,30 @@ pub(in crate::server::http) struct Logs {
     next_after: Option<String>,
 }
 
+/// The parameters of a list of logs or topics.
+pub(super) struct PageQuery {
+    pub(super) after: Option<LogName>,
+    pub(super) limit: Option<u64>,
+    /// Whether a name has the text of `contains`, and the caller may see it.
+    pub(super) is_listed: Box<dyn Fn(&LogName) -> bool + Send>,
+}
+
+impl PageQuery {
+    pub(super) fn of(request: &Request, caller: &Caller) -> Result<PageQuery, RequestError> {
+        let query = Query::of(request, &["after", "contains", "limit"])?;
+        let after =
+            query.get("after", |name| LogName::new(name).map_err(|error| error.to_string()))?;
+        let limit = query.get("limit", positive)?;
+        let part = query.get("contains", |text| Ok(text.to_lowercase()))?;
+        let caller = caller.clone();
+        let is_listed = move |name: &LogName| {
+            part.as_ref().is_none_or(|part| name.as_str().to_lowercase().contains(part))
+                && caller.may_see(name)
+        };
+        Ok(PageQuery { after, limit, is_listed: Box::new(is_listed) })
+    }
+}
+
 fn listed(log: &LogSummary, caller: &Caller) -> ListedLog {
     ListedLog::of(log, Some(caller.permissions(&log.name)))
 }
@@ -50,16 +74,8 @@ fn listed(log: &LogSummary, caller: &Caller) -> ListedLog {
     ),
 )]
 pub(super) async fn list_logs(context: Context, request: Request) -> Result<Response, Problem> {
-    let query = Query::of(&request, &["after", "contains", "limit"])?;
-    let after = query.get("after", |name| LogName::new(name).map_err(|error| error.to_string()))?;
     let Context { app, caller, .. } = context;
-    let limit = query.get("limit", positive)?;
-    let part = query.get("contains", |text| Ok(text.to_lowercase()))?;
-    let viewer = caller.clone();
-    let is_listed = move |name: &LogName| {
-        part.as_ref().is_none_or(|part| name.as_str().to_lowercase().contains(part))
-            && viewer.may_see(name)
-    };
+    let PageQuery { after, limit, is_listed } = PageQuery::of(&request, &caller)?;
     let (logs, next_after) = app.logs.page(after, limit, is_listed).await?;
     let logs = logs.iter().map(|log| listed(log, &caller)).collect();
     Ok(document(&Logs { logs, next_after: next_after.map(|name| name.to_string()) })?)
@@ -96,7 +112,7 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
 
 /// Change the settings of a log
 ///
-/// Needs the permission `admin`.
+/// Needs the permission `admin`. The other partitions of its topic keep theirs.
 #[utoipa::path(
     patch,
     path = "/v1/logs/{log}",
@@ -118,7 +134,8 @@ pub(super) async fn configure_log(context: Context, request: Request) -> Result<
 
 /// Delete a log
 ///
-/// Needs the permission `admin`. Its records and cursors can't be restored.
+/// Needs the permission `admin`. Its records and cursors can't be restored. The other partitions of its topic stay,
+/// but Kafka's clients no longer see the higher ones.
 #[utoipa::path(
     delete,
     path = "/v1/logs/{log}",

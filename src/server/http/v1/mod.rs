@@ -39,6 +39,7 @@ mod servers;
 mod single;
 mod split;
 mod tag;
+mod topics;
 mod truncate;
 
 pub(super) use self::about::{About, Refusal};
@@ -47,4 +48,5 @@ pub(super) use self::cursors::{Cursors, SetCursor};
 pub(super) use self::logs::Logs;
 pub(super) use self::routes::resources;
 pub(super) use self::servers::{LogServer, NodeStatus, Servers};
+pub(super) use self::topics::Topics;
 pub(super) use self::truncate::{Truncate, Truncated};

@@ -1,6 +1,6 @@
 //! The routes of version 1, and the permission that each one requires.
 
-use super::{about, append, cursors, list, logs, servers, single, truncate};
+use super::{about, append, cursors, list, logs, servers, single, topics, truncate};
 use crate::server::admission::{Access, Action};
 use crate::server::http::resource::Resource;
 
@@ -34,6 +34,16 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         records(Resource::at("/v1/logs/{log}/records")),
         single(Resource::at("/v1/logs/{log}/records/{offset}")),
         truncate(Resource::at("/v1/logs/{log}/truncate")),
+        Resource::at("/v1/topics").with(
+            topics::__path_list_topics,
+            topics::list_topics,
+            Access::Known,
+        ),
+        Resource::at("/v1/topics/{topic}")
+            .with(topics::__path_get_topic, topics::get_topic, Access::PerLog)
+            .with(topics::__path_create_topic, topics::create_topic, ADMIN)
+            .with(topics::__path_configure_topic, topics::configure_topic, ADMIN)
+            .with(topics::__path_delete_topic, topics::delete_topic, ADMIN),
         Resource::at("/v1/logs/{log}/cursors").with(
             cursors::__path_list_cursors,
             cursors::list_cursors,

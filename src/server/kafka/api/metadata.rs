@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::nodes::Nodes;
 use super::produce::no_transactions;
-use super::topics::add_partitions;
-use crate::log::{Catalog, LogName, LogSettings};
+use super::topics::apply;
+use crate::log::{Catalog, LogName, LogSettings, TopicAction};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions, topics};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
@@ -81,18 +81,18 @@ async fn count_or_create(
         0 if !call.caller.may(&topic, Action::Produce) => {
             Err(unknown.because("creating it needs the permission `produce`"))
         }
-        0 => create(call, catalog, &topic).await,
+        0 => create(call, &topic).await,
         n_partitions => Ok(n_partitions),
     }
 }
 
-async fn create(call: &Call<'_>, catalog: &Catalog, topic: &LogName) -> Result<usize, Failure> {
-    let n_partitions = call.broker.topics.n_partitions;
-    let partitions = (0..n_partitions, LogSettings::default());
-    let Err(failure) = add_partitions(call, catalog, topic, partitions, false).await else {
+async fn create(call: &Call<'_>, topic: &LogName) -> Result<usize, Failure> {
+    let n_partitions = call.broker.topics.n_partitions.cast_unsigned();
+    let action = TopicAction::Create { n_partitions, settings: LogSettings::default() };
+    let Err(failure) = apply(call, topic, action, false).await else {
         return Ok(n_partitions as usize);
     };
-    // After `LEADER_NOT_AVAILABLE` the client asks again: another one may be creating the topic.
+    // After `LEADER_NOT_AVAILABLE` the client asks again: another one may have created the topic.
     Err(match failure.code {
         code::POLICY_VIOLATION => failure,
         code::TOPIC_ALREADY_EXISTS => code::LEADER_NOT_AVAILABLE.unlogged(),

@@ -1,18 +1,12 @@
 //! CreateTopics, CreatePartitions, DeleteTopics and DeleteRecords.
-//!
-//! A topic has the partitions up to the first one whose log is missing. So new partitions appear at once, because the
-//! first of them is created last. A deletion begins with the last partition. Either can be repeated if it is
-//! interrupted. Only DeleteTopics deletes a log: one that seems left over may belong to a concurrent request.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use super::configs::to_settings;
 use super::nodes::Nodes;
-use crate::log::{Catalog, LogEntry, LogName, LogSettings, Offset};
+use crate::log::{LogName, MAX_PARTITIONS, Offset, SettingsChange, TopicAction, TopicChange};
 use crate::server::admission::Action;
-use crate::server::kafka::broker::MAX_PARTITIONS;
-use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
+use crate::server::kafka::call::{Call, Resource, partitions};
 use crate::server::kafka::failure::of_controller;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::{Topics, repeated};
@@ -32,7 +26,7 @@ pub(super) async fn create(
 async fn respond_to_each<'a, F: Future<Output = Result<(), Failure>>>(
     topics: &'a [NewTopic],
     out: &mut Writer,
-    apply: impl Fn(&'a NewTopic) -> F,
+    handle: impl Fn(&'a NewTopic) -> F,
 ) {
     let repeated = repeated(topics.iter().map(|new| &new.name));
     let others = Vec::from_iter(topics.iter().filter(|new| !repeated.contains(&new.name)));
@@ -44,7 +38,7 @@ async fn respond_to_each<'a, F: Future<Output = Result<(), Failure>>>(
         write(name, Err(code::INVALID_REQUEST.because("the request names the topic twice")));
     }
     for new in others {
-        write(&new.name, apply(new).await);
+        write(&new.name, handle(new).await);
     }
 }
 
@@ -58,27 +52,27 @@ async fn create_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Res
     let nodes = Nodes::of(call);
     let n_partitions =
         if new.n_partitions == -1 { call.broker.topics.n_partitions } else { new.n_partitions };
-    check_partitions(new, n_partitions, 0)?;
+    let n_partitions = check_partitions(new, n_partitions, 0)?;
     if new.n_replicas != -1 && !(1..=nodes.voters.len()).contains(&(new.n_replicas as usize)) {
         let message =
             format!("every partition is on all voters, of which there are {}", nodes.voters.len());
         return Err(code::INVALID_REPLICATION_FACTOR.because(message));
     }
     let settings = to_settings(&new.configs, &nodes)?;
-    add_partitions(call, &catalog, &topic, (0..n_partitions, settings), validate_only).await
+    apply(call, &topic, TopicAction::Create { n_partitions, settings }, validate_only).await
 }
 
-fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: i32) -> Result<(), Failure> {
+fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: u32) -> Result<u32, Failure> {
     if new.has_assignments {
         return Err(code::INVALID_REPLICA_ASSIGNMENT
             .because("every partition is on all nodes: leave out the assignment"));
     }
-    if n_partitions <= n_existing || n_partitions > MAX_PARTITIONS {
+    let is_valid = |number: &u32| (n_existing + 1..=MAX_PARTITIONS).contains(number);
+    u32::try_from(n_partitions).ok().filter(is_valid).ok_or_else(|| {
         let message =
             format!("the topic has {n_existing} partitions: ask for more, up to {MAX_PARTITIONS}");
-        return Err(code::INVALID_PARTITIONS.because(message));
-    }
-    Ok(())
+        code::INVALID_PARTITIONS.because(message)
+    })
 }
 
 pub(super) async fn grow(
@@ -93,56 +87,25 @@ pub(super) async fn grow(
 async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
     let topic = call.existing_topic(&new.name, Action::Admin)?;
     let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
-    let logs = partitions(&catalog, &topic);
-    let settings = logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?.settings;
-    check_partitions(new, new.n_partitions, logs.len() as i32)?;
-    let indexes = logs.len() as i32..new.n_partitions;
-    add_partitions(call, &catalog, &topic, (indexes, settings), validate_only).await
+    catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
+    let n_existing = partitions(&catalog, &topic).len() as u32;
+    let n_partitions = Some(check_partitions(new, new.n_partitions, n_existing)?);
+    let action = TopicAction::Configure { n_partitions, settings: SettingsChange::default() };
+    apply(call, &topic, action, validate_only).await
 }
 
-/// Creates the logs with these indexes, of which the first doesn't exist.
-pub(super) async fn add_partitions(
+/// Changes a topic, or only checks that it could.
+pub(super) async fn apply(
     call: &Call<'_>,
-    catalog: &Catalog,
     topic: &LogName,
-    (indexes, settings): (Range<i32>, LogSettings),
+    action: TopicAction,
     validate_only: bool,
 ) -> Result<(), Failure> {
-    // An interrupted or a concurrent request may have created some.
-    let existing =
-        Vec::from_iter(indexes.clone().filter_map(|index| partition_entry(catalog, topic, index)));
-    for log in &existing {
-        let handle = call.set.handle(&log.name, Some(log.id)).await.map_err(of_controller)?;
-        if log.settings != settings || handle.info().next > Offset(0) {
-            return Err(conflict(log));
-        }
-    }
-    if let Some(beyond) = partition_entry(catalog, topic, indexes.end) {
-        return Err(conflict(beyond));
-    }
-    let max = call.broker.topics.max_logs;
-    if catalog.n_named() + (indexes.len() - existing.len()) as u64 > max {
-        let message = format!("each partition is a log, and --max-logs allows {max} in all");
-        return Err(code::POLICY_VIOLATION.because(message));
-    }
+    let change = TopicChange::new(topic, action);
     if validate_only {
-        return Ok(());
+        return call.set.check_topic_change(&change).await.map_err(of_controller);
     }
-    let names: Option<Vec<_>> = indexes.map(|index| topic.partition(index)).collect();
-    let (first, others) = names
-        .as_deref()
-        .and_then(<[_]>::split_first)
-        .ok_or(code::INVALID_PARTITIONS.because("the default log has one partition"))?;
-    call.set.create_missing(others, settings).await.map_err(of_controller)?;
-    call.set.create(first, settings).await.map(drop).map_err(of_controller)
-}
-
-/// The failure for a log that would become a partition, but isn't what the request asks for.
-fn conflict(LogEntry { name, .. }: &LogEntry) -> Failure {
-    code::INVALID_PARTITIONS.because(format!(
-        "log {name} exists, though a partition before it is missing: repeat the request that created it, delete the \
-         topic, or run `proglog logs delete {name} --yes`"
-    ))
+    call.set.change_topic(change).await.map_err(of_controller)
 }
 
 /// The cursors of a log go with it, so a topic that is created again has no offsets.
@@ -151,16 +114,7 @@ pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut W
     for name in names {
         let deleted = async {
             let topic = call.existing_topic(&name, Action::Admin)?;
-            let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
-            let mut logs = Vec::from_iter(catalog.logs_of_topic(&topic));
-            logs.first().ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
-            // Sort by partition index: the catalog sorts by name, which puts `~10` before `~2`.
-            logs.sort_by_key(|log| log.name.as_str().len());
-            let logs = Vec::from_iter(logs.iter().rev().map(|log| (log.name.clone(), log.id)));
-            // The lowest partition goes only after all others, so that a failure leaves the topic visible.
-            let (others, lowest) = logs.split_at(logs.len() - 1);
-            call.set.delete_all(others).await.map_err(of_controller)?;
-            call.set.delete_all(lowest).await.map_err(of_controller)
+            apply(call, &topic, TopicAction::Delete, false).await
         };
         let deleted = deleted.await;
         out.string(&name).outcome(Resource::Topic(&name), &deleted);

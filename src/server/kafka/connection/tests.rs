@@ -34,12 +34,8 @@ impl Server {
     async fn start() -> Server {
         let mut logs = LargeLogs::new().await;
         logs.config.write_stall_timeout = Duration::ZERO;
-        let topics = TopicDefaults {
-            n_partitions: 1,
-            auto_create: false,
-            settings: LogSettings::default(),
-            max_logs: 10,
-        };
+        let topics =
+            TopicDefaults { n_partitions: 1, auto_create: false, settings: LogSettings::default() };
         let config = Arc::new(logs.config.clone());
         let broker = Broker::new(Arc::clone(&logs.registry), config, topics, &Metrics::default());
         let broker = Arc::new(broker);

@@ -1,6 +1,8 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
-use crate::log::{Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, Offset};
+use crate::log::{
+    Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, Offset, TopicSummary,
+};
 use crate::wire::v1;
 
 impl From<LogSettings> for v1::LogSettings {
@@ -46,6 +48,27 @@ impl v1::LogSummary {
             size_bytes: self.size_bytes,
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
+    }
+}
+
+impl From<TopicSummary> for v1::Topic {
+    fn from(topic: TopicSummary) -> v1::Topic {
+        v1::Topic {
+            name: topic.name.to_string(),
+            partitions: topic.partitions().len() as u32,
+            records: topic.n_records(),
+            problem: topic.problem().unwrap_or_default(),
+            logs: topic.logs.into_iter().map(Into::into).collect(),
+        }
+    }
+}
+
+impl v1::Topic {
+    /// `None` if it has no logs, or a name or an id isn't valid.
+    pub(crate) fn parse(self) -> Option<TopicSummary> {
+        let name = LogName::new(&self.name).ok()?;
+        let logs = self.logs.into_iter().map(v1::LogSummary::parse).collect::<Option<Vec<_>>>()?;
+        (!logs.is_empty()).then_some(TopicSummary { name, logs })
     }
 }
 

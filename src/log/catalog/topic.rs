@@ -1,0 +1,166 @@
+//! Topics: the logs `orders`, `orders~1`, ... up to the first missing one. Nothing is stored about a topic itself, so a
+//! change of a topic is a list of changes of its logs, which are applied all or none.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::change::Change;
+use super::entry::LogEntry;
+use super::settings::{LogSettings, SettingsChange};
+use super::state::Catalog;
+use crate::log::types::{CatalogError, LogId, LogName};
+
+/// The most partitions that a topic is created with, or grows to.
+pub(crate) const MAX_PARTITIONS: u32 = 10_000;
+
+/// A request to change a topic.
+#[derive(Clone, Debug)]
+pub(crate) struct TopicChange {
+    pub(crate) topic: LogName,
+    /// An id that one of the topic's logs has to have, so that a retry never reaches a re-created topic.
+    pub(crate) id: Option<LogId>,
+    pub(crate) action: TopicAction,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum TopicAction {
+    Create {
+        n_partitions: u32,
+        settings: LogSettings,
+    },
+    /// Changes the settings of all logs, and adds partitions with the settings of the first.
+    Configure {
+        n_partitions: Option<u32>,
+        settings: SettingsChange,
+    },
+    /// Deletes all logs, also those behind a hole.
+    Delete,
+}
+
+impl TopicChange {
+    pub(crate) fn new(topic: &LogName, action: TopicAction) -> TopicChange {
+        TopicChange { topic: topic.clone(), id: None, action }
+    }
+
+    /// The number of partitions that the request asks for.
+    #[cfg(feature = "program")]
+    pub(crate) const fn n_partitions(&self) -> Option<u32> {
+        match self.action {
+            TopicAction::Create { n_partitions, .. } => Some(n_partitions),
+            TopicAction::Configure { n_partitions, .. } => n_partitions,
+            TopicAction::Delete => None,
+        }
+    }
+}
+
+/// The number of partitions of a topic whose logs have these names, in order. Further logs are behind a hole.
+pub(crate) fn count_partitions<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> u32 {
+    (0..).zip(logs).take_while(|(number, log)| log.partition_number() == *number).count() as u32
+}
+
+impl Catalog {
+    /// The logs of a topic by partition, also those behind a hole. There is at least one.
+    pub(crate) fn topic(&self, topic: &LogName) -> Result<Vec<&LogEntry>, CatalogError> {
+        topic.check_topic()?;
+        let mut logs = Vec::from_iter(self.logs_of_topic(topic));
+        // The catalog sorts by name, which puts `~10` before `~2`.
+        logs.sort_by_cached_key(|log| log.name.partition_number());
+        if logs.is_empty() {
+            return Err(CatalogError::NoSuchTopic { name: topic.to_string() });
+        }
+        Ok(logs)
+    }
+
+    /// The names of all topics, sorted. The default log isn't among them, since Kafka doesn't allow its name.
+    pub(crate) fn topic_names(&self) -> BTreeSet<LogName> {
+        let named = self.logs().filter(|log| !log.name.is_default());
+        named.map(|log| log.name.topic_name()).collect()
+    }
+
+    /// The changes of logs that a change of a topic consists of. This catalog accepts all of them.
+    ///
+    /// A node shows each change at once. So the lowest new partition comes last, and a deletion begins with the lowest.
+    pub(crate) fn plan(
+        &self,
+        change: &TopicChange,
+        max_logs: u64,
+    ) -> Result<Vec<Change>, CatalogError> {
+        let topic = &change.topic;
+        topic.check_changeable_topic()?;
+        let plan = match change.action {
+            TopicAction::Create { .. } if self.get(topic).is_ok() => {
+                return Err(CatalogError::TopicExists { name: topic.to_string() });
+            }
+            TopicAction::Create { n_partitions, settings } => {
+                self.plan_growth(topic, 0..n_partitions, settings, max_logs)?
+            }
+            TopicAction::Configure { n_partitions, settings } => {
+                let logs = self.logs_to_change(change)?;
+                let configure = |log: &&LogEntry| Change::Configure {
+                    name: log.name.clone(),
+                    id: log.id,
+                    change: settings,
+                };
+                // A node closes each log that it configures.
+                let changed = logs.iter().filter(|_| settings != SettingsChange::default());
+                let mut plan = Vec::from_iter(changed.map(configure));
+                let n_existing = count_partitions(logs.iter().map(|log| &log.name));
+                if let Some(end) = n_partitions.filter(|end| *end != n_existing) {
+                    let settings = logs[0].settings.changed(settings);
+                    plan.extend(self.plan_growth(topic, n_existing..end, settings, max_logs)?);
+                }
+                plan
+            }
+            TopicAction::Delete => {
+                let delete = |log: &LogEntry| Change::Delete { name: log.name.clone(), id: log.id };
+                self.logs_to_change(change)?.into_iter().map(delete).collect()
+            }
+        };
+        self.clone().apply_all(&plan)?;
+        Ok(plan)
+    }
+
+    /// The number of logs that a change would create; 0 if it would be rejected.
+    #[cfg(feature = "program")]
+    pub(crate) fn n_new_logs(&self, change: &TopicChange, max_logs: u64) -> u64 {
+        let plan = self.plan(change, max_logs).unwrap_or_default();
+        plan.iter().filter(|change| matches!(change, Change::Create { .. })).count() as u64
+    }
+
+    fn logs_to_change(&self, change: &TopicChange) -> Result<Vec<&LogEntry>, CatalogError> {
+        let logs = self.topic(&change.topic)?;
+        if change.id.is_some_and(|id| logs.iter().all(|log| log.id != id)) {
+            return Err(CatalogError::LogReplaced { name: change.topic.to_string() });
+        }
+        Ok(logs)
+    }
+
+    /// Plans the partitions with these numbers. All lower ones exist.
+    fn plan_growth(
+        &self,
+        topic: &LogName,
+        numbers: Range<u32>,
+        settings: LogSettings,
+        max_logs: u64,
+    ) -> Result<Vec<Change>, CatalogError> {
+        if numbers.is_empty() || numbers.end > MAX_PARTITIONS {
+            return Err(CatalogError::BadPartitions {
+                requested: numbers.end,
+                min: numbers.start.max(1),
+                max: MAX_PARTITIONS,
+            });
+        }
+        // Growth would put the records behind the hole into a topic that nobody has asked for.
+        if self.logs_of_topic(topic).count() > numbers.start as usize {
+            let name = topic.to_string();
+            return Err(CatalogError::TopicHasHole { name, partition: numbers.start });
+        }
+        let free = max_logs.saturating_sub(self.n_named());
+        if numbers.len() as u64 > free {
+            return Err(CatalogError::TooManyPartitions { requested: numbers.len() as u32, free });
+        }
+        let names = numbers.rev().filter_map(|number| topic.partition(number.cast_signed()));
+        let create = |name| Change::Create { name, id: LogId::random(), settings, max_logs };
+        Ok(names.map(create).collect())
+    }
+}

@@ -1,0 +1,76 @@
+//! A topic as it is listed, from a directory and from a server alike.
+
+use super::settings::LogSettings;
+use super::status::LogSummary;
+use super::topic::count_partitions;
+use crate::log::types::LogName;
+
+/// A topic: the logs `orders`, `orders~1`, ... Its partitions are those up to the first missing one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TopicSummary {
+    /// The topic's name, which is also the name of its first partition's log.
+    pub name: LogName,
+    /// All logs of the topic by partition, also the [hidden](TopicSummary::hidden) ones.
+    pub logs: Vec<LogSummary>,
+}
+
+impl TopicSummary {
+    /// The logs that Kafka's clients see. The index of each is its partition.
+    #[must_use]
+    pub fn partitions(&self) -> &[LogSummary] {
+        &self.logs[..count_partitions(self.logs.iter().map(|log| &log.name)) as usize]
+    }
+
+    /// The logs behind a missing partition, which Kafka's clients don't see.
+    #[must_use]
+    pub fn hidden(&self) -> &[LogSummary] {
+        &self.logs[self.partitions().len()..]
+    }
+
+    /// The number of offsets that all logs keep.
+    #[must_use]
+    pub fn n_records(&self) -> u64 {
+        self.logs.iter().map(|log| log.next.since(log.lowest)).fold(0, u64::saturating_add)
+    }
+
+    /// Bytes of the frames and index entries of all logs.
+    #[must_use]
+    pub fn size_bytes(&self) -> u64 {
+        self.logs.iter().map(|log| log.size_bytes).sum()
+    }
+
+    /// The settings of the first log, which new partitions get.
+    #[must_use]
+    pub fn settings(&self) -> LogSettings {
+        self.logs.first().map(|log| log.settings).unwrap_or_default()
+    }
+
+    /// Describes a hole, logs with other settings than the first, and logs that fail; for people.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let hole = self.hidden().first().map(|first| {
+            let hidden = named(first, self.hidden().len() - 1);
+            let missing = self.partitions().len();
+            format!("partition {missing} is missing, which hides {hidden} from Kafka's clients")
+        });
+        let mut differing = self.logs.iter().filter(|log| log.settings != self.settings());
+        let differing = differing.next().map(|first| {
+            let others = named(first, differing.count());
+            format!("the settings of {others} differ from those of {}", self.logs[0].name)
+        });
+        let mut failing = self.logs.iter().filter_map(|log| Some((log, log.problem.as_ref()?)));
+        let failing = failing
+            .next()
+            .map(|(first, problem)| format!("{}: {problem}", named(first, failing.count())));
+        let problems = Vec::from_iter([hole, differing, failing].into_iter().flatten());
+        (!problems.is_empty()).then(|| problems.join("; "))
+    }
+}
+
+fn named(first: &LogSummary, n_more: usize) -> String {
+    match n_more {
+        0 => first.name.to_string(),
+        _ => format!("{} and {n_more} more", first.name),
+    }
+}

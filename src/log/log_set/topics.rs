@@ -1,0 +1,87 @@
+//! Changes all logs of a topic with one write of the catalog, so that a crash leaves the topic whole or absent.
+//!
+//! The ids of new logs are marked as deleted before their directories are made, and the write that lists the logs drops
+//! the marks. So after a crash, the next start removes the directories.
+
+use std::panic::resume_unwind;
+use std::thread;
+
+use super::LogSet;
+use crate::locks::Mutex;
+use crate::log::catalog::{Change, TopicChange};
+use crate::log::types::{LogError, LogId, LogName, Offset};
+
+/// Directories are made by several threads, so that their syncs overlap: one for so many logs, up to a limit.
+const LOGS_PER_THREAD: usize = 32;
+const MAX_THREADS: usize = 8;
+
+impl LogSet {
+    /// Changes a topic durably. Other processes may use the directory meanwhile, but none may write a log to delete.
+    pub(crate) fn change_topic(&self, change: &TopicChange) -> Result<(), LogError> {
+        // Locking creates the folder `logs/`, which a rejected change must not.
+        self.plan(change)?;
+        let changed = self.change_topic_locked(change);
+        changed.and(self.remove_deleted())
+    }
+
+    /// Holds the catalog's lock throughout, so that no other process takes the marks for those of deleted logs.
+    fn change_topic_locked(&self, change: &TopicChange) -> Result<(), LogError> {
+        let mut transaction = self.file().begin()?;
+        let plan = transaction.catalog().plan(change, self.max_logs)?;
+        let mut writer_locks = Vec::new();
+        for change in &plan {
+            if let Change::Delete { name, id } = change {
+                writer_locks.push(self.exclude_writer(name, *id)?);
+            }
+        }
+        self.execute(&plan, |change| transaction.commit(&change))
+    }
+
+    /// The changes of logs that a change of a topic consists of now.
+    pub(crate) fn plan(&self, change: &TopicChange) -> Result<Vec<Change>, LogError> {
+        Ok(self.list()?.plan(change, self.max_logs)?)
+    }
+
+    /// Makes the directories that a plan needs, and commits it. Until this returns, the caller has to keep others from
+    /// changing logs and from removing deleted ones. Then it removes the deleted logs itself, also after a failure.
+    pub(crate) fn execute(
+        &self,
+        plan: &[Change],
+        mut commit: impl FnMut(Change) -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
+        let mut new_logs = Vec::new();
+        let mut marks = Vec::new();
+        for change in plan {
+            if let Change::Create { name, id, .. } = change {
+                new_logs.push((name, *id));
+                // Creating and deleting a log in one change leaves only its mark.
+                marks.extend([change.clone(), Change::Delete { name: name.clone(), id: *id }]);
+            }
+        }
+        if !new_logs.is_empty() {
+            commit(Change::All(marks))?;
+            self.create_directories(new_logs)?;
+        }
+        commit(Change::All(plan.to_vec()))
+    }
+
+    fn create_directories(&self, logs: Vec<(&LogName, LogId)>) -> Result<(), LogError> {
+        let n_threads = logs.len().div_ceil(LOGS_PER_THREAD).min(MAX_THREADS);
+        let waiting = Mutex::new(logs);
+        let take_next = || waiting.lock().pop();
+        let work = || {
+            while let Some(log) = take_next() {
+                self.create_directory(log, Offset(0)).inspect_err(|_| waiting.lock().clear())?;
+            }
+            Ok(())
+        };
+        thread::scope(|scope| {
+            // At the limit of threads, those that have started do all the work.
+            let spawn = |_| thread::Builder::new().spawn_scoped(scope, work).ok();
+            let helpers = Vec::from_iter((1..n_threads).map_while(spawn));
+            let own = work();
+            let joined = helpers.into_iter().map(|helper| helper.join());
+            joined.map(|it| it.unwrap_or_else(|panic| resume_unwind(panic))).fold(own, Result::and)
+        })
+    }
+}

@@ -1,0 +1,162 @@
+//! `/v1/topics`: lists, describes, creates, configures and deletes topics, with all their logs.
+
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::super::context::{self, Context};
+use super::super::document::document;
+use super::super::problem::Problem;
+use super::super::query::Query;
+use super::json_body;
+use super::logs::PageQuery;
+use crate::log::{TopicAction, TopicChange, TopicSummary};
+use crate::server::admission::{Caller, Denial};
+use crate::text::settings_json::TopicSettings;
+use crate::text::topic_json::TopicDocument;
+
+const SETTINGS: &str = r#"one JSON object, such as {"partitions":6,"retain_age":"7d"}"#;
+
+/// A page of topics.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct Topics {
+    /// Sorted by name.
+    topics: Vec<TopicDocument>,
+    /// The `after` for the next page; `null` if there is none.
+    next_after: Option<String>,
+}
+
+fn whole(topic: &TopicSummary, caller: &Caller) -> Result<Response, Problem> {
+    Ok(document(&TopicDocument::whole(topic, Some(caller.permissions(&topic.name))))?)
+}
+
+/// List the topics
+///
+/// Shows those on which the caller has any permission. Each named log belongs to one; the default log isn't listed.
+#[utoipa::path(
+    method(get, head),
+    path = "/v1/topics",
+    tag = "topics",
+    params(
+        ("after" = Option<String>, Query, description = "The list begins after this name"),
+        ("contains" = Option<String>, Query, description = "Only topics with this text in their name, in any case"),
+        ("limit" = Option<u64>, Query, minimum = 1, description = "The most topics: 1,000 by default, and at most"),
+    ),
+    responses(
+        (status = 200, description = "A page of topics", body = Topics, content_type = "application/json"),
+        (status = 400, description = "A parameter is invalid"),
+    ),
+)]
+pub(super) async fn list_topics(context: Context, request: Request) -> Result<Response, Problem> {
+    let Context { app, caller, .. } = context;
+    let PageQuery { after, limit, is_listed } = PageQuery::of(&request, &caller)?;
+    let (topics, next_after) = app.logs.set()?.topics(after, limit, is_listed).await?;
+    let listed =
+        |topic: &TopicSummary| TopicDocument::listed(topic, Some(caller.permissions(&topic.name)));
+    let topics = topics.iter().map(listed).collect();
+    Ok(document(&Topics { topics, next_after: next_after.map(|name| name.to_string()) })?)
+}
+
+/// Describe a topic
+///
+/// Needs any permission on it.
+#[utoipa::path(
+    method(get, head),
+    path = "/v1/topics/{topic}",
+    tag = "topics",
+    params(("topic" = String, Path, description = "The topic's name")),
+    responses(
+        (status = 200, description = "The topic with its logs", body = TopicDocument, content_type = "application/json"),
+        (status = 400, description = "The name is invalid"),
+        (status = 404, description = "There is no such topic"),
+    ),
+)]
+pub(super) async fn get_topic(context: Context, request: Request) -> Result<Response, Problem> {
+    let Context { app, caller, .. } = context;
+    let name = app.admission.log_name(&context::log_name(&request).unwrap_or_default())?;
+    caller.require_any(&name).map_err(Denial::from)?;
+    Query::of(&request, &[])?;
+    whole(&app.logs.set()?.topic(&name).await?, &caller)
+}
+
+/// Create a topic
+///
+/// Needs the permission `admin`. Without `partitions`, or without a body, it gets one.
+#[utoipa::path(
+    put,
+    path = "/v1/topics/{topic}",
+    tag = "topics",
+    params(("topic" = String, Path, description = "The topic's name")),
+    request_body(content = Option<TopicSettings>, content_type = "application/json"),
+    responses(
+        (status = 201, description = "Created", body = TopicDocument, content_type = "application/json"),
+        (status = 400, description = "The name, the number of partitions or a setting is invalid"),
+        (status = 409, description = "The topic or one of its logs exists, or there would be too many logs"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 507, description = "The disk is full or nearly full"),
+    ),
+)]
+pub(super) async fn create_topic(context: Context, request: Request) -> Result<Response, Problem> {
+    let body = json_body::read(&context, request, &[]).await?.0;
+    let body =
+        if body.is_empty() { TopicSettings::default() } else { json_body::parse(&body, SETTINGS)? };
+    let n_partitions = body.partitions.unwrap_or(1);
+    let action = TopicAction::Create { n_partitions, settings: body.change().settings() };
+    let topic = context.app.logs.set()?.put_topic(TopicChange::new(context.name(), action)).await?;
+    Ok((StatusCode::CREATED, whole(&topic, &context.caller)?).into_response())
+}
+
+/// Add partitions to a topic, or change the settings of all its logs
+///
+/// Needs the permission `admin`.
+#[utoipa::path(
+    patch,
+    path = "/v1/topics/{topic}",
+    tag = "topics",
+    params(("topic" = String, Path, description = "The topic's name")),
+    request_body(content = TopicSettings, content_type = "application/json"),
+    responses(
+        (status = 200, description = "The changed topic", body = TopicDocument, content_type = "application/json"),
+        (status = 400, description = "The name, the number of partitions or a setting is invalid"),
+        (status = 404, description = "There is no such topic"),
+        (status = 409, description = "The topic has a hole, or there would be too many logs"),
+        (status = 415, description = "The body is not application/json"),
+        (status = 507, description = "The disk is full or nearly full"),
+    ),
+)]
+pub(super) async fn configure_topic(
+    context: Context,
+    request: Request,
+) -> Result<Response, Problem> {
+    let body = json_body::read(&context, request, &[]).await?.0;
+    let body = json_body::parse::<TopicSettings>(&body, SETTINGS)?;
+    let action = TopicAction::Configure { n_partitions: body.partitions, settings: body.change() };
+    let topic = context.app.logs.set()?.put_topic(TopicChange::new(context.name(), action)).await?;
+    whole(&topic, &context.caller)
+}
+
+/// Delete a topic
+///
+/// Needs the permission `admin`. The records and cursors of its logs can't be restored.
+#[utoipa::path(
+    delete,
+    path = "/v1/topics/{topic}",
+    tag = "topics",
+    params(("topic" = String, Path, description = "The topic's name")),
+    responses(
+        (status = 204, description = "Deleted"),
+        (status = 400, description = "The name is invalid"),
+        (status = 404, description = "There is no such topic"),
+    ),
+)]
+pub(super) async fn delete_topic(
+    context: Context,
+    request: Request,
+) -> Result<StatusCode, Problem> {
+    Query::of(&request, &[])?;
+    let change = TopicChange::new(context.name(), TopicAction::Delete);
+    context.app.logs.set()?.change_topic(change).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

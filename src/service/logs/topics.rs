@@ -1,0 +1,114 @@
+//! The calls of `Logs` about topics. Each change is one change of the catalog, and one round in a cluster.
+
+use super::backend::LogTable;
+use super::service::{Logs, after_change, summary};
+use crate::log::{
+    Catalog, CatalogError, LogEntry, LogError, LogName, LogSettings, LogSummary, TopicAction,
+    TopicChange, TopicSummary,
+};
+use crate::service::ServiceError;
+
+/// The default and the largest number of topics in a page.
+const MAX_PAGE_TOPICS: u64 = 1000;
+
+/// A page ends with the topic that gives it this many logs.
+const MAX_PAGE_LOGS: usize = 10_000;
+
+impl Logs {
+    /// A page of the topics that `is_visible` accepts, and the name after which the next page begins.
+    pub(crate) async fn topics(
+        &self,
+        after: Option<LogName>,
+        limit: Option<u64>,
+        is_visible: impl Fn(&LogName) -> bool + Send + 'static,
+    ) -> Result<(Vec<TopicSummary>, Option<LogName>), ServiceError> {
+        let limit = limit.unwrap_or(MAX_PAGE_TOPICS).min(MAX_PAGE_TOPICS) as usize;
+        let catalog = self.backend.read_barrier().await?;
+        self.with_table(move |table| {
+            let names = catalog.topic_names().into_iter();
+            let mut topics = Vec::<TopicSummary>::new();
+            let mut n_logs = 0;
+            for name in names.filter(|name| Some(name) > after.as_ref() && is_visible(name)) {
+                if topics.len() >= limit || n_logs >= MAX_PAGE_LOGS {
+                    let next_after = topics.last().map(|last| last.name.clone());
+                    return Ok((topics, next_after));
+                }
+                let topic = topic_summary(table, &catalog, name)?;
+                n_logs += topic.logs.len();
+                topics.push(topic);
+            }
+            Ok((topics, None))
+        })
+        .await
+    }
+
+    pub(crate) async fn topic(&self, name: &LogName) -> Result<TopicSummary, ServiceError> {
+        let catalog = self.backend.read_barrier().await?;
+        let name = name.clone();
+        self.with_table(move |table| topic_summary(table, &catalog, name)).await
+    }
+
+    /// Creates, grows, configures or deletes a topic: all of its logs, or none.
+    pub(crate) async fn change_topic(&self, change: TopicChange) -> Result<(), ServiceError> {
+        self.validate_topic_change(&change)?;
+        self.backend.change_topic(change.clone()).await?;
+        let topic = change.topic.as_str();
+        let partitions = change.n_partitions();
+        match change.action {
+            TopicAction::Create { .. } => tracing::info!(topic, partitions, "a topic was created"),
+            TopicAction::Configure { .. } => {
+                tracing::info!(topic, partitions, "a topic was changed")
+            }
+            TopicAction::Delete => tracing::info!(topic, "a topic was deleted"),
+        }
+        Ok(())
+    }
+
+    /// Creates or configures a topic, and returns it.
+    pub(crate) async fn put_topic(
+        &self,
+        change: TopicChange,
+    ) -> Result<TopicSummary, ServiceError> {
+        let name = change.topic.clone();
+        self.change_topic(change).await?;
+        after_change(self.topic(&name).await)
+    }
+
+    /// Fails as [`Logs::change_topic`] would now, and changes nothing.
+    pub(crate) async fn check_topic_change(
+        &self,
+        change: &TopicChange,
+    ) -> Result<(), ServiceError> {
+        self.validate_topic_change(change)?;
+        let catalog = self.backend.read_barrier().await?;
+        catalog.plan(change, self.backend.limits().max_logs).map_err(LogError::from)?;
+        Ok(())
+    }
+
+    /// Rejects what no state of the catalog can make acceptable.
+    fn validate_topic_change(&self, change: &TopicChange) -> Result<(), LogError> {
+        change.topic.check_changeable_topic()?;
+        let settings = match change.action {
+            TopicAction::Create { settings, .. } => settings,
+            TopicAction::Configure { settings, .. } => settings.settings(),
+            TopicAction::Delete => LogSettings::default(),
+        };
+        self.check_record_limit(&settings)?;
+        Ok(settings.validate()?)
+    }
+}
+
+fn topic_summary(
+    table: &dyn LogTable,
+    catalog: &Catalog,
+    name: LogName,
+) -> Result<TopicSummary, LogError> {
+    // Leaving out a log that has just been deleted would show half a topic.
+    let deleted = |log: &LogEntry| {
+        let problem = CatalogError::NoSuchLog { name: log.name.to_string() };
+        LogSummary::of(log, &[], Some(problem.to_string()))
+    };
+    let logs = catalog.topic(&name)?.into_iter();
+    let logs = logs.map(|log| summary(table, log).unwrap_or_else(|| deleted(log))).collect();
+    Ok(TopicSummary { name, logs })
+}

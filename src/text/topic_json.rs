@@ -1,0 +1,68 @@
+//! Topics as JSON, for HTTP and the command line alike.
+
+use serde::Serialize;
+
+use super::catalog_json::ListedLog;
+use super::settings_json::Settings;
+use crate::log::{LogSummary, TopicSummary};
+
+/// A topic: the logs `NAME`, `NAME~1`, ...
+#[derive(Serialize)]
+#[cfg_attr(feature = "program", derive(utoipa::ToSchema), schema(as = Topic))]
+pub(crate) struct TopicDocument {
+    name: String,
+    /// The number of partitions: the logs up to the first missing one.
+    partitions: usize,
+    /// The number of logs behind a missing partition. Kafka's clients don't see them.
+    hidden: usize,
+    /// The number of offsets that all logs keep, also the hidden ones.
+    records: u64,
+    bytes: u64,
+    /// The settings of the first log.
+    settings: Settings,
+    /// The caller's permissions on the topic: `produce`, `consume`, `admin`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "program", schema(value_type = Vec<String>, required = true))]
+    permissions: Option<Vec<String>>,
+    /// A hole, logs with other settings than the first, or logs that fail; `null` if all is well.
+    problem: Option<String>,
+    /// All logs by partition, also the hidden ones. Left out in a list of topics.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    logs: Option<Vec<Partition>>,
+}
+
+/// A log of a topic.
+#[derive(Serialize)]
+#[cfg_attr(feature = "program", derive(utoipa::ToSchema))]
+pub(crate) struct Partition {
+    partition: u32,
+    #[serde(flatten)]
+    log: ListedLog,
+}
+
+impl TopicDocument {
+    /// A topic in a list. Only HTTP shows `permissions`.
+    pub(crate) fn listed(topic: &TopicSummary, permissions: Option<Vec<String>>) -> TopicDocument {
+        TopicDocument {
+            name: topic.name.to_string(),
+            partitions: topic.partitions().len(),
+            hidden: topic.hidden().len(),
+            records: topic.n_records(),
+            bytes: topic.size_bytes(),
+            settings: topic.settings().into(),
+            permissions,
+            problem: topic.problem(),
+            logs: None,
+        }
+    }
+
+    /// A topic with its logs.
+    pub(crate) fn whole(topic: &TopicSummary, permissions: Option<Vec<String>>) -> TopicDocument {
+        let partition = |log: &LogSummary| Partition {
+            partition: log.name.partition_number(),
+            log: ListedLog::of(log, permissions.clone()),
+        };
+        let logs = Some(topic.logs.iter().map(partition).collect());
+        TopicDocument { logs, ..TopicDocument::listed(topic, permissions) }
+    }
+}
