@@ -218,6 +218,15 @@ def check_a_busy_server_also_on_a_phone() -> None:
                     look(page, f"{name}-tail")
 
 
+def check_the_charts_fetch_only_their_metrics() -> None:
+    with server():
+        orders()
+        with visit(CONSOLE) as page:
+            text = page.wait_for_event("response", lambda response: "/metrics" in response.url).text()
+        assert "\nproglog_server_append_records_total 202\n" in text, text
+        assert text.count("# TYPE") == 4 and "orders" not in text, text
+
+
 def check_it_can_be_turned_off() -> None:
     with server("--no-console"), visit(f"http://{HTTP}/") as page:
         expect(page.get_by_role("heading")).to_have_text("proglog")

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CONTENT_TYPE, VARY};
+use percent_encoding::percent_decode_str;
 
 use super::context::Context;
 use super::problem::Problem;
@@ -16,6 +17,9 @@ use crate::telemetry::ExpositionFormat;
     method(get, head),
     path = "/metrics",
     tag = "server",
+    params(
+        ("name[]" = Option<Vec<String>>, Query, description = "Only the metrics with these names"),
+    ),
     responses(
         (
             status = 200,
@@ -35,9 +39,20 @@ pub(super) async fn metrics(
         request.headers().get_all(ACCEPT).iter().filter_map(|accept| accept.to_str().ok());
     let format = ExpositionFormat::for_accept(&accepted.collect::<Vec<_>>().join(","));
     let metrics = Arc::clone(&app.metrics);
+    let names = names(request.uri().query().unwrap_or_default());
     // Some metrics come from the file system, so this may block.
-    let rendered = tokio::task::spawn_blocking(move || metrics.render(format)).await;
+    let rendered = tokio::task::spawn_blocking(move || {
+        if names.is_empty() { metrics.render(format) } else { metrics.render_named(format, &names) }
+    })
+    .await;
     let text = rendered.map_err(|error| ServiceError::Internal { message: error.to_string() })?;
     let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "Accept")];
     Ok((headers, text).into_response())
+}
+
+/// The values of `name[]`, as Prometheus's client libraries spell it. Other parameters are ignored: scrapers add their
+/// own.
+fn names(query: &str) -> Vec<String> {
+    let pairs = query.split('&').map(|pair| percent_decode_str(pair).decode_utf8_lossy());
+    pairs.filter_map(|pair| pair.strip_prefix("name[]=").map(str::to_owned)).collect()
 }

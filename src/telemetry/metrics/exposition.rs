@@ -33,11 +33,42 @@ impl ExpositionFormat {
             ExpositionFormat::Classic => "text/plain; version=0.0.4; charset=utf-8",
         }
     }
+
+    /// Makes a whole response of families in OpenMetrics.
+    pub(super) fn finish(self, families: String) -> String {
+        match self {
+            ExpositionFormat::OpenMetrics => families + "# EOF\n",
+            ExpositionFormat::Classic => to_classic(&families),
+        }
+    }
+}
+
+/// The lines of one metric in OpenMetrics: its description and its series.
+pub(super) struct FamilyText<'a> {
+    pub(super) text: &'a str,
+}
+
+impl FamilyText<'_> {
+    /// A counter's name counts with `_total` and without, since the two formats differ in that.
+    pub(super) fn is_named(&self, name: &str) -> bool {
+        let own = self.text.split(' ').nth(2);
+        own == Some(name) || own == Some(name.trim_end_matches("_total"))
+    }
+}
+
+/// Splits OpenMetrics before each line `# HELP`.
+pub(super) fn families(mut rest: &str) -> impl Iterator<Item = FamilyText<'_>> {
+    std::iter::from_fn(move || {
+        let end = rest.find("\n# HELP ").map_or(rest.len(), |newline| newline + 1);
+        let text = &rest[..end];
+        rest = &rest[end..];
+        (!text.is_empty()).then_some(FamilyText { text })
+    })
 }
 
 /// Converts OpenMetrics to the older format. That has no `# UNIT` and no `# EOF`, and names counters with `_total` in
 /// their descriptions, too.
-pub(super) fn to_classic(open_metrics: &str) -> String {
+fn to_classic(open_metrics: &str) -> String {
     let mut classic = String::with_capacity(open_metrics.len());
     let mut help = "";
     for line in open_metrics.lines() {

@@ -14,6 +14,8 @@ use super::durations;
 pub struct LogMetrics {
     pub(super) append_records: Counter,
     pub(super) append_bytes: Counter,
+    /// Shared by all logs, like the histograms.
+    server_append_records: Counter,
     append_duration: Histogram,
     fsync_duration: Histogram,
     batch_records: Histogram,
@@ -66,6 +68,12 @@ impl LogMetrics {
                 "Records per group commit",
                 Histogram::new(exponential_buckets(1.0, 4.0, 9)),
             ),
+            server_append_records: registered(
+                registry,
+                "proglog_server_append_records",
+                "Records acknowledged, in all logs together",
+                Counter::default(),
+            ),
             recovery_duration: registered(
                 registry,
                 "proglog_recovery_duration_seconds",
@@ -107,6 +115,7 @@ impl LogMetrics {
     /// Counts batches that are acknowledged together.
     pub fn appended(&self, appends: &Appends) {
         self.append_records.inc_by(appends.n_records);
+        self.server_append_records.inc_by(appends.n_records);
         self.append_bytes.inc_by(appends.n_bytes);
         for took in &appends.took {
             self.append_duration.observe(took.as_secs_f64());

@@ -11,7 +11,7 @@ use prometheus_client::registry::Registry;
 
 use super::collectors::{CertificateCollector, DenialCollector, LogFigures};
 use super::disk::{DiskCollector, DiskFigures};
-use super::exposition::{ExpositionFormat, to_classic};
+use super::exposition::{ExpositionFormat, families};
 use super::log::LogMetrics;
 use super::log_set::{LogCollector, LogProbes, LogSetStats};
 use super::process::ProcessCollector;
@@ -30,6 +30,8 @@ pub struct Metrics {
     pub requests: RequestMetrics,
     /// The mutex is a plain one, since nothing awaits while it is locked.
     registry: Mutex<Registry>,
+    /// The series of each log and cursor. They are apart, since reading them takes long if there are many.
+    log_registry: Mutex<Registry>,
     probes: Arc<Mutex<LogProbes>>,
 }
 
@@ -47,23 +49,30 @@ impl Metrics {
         let log = LogMetrics::register(&mut registry);
         let probes = Arc::<Mutex<LogProbes>>::default();
         let collector = LogCollector { default: log.clone(), probes: Arc::clone(&probes) };
-        registry.register_collector(Box::new(collector));
+        let mut log_registry = Registry::default();
+        log_registry.register_collector(Box::new(collector));
+        let log_registry = Mutex::new(log_registry);
         let requests = RequestMetrics::register(&mut registry);
         register_build(&mut registry);
         registry.register_collector(Box::new(ProcessCollector::default()));
-        Metrics { log, requests, registry: Mutex::new(registry), probes }
+        Metrics { log, requests, registry: Mutex::new(registry), log_registry, probes }
     }
 
     /// Writes all metrics as text. Reads those that aren't counted, which may block on the file system.
     #[must_use]
     pub fn render(&self, format: ExpositionFormat) -> String {
-        let mut rendered = String::new();
-        // Only writing can fail, and writing to a string doesn't.
-        let _ = text::encode(&mut rendered, &self.registry.lock());
-        match format {
-            ExpositionFormat::OpenMetrics => rendered,
-            ExpositionFormat::Classic => to_classic(&rendered),
+        format.finish(encode(&self.registry) + encode(&self.log_registry).as_str())
+    }
+
+    /// Writes the metrics with these names. Visits the logs only if a name isn't found among the other metrics.
+    pub(crate) fn render_named(&self, format: ExpositionFormat, names: &[String]) -> String {
+        let mut rendered = encode(&self.registry);
+        if !names.iter().all(|name| families(&rendered).any(|family| family.is_named(name))) {
+            rendered.push_str(&encode(&self.log_registry));
         }
+        let named =
+            families(&rendered).filter(|family| names.iter().any(|name| family.is_named(name)));
+        format.finish(named.map(|family| family.text).collect())
     }
 
     /// Exports a log's statistics while there are any. Call each `watch_` method once for a server.
@@ -140,6 +149,14 @@ impl Metrics {
     fn collect(&self, collector: impl Collector) {
         self.registry.lock().register_collector(Box::new(collector));
     }
+}
+
+/// Writes a registry as OpenMetrics, without the last line `# EOF`.
+fn encode(registry: &Mutex<Registry>) -> String {
+    let mut rendered = String::new();
+    // Only writing can fail, and writing to a string doesn't.
+    let _ = text::encode_registry(&mut rendered, &registry.lock());
+    rendered
 }
 
 /// Registers the version. The revision is shown if `PROGLOG_REVISION` was set during the build.

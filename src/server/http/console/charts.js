@@ -7,21 +7,25 @@ import { duration, rate, size } from "./format.js";
 /** @typedef {Map<string, number>} Sample */
 
 const N_POINTS = 30;
+const RECORDS = "proglog_server_append_records_total";
 const LATENCY = "proglog_append_duration_seconds_bucket ";
 
+/** These cover all logs at once. The series of each log would cost the server and the network far more. */
+const METRICS = [RECORDS, "proglog_append_duration_seconds", "proglog_disk_free_bytes", "proglog_disk_used_ratio"];
+const PATH = `metrics?${METRICS.map((name) => `name[]=${name}`).join("&")}`;
+
 /**
- * Sums each metric over its labels. A bucket's name ends in its bound.
+ * A bucket's name ends in its bound.
  * @param {string} text
  * @returns {Sample}
  */
 function parse(text) {
-  const sums = new Map([["time", performance.now() / 1000]]);
-  for (const [, name, labels = "", value] of text.matchAll(/^(proglog_(?:append|disk)\w+)(\{.*\})? (\S+)$/gm)) {
+  const sample = new Map([["time", performance.now() / 1000]]);
+  for (const [, name, labels = "", value] of text.matchAll(/^(\w+)(\{.*\})? (\S+)$/gm)) {
     const bound = labels.match(/\ble="([^"]+)"/)?.[1];
-    const key = bound ? `${name} ${bound}` : name;
-    sums.set(key, (sums.get(key) ?? 0) + Number(value));
+    sample.set(bound ? `${name} ${bound}` : name, Number(value));
   }
-  return sums;
+  return sample;
 }
 
 /**
@@ -85,11 +89,11 @@ export function chartsView(view) {
   /** @type {Sample | undefined} */
   let last;
   const refresh = async () => {
-    const [sample, before] = [parse(await request("metrics", { signal })), last];
+    const [sample, before] = [parse(await request(PATH, { signal })), last];
     // A restart resets the counters.
     const increase = (/** @type {string} */ name) => Math.max((sample.get(name) ?? 0) - (before?.get(name) ?? 0), 0);
     const point = {
-      rate: increase("proglog_append_records_total") / increase("time"),
+      rate: increase(RECORDS) / increase("time"),
       latency: percentile(sample, increase),
     };
     [points, last] = [before ? [...points.slice(1 - N_POINTS), point] : [], sample];

@@ -45,6 +45,27 @@ fn each_instance_has_its_own_numbers() {
 }
 
 #[test]
+fn named_metrics_come_alone_and_visit_the_logs_only_if_needed() {
+    let metrics = Metrics::new();
+    let visits = Arc::new(Mutex::new(0));
+    let counted = Arc::clone(&visits);
+    metrics.watch_log_set(move || {
+        *counted.lock() += 1;
+        None
+    });
+    let named = |name: &str| metrics.render_named(ExpositionFormat::OpenMetrics, &[name.into()]);
+    let histogram = named("proglog_batch_records");
+    assert!(histogram.contains("proglog_batch_records_sum 0.0\n"), "{histogram}");
+    let others = histogram.lines().filter(|line| !line.contains("proglog_batch_records"));
+    assert_eq!(Vec::from_iter(others), ["# EOF"]);
+    assert_eq!(*visits.lock(), 0);
+    let counter = named("proglog_append_records_total");
+    assert!(counter.ends_with("counter\nproglog_append_records_total 0\n# EOF\n"), "{counter}");
+    assert_eq!(*visits.lock(), 1);
+    assert_eq!(named("proglog_batch"), "# EOF\n");
+}
+
+#[test]
 fn a_connection_counts_until_it_is_dropped() {
     let metrics = Metrics::new();
     assert!(has(&metrics, "proglog_connections{protocol=\"http\"} 0"));
