@@ -1,13 +1,22 @@
-"""A page in Chromium."""
+"""A page of the console in Chromium, and the steps that checks share."""
 
 import contextlib
+import json
 import os
 import shutil
 from collections.abc import Iterator
 
 from playwright.sync_api import Locator, Page, expect, sync_playwright
+from programs import GRPC, HTTP, run
+
+CONSOLE = f"http://{HTTP}/console"
+TO = f"--server {GRPC}"
 
 expect.set_options(timeout=30_000)
+
+
+def append(log: str, *records: dict[str, object]) -> None:
+    run(f"proglog --log {log} append --format json {TO}", "\n".join(map(json.dumps, records)))
 
 
 @contextlib.contextmanager
@@ -35,9 +44,19 @@ def values(page: Page) -> Locator:
     return page.locator(".record pre")
 
 
+def offsets(page: Page) -> Locator:
+    return page.locator(".record > a")
+
+
 def press(page: Page, name: str) -> None:
     """Clicks a button, in the dialog if one is open."""
     page.get_by_role("button", name=name, exact=True).last.click()
+
+
+def search(page: Page, **fields: str) -> None:
+    for name in "grep", "key", "header", "offset":
+        page.locator(f"[name={name}]").fill(fields.get(name, ""))
+    page.keyboard.press("Enter")
 
 
 def look(page: Page, name: str) -> None:

@@ -5,18 +5,13 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from browser import look, press, values, visit
+from browser import CONSOLE, TO, append, look, press, search, values, visit
 from nodes import Nodes, cluster, wait_until
-from playwright.sync_api import Page, expect
-from programs import GRPC, HTTP, background, listens, run, server
+from playwright.sync_api import expect
+from programs import HTTP, background, listens, run, server
 
-CONSOLE, TO = f"http://{HTTP}/console", f"--server {GRPC}"
 MARKUP = '<img src=x onerror="alert(1)"><b>bold</b>'
 PHONE = {"viewport": {"width": 375, "height": 740}, "is_mobile": True, "color_scheme": "dark"}
-
-
-def append(log: str, *records: dict[str, object]) -> None:
-    run(f"proglog --log {log} append --format json {TO}", "\n".join(map(json.dumps, records)))
 
 
 def orders() -> None:
@@ -26,12 +21,6 @@ def orders() -> None:
     paid = '{"order":9007199254740993,"status":"paid","total":1.50,"items":[]}'
     shop = [{"name": "source", "text": "shop"}]
     append("orders", {"key": "order-7", "headers": shop, "text": paid}, {"value": "iVBORw0KGgoAAAANSUhEUgAA/w=="})
-
-
-def search(page: Page, **fields: str) -> None:
-    for name in "grep", "key", "header", "offset":
-        page.locator(f"[name={name}]").fill(fields.get(name, ""))
-    page.keyboard.press("Enter")
 
 
 def check_search_and_shared_links() -> None:

@@ -91,7 +91,7 @@ export class RecordsView {
   }
 
   /**
-   * A request scans only a part of the log, so a search takes several.
+   * A request scans only a part of the log, and returns only so many bytes, so a page may take several.
    * @param {string} start
    */
   async #browse(start) {
@@ -99,9 +99,11 @@ export class RecordsView {
     let offset = start.trim() ? offsetOf(start.trim()) : this.isSearch ? "start" : `-${PAGE_RECORDS}`;
     /** @type {number[]} */
     const offsets = [];
+    // Only the response to a filter says whether its range has more.
+    const grep = this.filter.grep || "^";
     let page;
     do {
-      page = await this.#read({ offset, limit: PAGE_RECORDS - offsets.length, max_bytes: 4 << 20 });
+      page = await this.#read({ offset, grep, limit: PAGE_RECORDS - offsets.length, max_bytes: 4 << 20 });
       this.#list.append(...pageItems(this.log.name, page));
       offsets.push(...page.records.map((record) => record.offset));
       offset = `${page.next_offset}:${page.end_offset ?? ""}`;
