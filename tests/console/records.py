@@ -1,6 +1,9 @@
 """Records that are large or unusual, and what people type to find them."""
 
-from browser import CONSOLE, append, offsets, visit
+import base64
+import json
+
+from browser import CONSOLE, append, offsets, values, visit
 from playwright.sync_api import expect
 from programs import server
 
@@ -12,3 +15,23 @@ def check_paging_passes_over_no_large_record() -> None:
             expect(offsets(page)).to_have_text([str(offset) for offset in range(25, 75)])
             page.get_by_role("link", name="Older").click()
             expect(offsets(page)).to_have_text([str(offset) for offset in range(50)])
+
+
+def check_show_all_keeps_the_tab_responsive() -> None:
+    numbers = [{"number": number, "name": "é😀"} for number in range(100_000)]
+    text = json.dumps(numbers, ensure_ascii=False, separators=(",", ":"))
+    line = "a" + "😀 é" * 500_000
+    with server():
+        append("@default", {"text": text}, {"text": line}, {"value": base64.b64encode(b"\xff" * (1 << 20)).decode()})
+        with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
+            expect(values(page)).to_have_count(3)
+            # The processor's time, which doesn't depend on the machine's load.
+            profiler = page.context.new_cdp_session(page)
+            profiler.send("Performance.enable", {"timeDomain": "threadTicks"})
+            for index, end in enumerate(["}\n]", "😀 é", "0ffff0  ff"]):
+                page.locator(".record").nth(index).locator("button", has_text="Show all").click()
+                expect(values(page).nth(index).locator("span:last-child")).to_contain_text(end)
+            assert values(page).nth(0).text_content() == json.dumps(numbers, ensure_ascii=False, indent=2)
+            assert values(page).nth(1).text_content() == line
+            took = {each["name"]: each["value"] for each in profiler.send("Performance.getMetrics")["metrics"]}
+            assert took["LayoutDuration"] < 2, took

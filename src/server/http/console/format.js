@@ -5,6 +5,9 @@ const NUMBERS = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 /** Deeper JSON isn't indented further, which bounds the length of the result. */
 const MAX_INDENT = 16;
 
+const BLOCK_CHARACTERS = 8192;
+const BLOCK_BYTES = 2048;
+
 /** @param {number} number */
 export const count = (number) => NUMBERS.format(number);
 
@@ -43,22 +46,42 @@ export function visible(text) {
 }
 
 /**
- * Indents a JSON object or list, and returns other text as it is. Its tokens stay: parsing would round long numbers.
+ * Indents a JSON object or list, and leaves other text as it is. Its tokens stay: parsing would round long numbers.
  * @param {string} text
+ * @returns {Generator<string, void, void>}
  */
-export function pretty(text) {
+function* indented(text) {
   try {
-    if (typeof JSON.parse(text) !== "object") return text;
+    if (typeof JSON.parse(text) !== "object") return yield text;
   } catch {
-    return text;
+    return yield text;
   }
   let depth = 0;
   const line = () => `\n${"  ".repeat(Math.min(depth, MAX_INDENT))}`;
-  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\[\s*\]|\{\s*\}|[{}[\],:]|\s+/g, (token) => {
-    if (token === "{" || token === "[") return (depth++, token + line());
-    if (token === "}" || token === "]") return (depth--, line() + token);
-    return { ",": `,${line()}`, ":": ": " }[token] ?? token.trim();
-  });
+  for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|\[\s*\]|\{\s*\}|[{}[\],:]|[^\s{}[\],:]+/g)) {
+    if (token === "{" || token === "[") yield (depth++, token + line());
+    else if (token === "}" || token === "]") yield (depth--, line() + token);
+    else if (token === ",") yield `,${line()}`;
+    else yield token === ":" ? ": " : token;
+  }
+}
+
+/**
+ * Text as it is shown, in blocks that are quick to lay out. A block ends with a line unless that is longer.
+ * @param {string} text
+ */
+export function* textBlocks(text) {
+  let rest = "";
+  for (const piece of indented(text)) {
+    rest += piece;
+    while (rest.length > BLOCK_CHARACTERS) {
+      const start = rest.slice(0, BLOCK_CHARACTERS);
+      const block = start.slice(0, start.lastIndexOf("\n") + 1) || start.replace(/[\ud800-\udbff]$/, "");
+      rest = rest.slice(block.length);
+      yield visible(block);
+    }
+  }
+  yield visible(rest);
 }
 
 /**
@@ -67,12 +90,15 @@ export function pretty(text) {
 export const hex = (bytes) => Array.from(bytes, (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join(" ");
 
 /**
- * Sixteen bytes a line, after their position and before their ASCII.
+ * Sixteen bytes a line, after their position and before their ASCII, in blocks that are quick to lay out.
  * @param {string} bytes one character for each byte
  */
-export function hexDump(bytes) {
-  const lines = (bytes.match(/.{1,16}/gs) ?? []).map((line, index) => {
-    return `${(index * 16).toString(16).padStart(6, "0")}  ${hex(line).padEnd(47)}  ${line.replace(/[^ -~]/g, ".")}`;
-  });
-  return lines.join("\n");
+export function* hexBlocks(bytes) {
+  for (let start = 0; start < bytes.length; start += BLOCK_BYTES) {
+    const lines = (bytes.slice(start, start + BLOCK_BYTES).match(/.{1,16}/gs) ?? []).map((line, index) => {
+      const position = (start + index * 16).toString(16).padStart(6, "0");
+      return `${position}  ${hex(line).padEnd(47)}  ${line.replace(/[^ -~]/g, ".")}`;
+    });
+    yield lines.join("\n");
+  }
 }

@@ -1,14 +1,15 @@
 // Shows records: text, JSON indented, and other bytes as hex.
 
+import { sleep } from "./api.js";
 import { button, element, muted, row } from "./dom.js";
-import { count, hex, hexDump, pretty, size, time, visible } from "./format.js";
+import { count, hex, hexBlocks, size, textBlocks, time, visible } from "./format.js";
 import { logLink } from "./links.js";
 
 /** @typedef {import("./api.js").Bytes} Bytes */
 
 /** What is shown of a long value at first. */
 const PREVIEW = /^(?:.{0,400}\n){0,11}.{0,400}/;
-const PREVIEW_BYTES = 128;
+const BLOCKS_AT_ONCE = 32;
 const CHIP_CHARACTERS = 200;
 const MAX_CHIPS = 50;
 
@@ -62,16 +63,33 @@ function chip(label, { text, value }) {
 }
 
 /** @param {Bytes} bytes */
+const blocksOf = ({ text, value }) => (text ? textBlocks(text) : hexBlocks(atob(value ?? "")));
+
+/** @param {Bytes} bytes */
 function valueView({ text, value }) {
   if (!text && !value) return [element("i", { class: "muted" }, value === null ? "null" : "empty")];
-  const whole = text ? pretty(text) : atob(value ?? "");
-  const start = text ? (whole.match(PREVIEW)?.[0] ?? "") : whole.slice(0, PREVIEW_BYTES);
-  const format = text ? visible : hexDump;
-  const shown = element("pre", { class: !text && "hex" }, format(start));
-  if (start.length >= whole.replace(/\r$/, "").length) return [shown];
-  const more = button(`Show all ${size(text ? new Blob([text]).size : whole.length)}`, () => {
-    shown.textContent = format(whole);
+  const [first, second] = blocksOf({ text, value });
+  const start = first.match(PREVIEW)?.[0] ?? "";
+  const shown = element("pre", { class: !text && "hex" }, start);
+  if (!second && start.length >= first.replace(/\r$/, "").length) return [shown];
+  const more = button(`Show all ${size(text ? new Blob([text]).size : atob(value ?? "").length)}`, () => {
     more.remove();
+    showAll(shown, { text, value });
   });
   return [shown, more];
+}
+
+/**
+ * Adds a few blocks at a time, so that the tab keeps responding. The style sheet lays out only those in sight.
+ * @param {HTMLElement} shown
+ * @param {Bytes} bytes
+ */
+async function showAll(shown, bytes) {
+  shown.replaceChildren();
+  shown.classList.add("whole");
+  for (const block of blocksOf(bytes)) {
+    if (!shown.isConnected) return;
+    shown.append(element("span", {}, block));
+    if (shown.childElementCount % BLOCKS_AT_ONCE === 0) await sleep(0);
+  }
 }
