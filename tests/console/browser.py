@@ -54,7 +54,7 @@ def press(page: Page, name: str) -> None:
 
 
 def search(page: Page, **fields: str) -> None:
-    for name in "grep", "key", "header", "offset":
+    for name in "value", "key", "header", "offset":
         page.locator(f"[name={name}]").fill(fields.get(name, ""))
     page.keyboard.press("Enter")
 

@@ -34,6 +34,8 @@ def check_search_and_shared_links() -> None:
         expect(values(page)).to_have_count(50)
         expect(values(page).nth(48)).to_contain_text('"order": 9007199254740993,\n  "status": "paid",\n  "total": 1.50')
         expect(values(page).last).to_contain_text("000000  89 50 4e 47")
+        page.get_by_label("Regex").check()
+        page.get_by_role("heading").click()
         page.keyboard.press("/")
         page.keyboard.type("order 1+7$\n")
         expect(values(page)).to_have_text(["order 17", "order 117"])
@@ -41,7 +43,7 @@ def check_search_and_shared_links() -> None:
         expect(values(page)).to_have_text(["order 17", "order 117"])
         search(page, key="order-7", header="source=shop")
         expect(values(page)).to_have_text([re.compile("paid")])
-        search(page, grep="order")
+        search(page, value="order")
         page.get_by_role("link", name="Search on").click()
         expect(values(page).first).to_have_text("order 50")
         search(page, offset="1h")
@@ -49,7 +51,8 @@ def check_search_and_shared_links() -> None:
         search(page, offset="197")
         expect(values(page).first).to_have_text("order 197")
         look(page, "records")
-        search(page, grep="(")
+        page.get_by_label("Regex").check()
+        search(page, value="(")
         expect(page.get_by_role("alert")).to_contain_text("unclosed group")
 
 

@@ -3,7 +3,7 @@
 import base64
 import json
 
-from browser import CONSOLE, append, offsets, values, visit
+from browser import CONSOLE, append, offsets, search, values, visit
 from playwright.sync_api import expect
 from programs import server
 
@@ -35,3 +35,19 @@ def check_show_all_keeps_the_tab_responsive() -> None:
             assert values(page).nth(1).text_content() == line
             took = {each["name"]: each["value"] for each in profiler.send("Performance.getMetrics")["metrics"]}
             assert took["LayoutDuration"] < 2, took
+
+
+def check_copied_text_is_found() -> None:
+    texts = ['{"status":"paid","items":[{"a":"x + (y)?"},[]],"note":"a, b: $1.50"}', '{ "spaced" : 1 ,\n"b":2 }']
+    texts += ["one\ntwo\x1b\\u001b\\n^|", '{"status":"open"}']
+    with server():
+        append("@default", *({"text": text} for text in texts), {"value": "iVBORw=="})
+        with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
+            expect(values(page)).to_have_count(5)
+            copies = list(enumerate(values(page).all_inner_texts()[:4]))
+            for offset, copied in [*copies, (0, '  "status": "paid",\n'), (4, "89 50 4e")]:
+                # A browser pastes a line break as a space.
+                search(page, value=copied.replace("\n", " "))
+                expect(offsets(page)).to_have_text([str(offset)])
+            search(page, value="a, " * 300)
+            expect(page.get_by_role("alert")).to_contain_text("search for a part")

@@ -31,6 +31,7 @@ pub(super) fn resources() -> Vec<Resource> {
         "dom.js",
         "format.js",
         "icon.svg",
+        "input.js",
         "links.js",
         "log.js",
         "main.js",

@@ -71,6 +71,13 @@ export function field(label, attributes, tag = "input") {
 }
 
 /**
+ * @param {string} label
+ * @param {Attributes} attributes
+ */
+export const checkbox = (label, attributes) =>
+  element("label", { class: "option" }, element("input", { type: "checkbox", ...attributes }), label);
+
+/**
  * @param {HTMLFormElement} form
  * @returns {Record<string, string>}
  */

@@ -1,8 +1,9 @@
 // The records of a log: a page of them, a search, or a live tail.
 
 import { errorView, logPath, request, sleep, statusOf } from "./api.js";
-import { button, card, element, empty, field, row, show, valuesOf } from "./dom.js";
+import { button, card, checkbox, element, empty, field, row, show, valuesOf } from "./dom.js";
 import { count, counted } from "./format.js";
+import { patternOf } from "./input.js";
 import { go, logLink } from "./links.js";
 import { pageItems } from "./record.js";
 
@@ -30,11 +31,11 @@ export class RecordsView {
    * @param {import("./links.js").Parameters} parameters
    * @param {AbortSignal} signal
    */
-  constructor(log, { grep = "", key = "", header = "", offset = "", live }, signal) {
+  constructor(log, { text = "", grep = "", key = "", header = "", offset = "", live }, signal) {
     this.log = log;
     this.signal = signal;
-    this.filter = { grep, key, header };
-    this.isSearch = Boolean(grep || key || header);
+    this.filter = { text, grep, key, header };
+    this.isSearch = Boolean(text || grep || key || header);
     this.element = card(this.#form(offset, Boolean(live)), this.#list, this.#notice, row(this.#status, this.#paging));
     (live ? this.#tail() : this.#browse(offset)).catch((error) => {
       this.#notify(errorView(error));
@@ -48,15 +49,23 @@ export class RecordsView {
    * @param {boolean} isLive
    */
   #form(offset, isLive) {
-    const { grep, key, header } = this.filter;
-    const apply = (/** @type {object} */ more) => go(logLink(this.log.name, { ...valuesOf(form), ...more }));
+    const { text, grep, key, header } = this.filter;
+    const apply = (/** @type {object} */ more) => {
+      const { value, regex, ...others } = valuesOf(form);
+      go(logLink(this.log.name, { [regex ? "grep" : "text"]: value, ...others, ...more }));
+    };
     const live = button("Live tail", () => apply({ offset: "", live: !isLive }));
     Object.assign(live, { id: "live", ariaPressed: `${isLive}` });
     /** @type {HTMLFormElement} */
     const form = element(
       "form",
       { class: "search", role: "search", submit: (event) => (event.preventDefault(), apply({})) },
-      field("Value matches", { id: "search", name: "grep", value: grep, placeholder: "regex" }),
+      element(
+        "div",
+        { class: "with-option" },
+        field("Value contains", { id: "search", name: "value", value: grep || text }),
+        checkbox("Regex", { name: "regex", checked: Boolean(grep) }),
+      ),
       field("Key", { id: "key", name: "key", value: key }),
       field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
       field("From offset or time", { id: "offset", name: "offset", value: offset, placeholder: "120, 1h, today" }),
@@ -86,7 +95,9 @@ export class RecordsView {
    */
   #read(query) {
     const { name, log_id } = this.log;
-    query = { ...this.filter, log_id, skip_corrupt: true, tags: true, ...query };
+    const { text, grep, key, header } = this.filter;
+    // Only the response to a filter says whether its range has more.
+    query = { grep: grep || patternOf(text) || "^", key, header, log_id, skip_corrupt: true, tags: true, ...query };
     return request(`v1/${logPath(name)}/records`, { query, signal: this.signal });
   }
 
@@ -99,11 +110,9 @@ export class RecordsView {
     let offset = start.trim() ? offsetOf(start.trim()) : this.isSearch ? "start" : `-${PAGE_RECORDS}`;
     /** @type {number[]} */
     const offsets = [];
-    // Only the response to a filter says whether its range has more.
-    const grep = this.filter.grep || "^";
     let page;
     do {
-      page = await this.#read({ offset, grep, limit: PAGE_RECORDS - offsets.length, max_bytes: 4 << 20 });
+      page = await this.#read({ offset, limit: PAGE_RECORDS - offsets.length, max_bytes: 4 << 20 });
       this.#list.append(...pageItems(this.log.name, page));
       offsets.push(...page.records.map((record) => record.offset));
       offset = `${page.next_offset}:${page.end_offset ?? ""}`;

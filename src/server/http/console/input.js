@@ -1,0 +1,30 @@
+// Turns what people type or paste into what the API takes.
+
+import { ApiError } from "./api.js";
+import { visible } from "./format.js";
+
+/** The server's limit. */
+const MAX_PATTERN_BYTES = 1024;
+
+/** @param {string} detail */
+const badInput = (detail) => new ApiError(400, { detail });
+
+/**
+ * The regular expression that finds a text, also one that was copied from a value as it is shown: with other spaces
+ * around JSON's punctuation, with an escape for a control character, or as hex.
+ * @param {string} typed
+ */
+export function patternOf(typed) {
+  const text = typed.trim() || typed;
+  const tokens = /\s*([{}[\],:])\s*|(\s+)|\\u([0-9a-f]{4})|[\\.+*?()|^$]/g;
+  const literal = text.replace(tokens, (token, punctuation, spaces, code) => {
+    if (punctuation) return `\\s*\\${punctuation}\\s*`;
+    if (spaces) return "\\s+";
+    const isEscape = code && visible(String.fromCharCode(parseInt(code, 16))) === token;
+    return isEscape ? `(?:${token}|\\${token})` : `\\${token}`;
+  });
+  const bytes = /^[0-9a-f]{2}( [0-9a-f]{2})+$/.test(text) ? `|(?-u:${text.replace(/^| /g, "\\x")})` : "";
+  const pattern = literal.replaceAll("\\s*\\s*", "\\s*") + bytes;
+  if (new Blob([pattern]).size > MAX_PATTERN_BYTES) throw badInput("the text is too long: search for a part of it");
+  return pattern;
+}
