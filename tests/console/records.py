@@ -3,9 +3,9 @@
 import base64
 import json
 
-from browser import CONSOLE, append, offsets, search, values, visit
+from browser import CONSOLE, TO, append, offsets, press, search, values, visit
 from playwright.sync_api import expect
-from programs import server
+from programs import run, server
 
 
 def check_paging_passes_over_no_large_record() -> None:
@@ -51,3 +51,23 @@ def check_copied_text_is_found() -> None:
                 expect(offsets(page)).to_have_text([str(offset)])
             search(page, value="a, " * 300)
             expect(page.get_by_role("alert")).to_contain_text("search for a part")
+
+
+def check_headers_take_either_separator() -> None:
+    typed = {"a:b": ("a", "b"), "url: http://x?y=z": ("url", "http://x?y=z"), "t=1:2": ("t", "1:2")}
+    typed[r"ns\:a=b"] = ("ns:a", "b")
+    with server(), visit(f"{CONSOLE}#/logs/@default") as page:
+        press(page, "Append")
+        page.get_by_label("Headers").fill("lonely")
+        press(page, "Append")
+        expect(page.get_by_role("alert")).to_contain_text("`lonely` is not a header")
+        page.get_by_label("Headers").fill("\n".join(typed))
+        press(page, "Append")
+        expect(offsets(page)).to_have_text(["0"])
+        stored = json.loads(run(f"proglog read --format json {TO}"))["headers"]
+        assert [(header["name"], header["text"]) for header in stored] == list(typed.values()), stored
+        for header in typed:
+            search(page, header="a:c")
+            expect(page.get_by_text("No record matches")).to_be_visible()
+            search(page, header=header)
+            expect(offsets(page)).to_have_text(["0"])

@@ -2,6 +2,7 @@
 
 import { errorView, logPath, request } from "./api.js";
 import { button, element, field, show, valuesOf } from "./dom.js";
+import { headerOf } from "./input.js";
 import { go, logLink, overviewLink } from "./links.js";
 
 /** @typedef {import("./api.js").Log} Log */
@@ -104,11 +105,8 @@ export function appendRecord(name, log_id) {
     field("Headers (optional), one NAME=VALUE a line", { name: "headers", rows: "2" }, "textarea"),
   ];
   ask(`Append to ${name}`, content, ["Append", "primary"], async ({ text, key, headers }) => {
-    const pairs = headers
-      .split("\n")
-      .filter((line) => line.trim())
-      .map((line) => line.split(/=(.*)/s));
-    const record = { text, key: key || undefined, headers: pairs.map(([name, text = ""]) => ({ name, text })) };
+    const lines = headers.split("\n").filter((line) => line.trim());
+    const record = { text, key: key || undefined, headers: lines.map(headerOf) };
     const appended = await request(`v1/${logPath(name)}/records`, {
       method: "POST",
       query: { log_id },

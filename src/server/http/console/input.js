@@ -28,3 +28,13 @@ export function patternOf(typed) {
   if (new Blob([pattern]).size > MAX_PATTERN_BYTES) throw badInput("the text is too long: search for a part of it");
   return pattern;
 }
+
+/**
+ * Splits `NAME=VALUE` or `NAME: VALUE` at its first separator. A name writes a colon of its own as `\:`.
+ * @param {string} typed
+ */
+export function headerOf(typed) {
+  const parts = typed.match(/^\s*((?:\\:|[^=:])+)(?:=|: *)(.*)$/s);
+  if (!parts) throw badInput(`\`${typed}\` is not a header: use NAME=VALUE or NAME:VALUE`);
+  return { name: parts[1].replaceAll("\\:", ":"), text: parts[2] };
+}

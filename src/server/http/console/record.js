@@ -38,7 +38,7 @@ function gapItem({ first_offset: first, end_offset: end, reason }) {
  */
 function recordItem(log, record) {
   const { offset, timestamp, key, headers = [] } = record;
-  const chips = headers.slice(0, MAX_CHIPS).map((header) => chip(`${header.name}=`, header));
+  const chips = headers.slice(0, MAX_CHIPS).map((header) => chip(`${header.name.replaceAll(":", "\\:")}=`, header));
   if (key !== undefined) chips.unshift(chip("key ", typeof key === "string" ? { text: key } : key));
   const more = headers.length > MAX_CHIPS && muted(`and ${count(headers.length - MAX_CHIPS)} more`);
   return element(

@@ -3,7 +3,7 @@
 import { errorView, logPath, request, sleep, statusOf } from "./api.js";
 import { button, card, checkbox, element, empty, field, row, show, valuesOf } from "./dom.js";
 import { count, counted } from "./format.js";
-import { patternOf } from "./input.js";
+import { headerOf, patternOf } from "./input.js";
 import { go, logLink } from "./links.js";
 import { pageItems } from "./record.js";
 
@@ -96,8 +96,17 @@ export class RecordsView {
   #read(query) {
     const { name, log_id } = this.log;
     const { text, grep, key, header } = this.filter;
+    const wanted = header && headerOf(header);
     // Only the response to a filter says whether its range has more.
-    query = { grep: grep || patternOf(text) || "^", key, header, log_id, skip_corrupt: true, tags: true, ...query };
+    query = {
+      grep: grep || patternOf(text) || "^",
+      key,
+      header: wanted && `${wanted.name}=${wanted.text}`,
+      log_id,
+      skip_corrupt: true,
+      tags: true,
+      ...query,
+    };
     return request(`v1/${logPath(name)}/records`, { query, signal: this.signal });
   }
 
