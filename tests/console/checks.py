@@ -84,7 +84,7 @@ def check_markup_stays_text() -> None:
             expect(page.locator(".chip")).to_have_text([f"key {MARKUP}", f"{MARKUP}={MARKUP}"])
             expect(page.locator("main img, main b")).to_have_count(0)
             page.get_by_role("link", name="Cursors").click()
-            expect(page.get_by_role("cell")).to_have_text([MARKUP, "1", "1", re.compile("Z"), MARKUP])
+            expect(page.get_by_role("cell")).to_have_text([MARKUP, "1", "1", re.compile(r" [+-]\d\d:\d\d"), MARKUP])
             expect(page.locator("main img, main b")).to_have_count(0)
             look(page, "cursors")
             page.goto(f"{CONSOLE}#/logs/<img src=x>?appended=<b>")

@@ -71,3 +71,19 @@ def check_headers_take_either_separator() -> None:
             expect(page.get_by_text("No record matches")).to_be_visible()
             search(page, header=header)
             expect(offsets(page)).to_have_text(["0"])
+
+
+def check_times_are_in_the_browsers_zone() -> None:
+    times = ["2025-01-14T22:30:00Z", "2025-01-14T23:30:00Z", "2025-07-15T10:00:00Z"]
+    shown = ["2025-01-14 23:30:00.000 +01:00", "2025-01-15 00:30:00.000 +01:00", "2025-07-15 12:00:00.000 +02:00"]
+    with server():
+        append("@default", *({"text": "x", "timestamp": time} for time in times))
+        append("@default", {"text": "now"})
+        with visit(f"{CONSOLE}#/logs/@default?offset=0:3", timezone_id="Europe/Berlin") as page:
+            expect(page.locator("time")).to_have_text(shown)
+            for typed, first in ("2025-01-15", 1), ("2025-07-15 11:30", 2), (shown[1], 1), ("yesterday", 3):
+                search(page, offset=typed)
+                expect(offsets(page).first).to_have_text(str(first))
+            search(page, offset="2025-01-14T23:00:2025-01-15")
+            expect(offsets(page)).to_have_text(["0"])
+            assert page.url.count("%2B01%3A00") == 2, page.url

@@ -31,10 +31,16 @@ export const duration = (seconds) =>
   seconds < 1 ? `${Number((seconds * 1000).toPrecision(2))} ms` : `${seconds.toFixed(1)} s`;
 
 /**
- * In UTC, like times in links.
- * @param {string} rfc3339
+ * A time in the browser's zone, with its offset from UTC. One that is beyond the calendar stays as it is.
+ * @param {string | number} when RFC 3339, or Unix milliseconds
  */
-export const time = (rfc3339) => `${rfc3339.slice(0, 23).replace("T", " ")}Z`;
+export function time(when) {
+  const minutes = -Math.round(new Date(when).getTimezoneOffset());
+  const local = new Date(new Date(when).getTime() + minutes * 60_000);
+  if (!(local.getUTCFullYear() >= 0 && local.getUTCFullYear() <= 9999)) return `${when}`;
+  const zone = (minutes < 0 ? "-" : "+") + new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
+  return `${local.toISOString().slice(0, 23).replace("T", " ")} ${zone}`;
+}
 
 /**
  * Escapes control characters, and those that reorder text.

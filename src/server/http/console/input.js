@@ -1,7 +1,7 @@
 // Turns what people type or paste into what the API takes.
 
 import { ApiError } from "./api.js";
-import { visible } from "./format.js";
+import { time, visible } from "./format.js";
 
 /** The server's limit. */
 const MAX_PATTERN_BYTES = 1024;
@@ -37,4 +37,20 @@ export function headerOf(typed) {
   const parts = typed.match(/^\s*((?:\\:|[^=:])+)(?:=|: *)(.*)$/s);
   if (!parts) throw badInput(`\`${typed}\` is not a header: use NAME=VALUE or NAME:VALUE`);
   return { name: parts[1].replaceAll("\\:", ":"), text: parts[2] };
+}
+
+/**
+ * Adds the browser's zone to times that have none, so that they mean what is shown, and a link means the same anywhere.
+ * @param {string} typed a time, or a range of them
+ */
+export function withZone(typed) {
+  const times = /today|yesterday|(\d{4}-\d\d-\d\d)(?:[T ](\d\d(?::\d\d(?!\d)){0,2}(?:\.\d+)?))?( ?[+\-[ZUG])?/gi;
+  return typed.trim().replace(times, (whole, day, clock = "00:00", zone) => {
+    if (zone) return whole;
+    const today = new Date();
+    if (/^y/i.test(whole)) today.setDate(today.getDate() - 1);
+    day ??= time(today.getTime()).slice(0, 10);
+    const local = new Date(`${day}T${clock.padEnd(5, ":00")}`).getTime();
+    return Number.isNaN(local) ? whole : `${day} ${clock} ${time(local).slice(-6)}`;
+  });
 }

@@ -3,7 +3,7 @@
 import { errorView, logPath, request, sleep, statusOf } from "./api.js";
 import { button, card, checkbox, element, empty, field, row, show, valuesOf } from "./dom.js";
 import { count, counted } from "./format.js";
-import { headerOf, patternOf } from "./input.js";
+import { headerOf, patternOf, withZone } from "./input.js";
 import { go, logLink } from "./links.js";
 import { pageItems } from "./record.js";
 
@@ -51,8 +51,8 @@ export class RecordsView {
   #form(offset, isLive) {
     const { text, grep, key, header } = this.filter;
     const apply = (/** @type {object} */ more) => {
-      const { value, regex, ...others } = valuesOf(form);
-      go(logLink(this.log.name, { [regex ? "grep" : "text"]: value, ...others, ...more }));
+      const { value, regex, offset, ...others } = valuesOf(form);
+      go(logLink(this.log.name, { [regex ? "grep" : "text"]: value, ...others, offset: withZone(offset), ...more }));
     };
     const live = button("Live tail", () => apply({ offset: "", live: !isLive }));
     Object.assign(live, { id: "live", ariaPressed: `${isLive}` });
