@@ -87,3 +87,22 @@ def check_times_are_in_the_browsers_zone() -> None:
             search(page, offset="2025-01-14T23:00:2025-01-15")
             expect(offsets(page)).to_have_text(["0"])
             assert page.url.count("%2B01%3A00") == 2, page.url
+
+
+def check_large_offsets_are_exact() -> None:
+    first = 2**60 + 1
+    run(f"seq 100 | proglog -d data append --first-offset {first}; proglog -d data cursors set reader {first + 2}")
+    with server(), visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
+        expect(page.get_by_text(f"100 records · offsets {first} to {first + 99}")).to_be_visible()
+        page.get_by_role("link", name="Newer").click()
+        expect(offsets(page)).to_have_text([str(first + index) for index in range(50, 100)])
+        press(page, "Live tail")
+        expect(page.get_by_text("Live,")).to_be_visible()
+        append("@default", {"text": "new"})
+        expect(page.get_by_role("link", name=str(first + 100))).to_have_count(1)
+        press(page, "Append")
+        press(page, "Append")
+        expect(page.get_by_text(f"Appended at offset {first + 101}.")).to_be_visible()
+        page.get_by_role("link", name="Cursors").click()
+        page.get_by_role("link", name=str(first + 2)).click()
+        expect(values(page).first).to_have_text("3")

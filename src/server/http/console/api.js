@@ -3,7 +3,7 @@
 import { problem } from "./dom.js";
 
 /** @typedef {Record<string, string | number | null>} Settings */
-/** @typedef {{name: string, lowest_offset: number, next_offset: number, bytes: number, segments: number}} Extent */
+/** @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, bytes: number, segments: number}} Extent */
 /** @typedef {Extent & {problem: string | null}} ListedLog */
 /**
  * @typedef {Extent & {log_id: string, settings: Settings, damaged: number, permissions: string[],
@@ -11,14 +11,14 @@ import { problem } from "./dom.js";
  */
 /** @typedef {{text?: string, value?: string | null}} Bytes */
 /**
- * @typedef {Bytes & {offset: number, timestamp?: string, tag: string, key?: string | Bytes,
+ * @typedef {Bytes & {offset: bigint, timestamp?: string, tag: string, key?: string | Bytes,
  *   headers?: (Bytes & {name: string})[]}} LogRecord
  */
-/** @typedef {{first_offset: number, end_offset: number, reason: string}} Missing */
+/** @typedef {{first_offset: bigint, end_offset: bigint, reason: string}} Missing */
 /**
- * @typedef {{records: LogRecord[], missing?: Missing[], next_offset: number, more?: boolean, end_offset?: number}} Page
+ * @typedef {{records: LogRecord[], missing?: Missing[], next_offset: bigint, more?: boolean, end_offset?: bigint}} Page
  */
-/** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
+/** @typedef {Record<string, string | number | bigint | boolean | null | undefined>} Query */
 
 const TOKEN = "proglog-token";
 const POLL_MS = 2000;
@@ -68,12 +68,23 @@ export function setToken(token) {
  * @param {Query} query
  */
 export function queryText(query) {
-  const pairs = Object.entries(query).filter(([, value]) => value || value === 0);
+  const pairs = Object.entries(query).filter(([, value]) => value || value === 0 || value === 0n);
   return pairs.map(([name, value], index) => `${index ? "&" : "?"}${name}=${encodeURIComponent(`${value}`)}`).join("");
 }
 
 /** @param {string} name */
 export const logPath = (name) => `logs/${encodeURIComponent(name)}`;
+
+/**
+ * Offsets and lags have 64 bits, which a number would round, so they become bigints.
+ * @param {string} json
+ */
+function parse(json) {
+  /** @type {(name: string, value: unknown, context?: {source: string}) => unknown} */
+  const revive = (name, value, context) =>
+    typeof value === "number" && /offset$|^lag$/.test(name) ? BigInt(context?.source ?? value) : value;
+  return JSON.parse(json, revive);
+}
 
 /**
  * Returns the JSON or the text of the response. A 401 also fires the event `unauthenticated`.
@@ -89,7 +100,8 @@ export async function request(path, { method = "GET", query = {}, body, signal }
   let response, content;
   try {
     response = await fetch(path + queryText(query), { method, headers, body: JSON.stringify(body), signal: limit });
-    content = await (response.headers.get("Content-Type")?.includes("json") ? response.json() : response.text());
+    content = await response.text();
+    if (response.headers.get("Content-Type")?.includes("json")) content = parse(content);
   } catch {
     signal?.throwIfAborted();
     const hint = method === "GET" ? "" : "the change may have been made: look before you repeat it";

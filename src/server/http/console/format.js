@@ -8,14 +8,14 @@ const MAX_INDENT = 16;
 const BLOCK_CHARACTERS = 8192;
 const BLOCK_BYTES = 2048;
 
-/** @param {number} number */
+/** @param {number | bigint} number */
 export const count = (number) => NUMBERS.format(number);
 
 /**
- * @param {number} number
+ * @param {number | bigint} number
  * @param {string} noun
  */
-export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+export const counted = (number, noun) => `${count(number)} ${noun}${Number(number) === 1 ? "" : "s"}`;
 
 /** @param {number} perSecond */
 export const rate = (perSecond) => `${perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : count(perSecond)}/s`;

@@ -8,7 +8,7 @@ import { logLink, overviewLink } from "./links.js";
 import { RecordsView } from "./records.js";
 
 /** @typedef {import("./api.js").Log} Log */
-/** @typedef {{name: string, offset: number, lag: number, note: string, hold: boolean, updated: string}} Cursor */
+/** @typedef {{name: string, offset: bigint, lag: bigint, note: string, hold: boolean, updated: string}} Cursor */
 
 const TABS = ["Records", "Cursors", "Settings"];
 
@@ -72,7 +72,7 @@ async function permissionsOn(name, signal) {
 
 /** @param {Log} log */
 function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged }) {
-  const offsets = next > lowest ? `offsets ${lowest} to ${next - 1}` : `next offset ${next}`;
+  const offsets = next > lowest ? `offsets ${lowest} to ${next - 1n}` : `next offset ${next}`;
   const facts = [counted(next - lowest, "record"), offsets, size(bytes), counted(segments, "segment")];
   const damage =
     damaged > 0 && problem(`The log has ${counted(damaged, "damaged place")}`, "`proglog verify` lists them");

@@ -79,13 +79,15 @@ function logsView({ contains = "", after }, signal) {
   );
   const link = (/** @type {string} */ text, /** @type {string} */ after) =>
     element("a", { class: "button", href: overviewLink({ contains, after }) }, text);
-  /** @type {{at: number, ends: Map<string, number>}} */
+  /** @type {{at: number, ends: Map<string, bigint>}} */
   let last = { at: 0, ends: new Map() };
   const refresh = async () => {
     /** @type {{logs: ListedLog[], next_after: string | null}} */
     const { logs, next_after } = await request("v1/logs", { query: { contains, after, limit: PAGE_LOGS }, signal });
     const at = performance.now() / 1000;
-    const rows = logs.map((log) => cellsOf(log, (log.next_offset - (last.ends.get(log.name) ?? NaN)) / (at - last.at)));
+    const rows = logs.map((log) =>
+      cellsOf(log, Number(log.next_offset - (last.ends.get(log.name) ?? log.next_offset)) / (at - last.at)),
+    );
     last = { at, ends: new Map(logs.map((log) => [log.name, log.next_offset])) };
     const none = empty(contains ? "No log has such a name." : "There is no log that you may see.");
     show(

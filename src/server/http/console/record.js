@@ -23,12 +23,12 @@ export function pageItems(log, { records, missing = [] }) {
     ...records.map((record) => ({ offset: record.offset, item: recordItem(log, record) })),
     ...missing.map((gap) => ({ offset: gap.first_offset, item: gapItem(gap) })),
   ];
-  return items.sort((one, other) => one.offset - other.offset).map(({ item }) => item);
+  return items.sort((one, other) => Number(one.offset - other.offset)).map(({ item }) => item);
 }
 
 /** @param {import("./api.js").Missing} gap */
 function gapItem({ first_offset: first, end_offset: end, reason }) {
-  const what = end - first === 1 ? `Offset ${first} is` : `Offsets ${first} to ${end - 1} are`;
+  const what = end - first === 1n ? `Offset ${first} is` : `Offsets ${first} to ${end - 1n} are`;
   return element("li", { class: "problem" }, `${what} missing: ${reason}`);
 }
 

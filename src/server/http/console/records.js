@@ -83,7 +83,7 @@ export class RecordsView {
 
   /**
    * @param {string} text
-   * @param {string | number} offset
+   * @param {string | bigint} offset
    */
   #link(text, offset) {
     return element("a", { class: "button", href: logLink(this.log.name, { ...this.filter, offset }) }, text);
@@ -117,7 +117,7 @@ export class RecordsView {
   async #browse(start) {
     const { lowest_offset: lowest, next_offset: end } = this.log;
     let offset = start.trim() ? offsetOf(start.trim()) : this.isSearch ? "start" : `-${PAGE_RECORDS}`;
-    /** @type {number[]} */
+    /** @type {bigint[]} */
     const offsets = [];
     let page;
     do {
@@ -137,14 +137,14 @@ export class RecordsView {
       this.#status,
       this.isSearch
         ? `${counted(offsets.length, "record")} found ${scope}`
-        : `${count(offsets.length)} of ${counted(Math.max(end, page.next_offset) - lowest, "record")}`,
+        : `${count(offsets.length)} of ${counted((hasMore ? end : page.next_offset) - lowest, "record")}`,
     );
     const first = offsets[0] ?? page.next_offset;
     const hasOlder = !this.isSearch && first > lowest;
     show(
       this.#paging,
       hasOlder && this.#link("Oldest", "start"),
-      hasOlder && this.#link("Older", Math.max(lowest, first - PAGE_RECORDS)),
+      hasOlder && this.#link("Older", first - lowest > PAGE_RECORDS ? first - BigInt(PAGE_RECORDS) : lowest),
       hasMore && this.#link(this.isSearch ? "Search on" : "Newer", page.more ? offset : page.next_offset),
       hasMore && !this.isSearch && this.#link("Newest", ""),
     );
@@ -167,7 +167,7 @@ export class RecordsView {
         if (isAtEnd) list.scrollTop = list.scrollHeight;
         const last = page.records.at(-1);
         if (page.next_offset !== position.offset) {
-          position = { offset: page.next_offset, previous: last?.offset === page.next_offset - 1 && last.tag };
+          position = { offset: page.next_offset, previous: last?.offset === page.next_offset - 1n && last.tag };
         }
         // A page may also be full by its bytes. A search that finds little keeps up anyway.
         if (page.records.length >= (this.isSearch ? LIVE_RECORDS : 1)) {
@@ -189,12 +189,12 @@ export class RecordsView {
 
   /**
    * Where a tail continues that has fallen behind. What it leaves out is marked.
-   * @param {number} offset
+   * @param {bigint} offset
    */
   async #skipTo(offset) {
     /** @type {import("./api.js").Log} */
     const { next_offset } = await request(`v1/${logPath(this.log.name)}`, { signal: this.signal });
-    const target = next_offset - PAGE_RECORDS;
+    const target = next_offset - BigInt(PAGE_RECORDS);
     if (target - offset < LIVE_RECORDS) return offset;
     const link = element(
       "a",
