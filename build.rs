@@ -29,6 +29,7 @@ fn generate() -> Result<(), Box<dyn Error>> {
         for message in &mut file.message_type {
             match ADDED_FIELDS.iter().find(|(name, _)| *name == message.name()) {
                 Some((_, added)) => message.field.retain(|field| field.name() != *added),
+                None if CONTAINERS.contains(&message.name()) => {}
                 None => shared.push(external(message.name())),
             }
         }
@@ -49,7 +50,8 @@ fn generate() -> Result<(), Box<dyn Error>> {
 /// The last field of messages that were released without it. A new field breaks a program that builds or destructures
 /// the struct, so `wire::v1` lacks these, and `wire::extended` has them.
 #[cfg(feature = "program")]
-const ADDED_FIELDS: [(&str, &str); 5] = [
+const ADDED_FIELDS: [(&str, &str); 6] = [
+    ("Cursor", "group"),
     ("ProduceBatchRequest", "producer"),
     ("ProduceBatchResponse", "duplicate"),
     ("GetLogResponse", "log_id"),
@@ -57,18 +59,33 @@ const ADDED_FIELDS: [(&str, &str); 5] = [
     ("ConsumeBatchResponse", "next_offset"),
 ];
 
+/// The messages that contain one of those, so that `wire::extended` needs its own version of them, too.
+#[cfg(feature = "program")]
+const CONTAINERS: [&str; 2] = ["SetCursorsResponse", "ListCursorsResponse"];
+
 /// The methods of services that were released without them. A new method breaks a program that implements the
 /// service's trait, so only `wire::extended` has these.
 #[cfg(feature = "program")]
-const ADDED_METHODS: &[&str] =
-    &["TruncateLog", "CreateTopic", "ConfigureTopic", "DeleteTopic", "GetTopic", "ListTopics"];
+const ADDED_METHODS: &[&str] = &[
+    "TruncateLog",
+    "CreateTopic",
+    "ConfigureTopic",
+    "DeleteTopic",
+    "GetTopic",
+    "ListTopics",
+    "ListGroups",
+    "GetGroup",
+    "ResetGroup",
+    "DeleteGroup",
+];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.
 #[cfg(feature = "program")]
 fn generate_for_peers() -> Result<(), Box<dyn Error>> {
     let mut descriptors = protox::compile(["cluster/v1/peers.proto"], ["proto"])?;
     descriptors.file.retain(|file| file.package() == "proglog.cluster.v1");
-    let build = tonic_prost_build::configure().bytes(".").extern_path(".log.v1", "crate::wire::v1");
+    let build =
+        tonic_prost_build::configure().bytes(".").extern_path(".log.v1", "crate::wire::extended");
     build.compile_fds(descriptors)?;
     Ok(())
 }

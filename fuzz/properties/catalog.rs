@@ -1,9 +1,10 @@
 //! The catalog, the checkpoint, a round and a saved producer table: whatever decodes has names that stay in the
-//! directory, and survives being written again.
+//! directory, and survives being written again. The members of a group may be any bytes.
 //!
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
 use crate::log::catalog::codec::encode;
+use crate::log::catalog::members::StoredGroup;
 use crate::log::catalog::tail::replay;
 use crate::log::format::checksum;
 use crate::log::producers::file::SavedTable;
@@ -13,13 +14,14 @@ use crate::log::{Catalog, LogName};
 /// A catalog with the log `orders`, cursors, groups and a tail.
 const WITH_TAIL: &[u8] = include_bytes!("../seeds/catalog/with-tail");
 
-/// Takes `bytes` as a round, as a whole file of each kind, and as the message in one with a valid checksum. Both are
-/// also appended to a catalog.
+/// Takes `bytes` as a round, as a group, as a whole file of each kind, and as the message in one with a valid checksum.
+/// The last two are also appended to a catalog.
 ///
 /// # Panics
 /// A property doesn't hold.
 pub fn catalog(bytes: &[u8]) {
     check_round(bytes);
+    check_members(bytes);
     check(bytes);
     let mut item = [&(bytes.len() as u32).to_be_bytes(), bytes].concat();
     item.resize(item.len().next_multiple_of(4), 0);
@@ -36,6 +38,18 @@ fn check_name(name: &LogName) {
 
 fn check_names(catalog: &Catalog) {
     catalog.logs().for_each(|log| check_name(&log.name));
+    for group in catalog.group_names("") {
+        catalog.find_group(group).expect("a group that is listed");
+        catalog.topics_of_group(group).iter().for_each(check_name);
+    }
+}
+
+/// No count makes the decoder return more than the bytes hold.
+fn check_members(bytes: &[u8]) {
+    let Some(group) = StoredGroup::decode(bytes) else { return };
+    let assigned = group.members.iter().flat_map(|member| group.assignment(member));
+    let n_partitions: usize = assigned.map(|(_, partitions)| partitions.len()).sum();
+    assert!(group.members.len() + group.topics().len() + n_partitions < bytes.len());
 }
 
 fn check_round(bytes: &[u8]) {

@@ -44,6 +44,7 @@ mod cursors;
 mod dialer;
 mod error;
 mod frames;
+mod groups;
 mod logs;
 mod mixed_clusters;
 mod record_fingerprint;

@@ -64,7 +64,8 @@ pub(crate) mod fuzzing_catalog;
 
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
-    MAX_PARTITIONS, SettingsChange, TopicAction, TopicChange, count_partitions, held_before,
+    Change, GroupChange, GroupReader, MAX_PARTITIONS, ResetPlan, SettingsChange, TopicAction,
+    TopicChange, count_partitions, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;
@@ -72,7 +73,8 @@ pub(crate) use format::checksum::extend as extend_checksum;
 pub(crate) use format::reserved_headers::Reserved;
 #[cfg(feature = "program")]
 pub(crate) use {
-    catalog::{CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS},
+    catalog::members::{GENERATION_FLOOR, StoredGroup},
+    catalog::{CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit},
     format::producer::ProducerStamp,
     writing::batch::check_batch,
     writing::writer::WriteBuffer,
@@ -81,7 +83,9 @@ pub(crate) use {
 #[cfg(feature = "directory")]
 pub use catalog::TopicSummary;
 pub use catalog::{
-    Catalog, Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogSettings, LogSummary,
+    Catalog, Cursor, CursorStatus, CursorUpdate, Expected, GroupMember, GroupPartition, GroupReset,
+    GroupStatus, GroupSummary, LogEntry, LogSettings, LogSummary, PartitionReset, ResetOptions,
+    ResetTo, TopicLag,
 };
 pub use catalog_reader::CatalogReader;
 pub use checking::dump::{DumpedEntry, EntryState, dump_index};

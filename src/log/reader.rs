@@ -178,7 +178,7 @@ impl LogReader {
     }
 
     /// Makes the records before `offset` durable, whatever the writer's policy is.
-    pub(in crate::log) fn sync_before(&self, offset: Offset) -> Result<(), LogError> {
+    pub(crate) fn sync_before(&self, offset: Offset) -> Result<(), LogError> {
         if offset > self.view.next() {
             return Err(self.view.out_of_range(offset));
         }

@@ -15,7 +15,7 @@ use hyper::header::{AUTHORIZATION, HeaderMap};
 
 use crate::log::{CatalogError, LogError, LogName};
 use crate::security::{Credentials, Guard, Refusal, Subject, bearer_token};
-use crate::service::ServiceError;
+use crate::service::{GroupAccess, ServiceError};
 
 pub(super) use crate::security::Action;
 
@@ -267,6 +267,16 @@ impl Caller {
         }
         let Some(lease) = lease else { return response };
         response.map(|body| Body::new(LeasedBody { body, lease, end, is_over: false }))
+    }
+}
+
+impl GroupAccess for Caller {
+    fn may_use_group(&self, group: &str) -> bool {
+        self.may_see_group(group)
+    }
+
+    fn may_consume(&self, topic: &LogName) -> bool {
+        self.may(topic, Action::Consume)
     }
 }
 

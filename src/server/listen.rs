@@ -272,10 +272,10 @@ async fn serve_kafka(
     metrics: &Metrics,
     accept_loop: impl FnOnce(&'static str) -> AcceptLoop,
 ) {
-    let Some(KafkaConfig { listeners, topics }) = kafka else { return };
+    let Some(KafkaConfig { listeners, topics, group_retention }) = kafka else { return };
     let accept_loop = accept_loop(kafka::PROTOCOL);
     let config = Arc::clone(&accept_loop.config);
-    let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, metrics));
+    let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, group_retention, metrics));
     let accept_loops = listeners.into_iter().map(|(listener, endpoint)| {
         let broker = Arc::clone(&broker);
         let shutdown = accept_loop.shutdown.clone();
@@ -292,6 +292,6 @@ async fn serve_kafka(
     });
     tokio::select! {
         _ = join_all(accept_loops) => {}
-        never = broker.follow_leadership() => match never {},
+        never = broker.coordinate() => match never {},
     }
 }

@@ -89,9 +89,11 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::BadLogSettings(_)
         | CatalogError::BadTopicName { .. }
         | CatalogError::BadPartitions { .. }
+        | CatalogError::BadGroup { .. }
         | CatalogError::BadCursor { .. } => row(StatusCode::BAD_REQUEST, Code::InvalidArgument),
         CatalogError::NoSuchLog { .. }
         | CatalogError::NoSuchTopic { .. }
+        | CatalogError::NoSuchGroup { .. }
         | CatalogError::NoSuchCursor { .. } => row(StatusCode::NOT_FOUND, Code::NotFound),
         CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
             row(StatusCode::CONFLICT, Code::AlreadyExists)
@@ -103,6 +105,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::TooManyLogs { .. }
         | CatalogError::TooManyPartitions { .. }
         | CatalogError::TopicHasHole { .. }
+        | CatalogError::GroupActive { .. }
         | CatalogError::Full { .. } => row(StatusCode::CONFLICT, Code::FailedPrecondition),
         CatalogError::Damaged { .. } | CatalogError::LogMissing { .. } => {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::FailedPrecondition)

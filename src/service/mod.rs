@@ -38,6 +38,7 @@ pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
 pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedLog};
 pub use logs::commit_log::CommitLog;
+pub(crate) use logs::groups::GroupAccess;
 pub(crate) use logs::handle::LogHandle;
 pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;

@@ -18,7 +18,7 @@ pub use metrics::{
     Appends, Connection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
-pub(crate) use metrics::{ConnectionMetrics, CursorStats, LogSetStats, NamedLogStats};
+pub(crate) use metrics::{ConnectionMetrics, CursorStats, GroupStats, LogSetStats, NamedLogStats};
 pub(crate) use traces::HttpExport;
 #[doc(hidden)]
 pub use traces::{

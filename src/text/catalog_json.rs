@@ -56,14 +56,16 @@ pub(crate) struct CursorDocument {
     note: String,
     /// Whether retention and truncation keep the records from `offset` on.
     hold: bool,
+    /// Whether it is marked as an offset of the consumer group of its name.
+    group: bool,
     /// When it was last set, in RFC 3339.
     updated: String,
 }
 
 impl From<CursorStatus> for CursorDocument {
     fn from(CursorStatus { cursor, lag }: CursorStatus) -> CursorDocument {
-        let Cursor { name, offset, note, updated_us, hold } = cursor;
+        let Cursor { name, offset, note, updated_us, hold, is_group } = cursor;
         let updated = display_time(updated_us);
-        CursorDocument { name, offset: offset.0, lag, note, hold, updated }
+        CursorDocument { name, offset: offset.0, lag, note, hold, group: is_group, updated }
     }
 }

@@ -11,6 +11,8 @@ pub(crate) mod decode;
 pub(crate) mod filter;
 pub(crate) mod format;
 pub(crate) mod go_json;
+#[cfg(feature = "directory")]
+pub(crate) mod group_json;
 pub(crate) mod json_record;
 mod new_record;
 pub(crate) mod object;
@@ -19,6 +21,8 @@ pub(crate) mod pieces;
 #[cfg(feature = "directory")]
 pub(crate) mod printable;
 pub(crate) mod read_range;
+#[cfg(feature = "directory")]
+pub(crate) mod reset_to;
 pub(crate) mod settings;
 #[cfg(feature = "directory")]
 pub(crate) mod settings_json;

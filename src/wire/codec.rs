@@ -223,6 +223,16 @@ impl MessageLimits for v1::DeleteCursorRequest {}
 impl MessageLimits for v1::DeleteCursorResponse {}
 impl MessageLimits for v1::ListCursorsRequest {}
 impl MessageLimits for v1::ListCursorsResponse {}
+impl MessageLimits for extended::SetCursorsResponse {}
+impl MessageLimits for extended::ListCursorsResponse {}
+impl MessageLimits for v1::ListGroupsRequest {}
+impl MessageLimits for v1::ListGroupsResponse {}
+impl MessageLimits for v1::GetGroupRequest {}
+impl MessageLimits for v1::Group {}
+impl MessageLimits for v1::ResetGroupRequest {}
+impl MessageLimits for v1::ResetGroupResponse {}
+impl MessageLimits for v1::DeleteGroupRequest {}
+impl MessageLimits for v1::DeleteGroupResponse {}
 impl MessageLimits for v1::ReadFramesRequest {}
 impl MessageLimits for v1::ReadFramesResponse {}
 

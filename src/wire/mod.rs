@@ -21,9 +21,9 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
 ///
 /// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
-/// `ProduceBatchResponse.duplicate`, `GetLogResponse.log_id`, `ConsumeBatchRequest.filter` and
-/// `ConsumeBatchResponse.next_offset` are missing here; [`crate::client::Client`] uses them. Released services get no
-/// new methods either, so `Logs.TruncateLog` and the methods for topics are missing, too.
+/// `ProduceBatchResponse.duplicate`, `GetLogResponse.log_id`, `ConsumeBatchRequest.filter`,
+/// `ConsumeBatchResponse.next_offset` and `Cursor.group` are missing here; [`crate::client::Client`] uses them.
+/// Released services get no new methods either, so `Logs.TruncateLog` and those for topics and groups are missing, too.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {
     tonic::include_proto!("log.v1");

@@ -40,6 +40,9 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
         CatalogError::LogMissing { name: name(), dir: "logs".into() },
         CatalogError::NoSuchCursor { name: name() },
         CatalogError::CursorMismatch { name: name(), expected: Some(offset), actual: Some(offset) },
+        CatalogError::BadGroup { name: name(), reason: "" },
+        CatalogError::NoSuchGroup { name: name() },
+        CatalogError::GroupActive { name: name(), n_members: 1 },
     ];
     let of_producers = [
         ProducerError::Invalid(""),

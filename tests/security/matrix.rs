@@ -23,10 +23,12 @@ enum Permission {
     Consume,
     Admin,
     Metrics,
+    /// `consume` on `group:NAME`.
+    Group,
 }
 
 /// All operations over HTTP.
-const ROUTES: [(&str, &str, Permission); 48] = [
+const ROUTES: [(&str, &str, Permission); 54] = [
     ("POST", "/", Permission::Produce),
     ("GET", "/", Permission::Consume),
     ("POST", "/v1/records", Permission::Produce),
@@ -64,6 +66,12 @@ const ROUTES: [(&str, &str, Permission); 48] = [
     ("PUT", "/v1/topics/{topic}", Permission::Admin),
     ("PATCH", "/v1/topics/{topic}", Permission::Admin),
     ("DELETE", "/v1/topics/{topic}", Permission::Admin),
+    ("GET", "/v1/groups", Permission::Authenticated),
+    ("HEAD", "/v1/groups", Permission::Authenticated),
+    ("GET", "/v1/groups/{group}", Permission::Group),
+    ("HEAD", "/v1/groups/{group}", Permission::Group),
+    ("DELETE", "/v1/groups/{group}", Permission::Group),
+    ("POST", "/v1/groups/{group}/reset", Permission::Group),
     ("GET", "/v1/servers", Permission::Authenticated),
     ("HEAD", "/v1/servers", Permission::Authenticated),
     ("GET", "/metrics", Permission::Metrics),
@@ -86,7 +94,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 35] = [
+const METHODS: [(&str, Permission); 39] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -117,6 +125,10 @@ const METHODS: [(&str, Permission); 35] = [
     ("/log.v1.Logs/ListTopics", Permission::Authenticated),
     // The message names no cursor, and so no log; tests/cli has those that do.
     ("/log.v1.Logs/SetCursors", Permission::Authenticated),
+    ("/log.v1.Logs/ListGroups", Permission::Authenticated),
+    ("/log.v1.Logs/GetGroup", Permission::Group),
+    ("/log.v1.Logs/ResetGroup", Permission::Group),
+    ("/log.v1.Logs/DeleteGroup", Permission::Group),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),
     ("/log.v1.Cluster/ChangeCluster", Permission::Admin),
     ("/grpc.health.v1.Health/Check", Permission::Nothing),
@@ -226,7 +238,7 @@ async fn try_all(
     for (method, path, needs) in ROUTES.into_iter().chain(ELSEWHERE) {
         let path =
             path.replace("{offset}", "0").replace("{log}", "@default").replace("{cursor}", "c");
-        let path = path.replace("{topic}", "@default");
+        let path = path.replace("{topic}", "@default").replace("{group}", "g");
         let response = caller.http(method, &path).await;
         let outcome =
             response.as_ref().map_or(Outcome::NoConnection, |(status, _)| of_status(*status));

@@ -198,7 +198,7 @@ fn print(cursors: Vec<CursorStatus>, context: &Context, out: &mut impl Write) ->
         return cursors.try_for_each(|it| print_json(out, &json!(CursorDocument::from(it))));
     }
     let row = |CursorStatus { cursor, lag }| {
-        let Cursor { name, offset, note, updated_us, hold } = cursor;
+        let Cursor { name, offset, note, updated_us, hold, .. } = cursor;
         let hold = if hold { "yes" } else { "no" }.to_owned();
         [name, offset.to_string(), lag.to_string(), hold, display_time(updated_us), note]
     };

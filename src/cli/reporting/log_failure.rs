@@ -59,13 +59,15 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         | "catalog_full"
         | "no_such_cursor"
         | "cursor_mismatch"
+        | "no_such_group"
+        | "group_active"
         | "upgrade_needed"
         | "sequence_reused"
         | "producer_unknown"
         | "producer_fenced"
         | "sequence_out_of_order" => Exit::Precondition,
         "config" | "bad_log_name" | "bad_log_settings" | "bad_cursor" | "bad_topic_name"
-        | "bad_partitions" => Exit::Usage,
+        | "bad_partitions" | "bad_group" => Exit::Usage,
         _ => Exit::Failed,
     }
 }
@@ -92,6 +94,12 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
         "cursor_mismatch" => {
             Some("another reader has changed it; `proglog cursors list` shows where it is".into())
         }
+        "no_such_group" => Some("`proglog groups list` shows the groups".into()),
+        "group_active" => Some(
+            "stop its consumers, which `proglog groups describe NAME` shows; if they are gone for good, \
+             `proglog groups reset` and `delete` take --force"
+                .into(),
+        ),
         "offset_mismatch" => {
             let expected = fields.get("expected")?.as_u64()?;
             let next = next?.as_u64()?;
@@ -154,7 +162,7 @@ fn hint(error: &LogError) -> Option<String> {
             "ask for fewer, delete a topic, or raise --max-logs"
         }
         LogError::Catalog(CatalogError::Full { .. }) => {
-            "delete cursors or logs, or shorten the notes of cursors"
+            "delete unused groups, cursors or logs; `proglog groups list` shows the groups"
         }
         LogError::Replaced { .. } => {
             "see what it holds with `proglog info`, then read again: `--offset start` begins with its first \

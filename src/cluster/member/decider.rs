@@ -11,12 +11,14 @@ use std::sync::Arc;
 use super::config::NodeLimits;
 use super::outcome::Outcome;
 use super::request::Request;
+use crate::cluster::peers::protocol::TOPICS_PROTOCOL;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{
-    Catalog, Change, CursorStatus, LogError, LogId, Offset, SegmentInfo, TopicChange, check_batch,
+    Catalog, Change, CursorStatus, Edit, GroupChange, LogError, LogId, Offset, SegmentInfo,
+    TopicChange, check_batch,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold};
 
@@ -190,6 +192,9 @@ impl Decider {
             let results = changes.iter().map(|change| self.change(change));
             return Ok(results.collect::<Result<Vec<_>, _>>()?.concat());
         }
+        if let Change::Group(name, change) = change {
+            return self.change_group(name, change).map(|()| Vec::new());
+        }
         let mut change = change.clone();
         if let Change::Create { max_logs, .. } = &mut change {
             *max_logs = self.limits.max_logs;
@@ -207,7 +212,7 @@ impl Decider {
             }
             Change::DeleteCursor { id, cursor, .. } => (id, Command::DeleteCursor(cursor)),
             Change::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
-            Change::All(_) => unreachable!("its changes are decided one by one"),
+            Change::All(_) | Change::Group(..) => unreachable!("these have returned above"),
             Change::SetCursors(updates) => {
                 let set = updates.into_iter().zip(cursors).map(|((_, id, _), cursor)| {
                     self.round.commands.push((id, Command::SetCursor(cursor.clone())));
@@ -218,6 +223,30 @@ impl Decider {
         };
         self.round.commands.push(command);
         Ok(Vec::new())
+    }
+
+    fn change_group(&mut self, name: &str, change: &GroupChange) -> Result<(), LogError> {
+        let may_mark = self.may_mark();
+        if !may_mark && matches!(change, GroupChange::Reset { .. }) {
+            return Err(LogError::UpgradeNeeded);
+        }
+        for edit in self.catalog.change_group(name, change, may_mark)? {
+            let id_of = |log| self.catalog.get(&log).map(|log| log.id);
+            self.round.commands.push(match edit {
+                Edit::SetCursor(log, cursor) => (id_of(log)?, Command::SetCursor(cursor)),
+                Edit::DeleteCursor(log, cursor) => (id_of(log)?, Command::DeleteCursor(cursor)),
+                Edit::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
+            });
+        }
+        Ok(())
+    }
+
+    /// Whether cursors may be marked as a group's. A node of protocol 2, also a learner, would stop at such a round.
+    fn may_mark(&self) -> bool {
+        let consensus = &self.consensus;
+        let speaks = |id| id == consensus.id() || consensus.peer_table.speaks(id, TOPICS_PROTOCOL);
+        self.catalog.has_group_cursors()
+            || consensus.status().members.iter().all(|member| speaks(member.id))
     }
 
     /// Rejects cursors beyond the end of their logs.

@@ -94,6 +94,8 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
             | CatalogError::TopicExists { name }
             | CatalogError::TopicHasHole { name, .. }
             | CatalogError::NoSuchCursor { name }
+            | CatalogError::NoSuchGroup { name }
+            | CatalogError::GroupActive { name, .. }
             | CatalogError::CursorMismatch { name, .. },
         )) => name.clone(),
         _ => String::new(),
@@ -144,6 +146,9 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
         }
         "catalog_full" => CatalogError::Full { max: number }.into(),
         "no_such_cursor" => CatalogError::NoSuchCursor { name }.into(),
+        "no_such_group" => CatalogError::NoSuchGroup { name }.into(),
+        "group_active" => CatalogError::GroupActive { name, n_members: number }.into(),
+        "upgrade_needed" => LogError::UpgradeNeeded,
         "cursor_mismatch" => {
             let expected = optional("expected");
             CatalogError::CursorMismatch { name, expected, actual: optional("actual") }.into()
@@ -173,7 +178,7 @@ mod tests {
     fn every_outcome_comes_through_whole() {
         let name = || "a".to_owned();
         let expected = Offset(3);
-        let errors: [LogError; 22] = [
+        let errors: [LogError; _] = [
             LogError::OffsetMismatch { expected, next: Offset(9) },
             LogError::RecordTooLarge { bytes: 7, max: 5 },
             LogError::BatchTooLarge { bytes: 7, max: 5 },
@@ -193,6 +198,9 @@ mod tests {
             CatalogError::NoSuchCursor { name: name() }.into(),
             CatalogError::CursorMismatch { name: name(), expected: None, actual: Some(Offset(0)) }
                 .into(),
+            CatalogError::NoSuchGroup { name: name() }.into(),
+            CatalogError::GroupActive { name: name(), n_members: 2 }.into(),
+            LogError::UpgradeNeeded,
             ProducerError::SequenceReused { first_offset: Offset(2) }.into(),
             ProducerError::Unknown { next: Offset(2) }.into(),
             ProducerError::Fenced { epoch: 2 }.into(),

@@ -3,8 +3,8 @@
 use crate::cluster::peers::protocol::{TOPICS_PROTOCOL, WAL_PROTOCOL};
 use crate::log::producers::Claim;
 use crate::log::{
-    Change, CursorUpdate, Expected, LogId, LogName, Offset, ProducerStamp, SegmentInfo,
-    SettingsChange, TopicAction, TopicChange,
+    Change, CursorUpdate, Expected, GroupChange, LogId, LogName, Offset, ProducerStamp,
+    SegmentInfo, SettingsChange, TopicAction, TopicChange,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
@@ -49,7 +49,7 @@ impl Request {
             {
                 1
             }
-            Request::Topic(_) => TOPICS_PROTOCOL,
+            Request::Topic(_) | Request::Change(Change::Group(..)) => TOPICS_PROTOCOL,
             _ => WAL_PROTOCOL,
         }
     }
@@ -118,7 +118,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         kind: kind.into(),
         log: from_log(name, id),
         settings: from_settings(settings),
-        cursors: Vec::new(),
+        ..peers::CatalogChange::default()
     };
     let of_cursors = |kind: Kind, cursors| peers::CatalogChange {
         kind: kind.into(),
@@ -139,8 +139,32 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
             let update = CursorUpdate::new(cursor, Offset(0)).expecting(*expected);
             of_cursors(Kind::DeleteCursor, vec![from_update(name, *id, &update)])
         }
+        Change::Group(group, change) => from_group_change(group, change)?,
         Change::Forget(_) | Change::SetGroup(..) | Change::All(_) => return None,
     })
+}
+
+/// `None` for a coordinator's changes, which are never forwarded.
+fn from_group_change(group: &str, change: &GroupChange) -> Option<peers::CatalogChange> {
+    let at = |name, id, offset| from_update(name, id, &CursorUpdate::new("", offset));
+    let message = |kind: Kind, cursors, force| peers::CatalogChange {
+        kind: kind.into(),
+        cursors,
+        group: group.to_owned(),
+        force,
+        ..peers::CatalogChange::default()
+    };
+    match change {
+        GroupChange::Reset { offsets, force } => {
+            let cursors = offsets.iter().map(|(name, id, offset)| at(name, *id, *offset));
+            Some(message(Kind::ResetGroup, cursors.collect(), *force))
+        }
+        GroupChange::Delete { logs, force } => {
+            let cursors = logs.iter().map(|(name, id)| at(name, *id, Offset(0)));
+            Some(message(Kind::DeleteGroup, cursors.collect(), *force))
+        }
+        GroupChange::Commit(_) | GroupChange::Vacate | GroupChange::Expire { .. } => None,
+    }
 }
 
 fn to_change(message: peers::CatalogChange) -> Option<Change> {
@@ -157,6 +181,15 @@ fn to_change(message: peers::CatalogChange) -> Option<Change> {
         Kind::DeleteCursor => {
             let (name, id, update) = updates.pop()?;
             Change::DeleteCursor { name, id, cursor: update.name, expected: update.expected }
+        }
+        Kind::ResetGroup => {
+            let offsets = updates.into_iter().map(|(name, id, update)| (name, id, update.offset));
+            let offsets = offsets.collect();
+            Change::Group(message.group, GroupChange::Reset { offsets, force: message.force })
+        }
+        Kind::DeleteGroup => {
+            let logs = updates.into_iter().map(|(name, id, _)| (name, id)).collect();
+            Change::Group(message.group, GroupChange::Delete { logs, force: message.force })
         }
         Kind::Unspecified => return None,
     })
@@ -258,6 +291,14 @@ mod tests {
                 (LogName::default(), LogId(0), held),
             ]),
             Change::DeleteCursor { name: name.clone(), id, cursor: "c".to_owned(), expected },
+            Change::Group(
+                "g".to_owned(),
+                GroupChange::Reset { offsets: vec![(name.clone(), id, Offset(3))], force: true },
+            ),
+            Change::Group(
+                "g".to_owned(),
+                GroupChange::Delete { logs: vec![(name.clone(), id)], force: false },
+            ),
         ];
         let actions = [
             TopicAction::Create { n_partitions: 6, settings },

@@ -23,8 +23,8 @@ use super::disk::{Claimant, Disk, Reservation};
 use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
-use crate::log::Change;
 use crate::log::replica::Growth;
+use crate::log::{Change, GroupChange};
 use crate::service::ServiceError;
 
 /// With this many rounds in flight, requests accumulate. A full round never waits.
@@ -139,12 +139,19 @@ impl Sequencer {
             Request::AsLeader { change: Change::SetGroup(_, Some(state)), .. } => {
                 (0, state.len() as u64)
             }
-            Request::AsLeader { change: Change::SetCursors(updates), .. } => {
-                let notes = updates.iter().flat_map(|(.., update)| &update.note);
-                (0, notes.map(|note| note.len() as u64 + BARE_CURSOR_BYTES).sum())
+            Request::AsLeader {
+                change: Change::Group(_, GroupChange::Commit(updates)), ..
+            } => {
+                let notes =
+                    updates.iter().filter_map(|(.., update)| update.as_ref()?.note.as_ref());
+                let note_bytes: usize = notes.map(String::len).sum();
+                (0, note_bytes as u64 + BARE_CURSOR_BYTES * updates.len() as u64)
             }
             // A topic may have thousands of logs, so it gets a round of its own.
             Request::Topic(_) => (0, SHARED_BYTES),
+            Request::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
+                (0, BARE_CURSOR_BYTES * offsets.len() as u64)
+            }
             Request::Change(_) | Request::AsLeader { .. } | Request::Trim { .. } => {
                 (0, CURSOR_BYTES)
             }

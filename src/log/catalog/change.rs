@@ -1,11 +1,12 @@
-//! A request to change the catalog.
+//! A request to change the catalog, and its results.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::cursor::{Cursor, CursorUpdate, Expected};
+use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
-use crate::log::types::{CatalogError, LogId, LogName};
+use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// A change of the catalog. It names a log by name and id, so that it never reaches a re-created one.
 #[derive(Clone, Debug)]
@@ -44,6 +45,50 @@ pub(crate) enum Change {
         allow(dead_code, reason = "only the program has topics")
     )]
     All(Vec<Change>),
+    /// Changes the offsets of the group of this name: all or none.
+    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs have groups"))]
+    Group(String, GroupChange),
+}
+
+/// A change of a consumer group's offsets. With `force`, its members are removed instead of being an obstacle.
+#[derive(Clone, Debug)]
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server coordinates"))]
+pub(crate) enum GroupChange {
+    /// The coordinator sets and marks cursors, or deletes those without an update.
+    Commit(Vec<(LogName, LogId, Option<CursorUpdate>)>),
+    /// The last member has gone: removes the members, and renews the cursors' time, from which expiry counts.
+    Vacate,
+    /// Deletes the offsets of a group without members, if all were set before this Unix time.
+    Expire {
+        before_us: u64,
+    },
+    Reset {
+        offsets: Vec<(LogName, LogId, Offset)>,
+        force: bool,
+    },
+    Delete {
+        logs: Vec<(LogName, LogId)>,
+        force: bool,
+    },
+}
+
+/// The result of a change of cursors or groups.
+#[derive(Clone, Debug)]
+pub(crate) enum Edit {
+    SetCursor(LogName, Cursor),
+    DeleteCursor(LogName, String),
+    SetGroup(String, Option<Arc<[u8]>>),
+}
+
+impl GroupChange {
+    /// A group's name is that of its cursors.
+    pub(crate) fn check_name(name: &str) -> Result<(), CatalogError> {
+        let reserved = (name == GENERATION_FLOOR).then_some("its name is reserved for proglog");
+        match Cursor::flaw_in_name(name).or(reserved) {
+            Some(reason) => Err(CatalogError::bad_group(name, reason)),
+            None => Ok(()),
+        }
+    }
 }
 
 impl Change {
@@ -74,6 +119,7 @@ impl Change {
             Change::DeleteCursor { cursor: name, .. } | Change::SetGroup(name, _) => {
                 Cursor::check_name(name)
             }
+            Change::Group(name, _) => GroupChange::check_name(name),
         }
     }
 }

@@ -85,6 +85,7 @@ pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor)
     message.bytes(3, cursor.note.as_bytes());
     message.fixed_64(4, cursor.updated_us);
     message.number(5, cursor.hold.into());
+    message.number(6, cursor.is_group.into());
 }
 
 /// Decodes the message of the first item. Accepts only what [`encode`] can have written.
@@ -142,6 +143,7 @@ pub(in crate::log) fn read_cursor(message: &mut MessageReader<'_>) -> Result<Cur
         note: text(message, 3)?.to_owned(),
         updated_us: message.fixed_64(4)?,
         hold: message.flag(5)?,
+        is_group: message.flag(6)?,
     })
 }
 

@@ -21,6 +21,8 @@ pub struct Cursor {
     pub updated_us: u64,
     /// Whether retention and truncation keep the records from `offset` on.
     pub hold: bool,
+    /// Whether it is marked as an offset of the consumer group of its name.
+    pub is_group: bool,
 }
 
 /// The condition of a compare-and-set.
@@ -63,15 +65,19 @@ impl Cursor {
     }
 
     pub(crate) fn check_name(name: &str) -> Result<(), CatalogError> {
-        let reason = match name {
+        let flaw = Cursor::flaw_in_name(name);
+        flaw.map_or(Ok(()), |reason| Err(CatalogError::bad_cursor(name, reason)))
+    }
+
+    pub(super) fn flaw_in_name(name: &str) -> Option<&'static str> {
+        Some(match name {
             "" => "its name is empty",
             // No URL can have these.
             "." | ".." => "its name stands for a directory",
             _ if name.len() > MAX_NAME_BYTES => "its name is longer than 255 bytes",
             _ if name.contains(char::is_control) => "its name has a control character",
-            _ => return Ok(()),
-        };
-        Err(CatalogError::bad_cursor(name, reason))
+            _ => return None,
+        })
     }
 }
 
@@ -127,6 +133,7 @@ impl CursorUpdate {
             note: self.note.as_ref().or(cursor.map(|old| &old.note)).cloned().unwrap_or_default(),
             updated_us: u64::try_from(now.as_micros()).unwrap_or(u64::MAX),
             hold: self.hold.or(cursor.map(|old| old.hold)).unwrap_or_default(),
+            is_group: cursor.is_some_and(|old| old.is_group),
         })
     }
 }

@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 
-use super::change::Change;
+use super::change::{Change, Edit};
 use super::checkpoint::Checkpoint;
 use super::cursor::Cursor;
 use super::folder::LogsFolder;
 use super::state::Catalog;
-use super::tail::{self, Edit};
+use super::tail;
 use super::version::Version;
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::format::item::FileKind;
@@ -169,21 +169,18 @@ impl CatalogFile {
     }
 
     fn apply(&self, changes: &[Change], may_append: bool) -> Result<Vec<Changed>, LogError> {
-        let apply = |catalog: &mut Catalog| -> Vec<Changed> {
-            changes.iter().map(|change| Ok(catalog.apply(change)?)).collect()
-        };
         if !self.folder.exists()? {
             // The Go original can't open a directory with this folder, so a rejected change must not create it.
-            let results = apply(&mut Catalog::default());
+            let (results, _) = apply_all(&mut Catalog::default(), changes);
             if !results.is_empty() && results.iter().all(Result::is_err) {
                 return Ok(results);
             }
         }
         let mut transaction = self.begin()?;
         let mut catalog = transaction.catalog();
-        let results = apply(&mut catalog);
+        let (results, edits) = apply_all(&mut catalog, changes);
         if transaction.version.is_none() || results.iter().any(Result::is_ok) {
-            let item = may_append.then(|| tail_item(changes, &results)).flatten();
+            let item = edits.filter(|_| may_append).and_then(|edits| tail::encode(&edits).ok());
             transaction.write(catalog, item)?;
         }
         Ok(results)
@@ -231,15 +228,18 @@ impl CatalogFile {
     }
 }
 
-/// The item with the results of the changes that were applied; `None` unless the tail can hold all of them.
-fn tail_item(changes: &[Change], results: &[Changed]) -> Option<Vec<u8>> {
-    let mut edits = Vec::new();
-    for (change, result) in changes.iter().zip(results) {
-        if let Ok(cursors) = result {
-            edits.extend(Edit::of(change, cursors)?);
+/// Applies independent changes. Also returns the edits of those that were applied, if the tail can hold all of them.
+fn apply_all(catalog: &mut Catalog, changes: &[Change]) -> (Vec<Changed>, Option<Vec<Edit>>) {
+    let mut all_edits = Some(Vec::new());
+    let apply = |change| -> Changed {
+        let (cursors, edits) = tail::apply(catalog, change)?;
+        match (&mut all_edits, edits) {
+            (Some(all_edits), Some(edits)) => all_edits.extend(edits),
+            _ => all_edits = None,
         }
-    }
-    tail::encode(&edits).ok()
+        Ok(cursors)
+    };
+    (changes.iter().map(apply).collect(), all_edits)
 }
 
 impl Transaction<'_> {

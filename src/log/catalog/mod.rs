@@ -3,6 +3,7 @@
 //! - `settings`, `cursor`, `entry`, `status`: what it says about one log
 //! - `change`, `state`: all of it in memory, and the rules for changes; pure
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
+//! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
 //! - `checkpoint`: the file in which a cluster node keeps it
@@ -21,7 +22,17 @@ mod entry;
 mod file;
 mod folder;
 #[cfg(feature = "directory")]
+mod group_lag;
+#[cfg(feature = "directory")]
+mod group_reset;
+mod group_status;
+#[cfg(feature = "directory")]
 mod hold;
+#[cfg_attr(
+    not(feature = "program"),
+    allow(dead_code, reason = "only a coordinator needs all fields")
+)]
+pub(in crate::log) mod members;
 mod settings;
 mod state;
 mod status;
@@ -33,6 +44,10 @@ mod topic_summary;
 mod version;
 
 pub(crate) use change::Change;
+#[cfg(feature = "program")]
+pub(crate) use change::Edit;
+#[cfg(feature = "directory")]
+pub(crate) use change::GroupChange;
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
 pub use cursor::{Cursor, CursorUpdate, Expected};
 pub use entry::LogEntry;
@@ -40,6 +55,14 @@ pub(crate) use file::CatalogFile;
 #[cfg(feature = "program")]
 pub(crate) use file::Changed;
 pub(in crate::log) use folder::LogsFolder;
+#[cfg(feature = "directory")]
+pub(crate) use group_lag::GroupReader;
+#[cfg(feature = "directory")]
+pub(crate) use group_reset::ResetPlan;
+pub use group_status::{
+    GroupMember, GroupPartition, GroupReset, GroupStatus, GroupSummary, PartitionReset,
+    ResetOptions, ResetTo, TopicLag,
+};
 #[cfg(feature = "program")]
 pub(crate) use hold::DEFAULT_HOLD_BYTES;
 #[cfg(feature = "directory")]

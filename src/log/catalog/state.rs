@@ -2,14 +2,20 @@
 //!
 //! All collections are persistent: a copy shares them, and a change copies only the path to what it touches.
 
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
+mod groups;
+mod marks;
+
 use std::ops::Bound;
 use std::sync::Arc;
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use super::change::Change;
+use self::marks::Marks;
+use super::change::{Change, Edit};
 use super::cursor::{Cursor, CursorUpdate};
 use super::entry::LogEntry;
+use super::members::GENERATION_FLOOR;
 use super::settings::LogSettings;
 use crate::log::types::{CatalogError, LogId, LogName};
 
@@ -18,6 +24,9 @@ pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;
 
 /// The limit on the size of the catalog, which is written as one item.
 const MAX_BYTES: u64 = 32 << 20;
+
+/// The limit for new groups and new names of cursors. The rest is reserved, so that they never lock out those at work.
+const MAX_BYTES_FOR_NEW_NAMES: u64 = MAX_BYTES / 10 * 9;
 
 /// Upper bounds on the encoding of a log and of a cursor, without their text.
 const BYTES_PER_LOG: u64 = 64;
@@ -30,6 +39,7 @@ pub struct Catalog {
     logs: RedBlackTreeMapSync<LogName, LogEntry>,
     /// For each name of a cursor, the logs that have one.
     logs_by_cursor: RedBlackTreeMapSync<Box<str>, RedBlackTreeSetSync<LogName>>,
+    marks: Marks,
     /// Deleted logs whose directories may still exist.
     deleted: RedBlackTreeSetSync<LogId>,
     /// The members of Kafka's consumer groups, as the server has encoded them.
@@ -53,6 +63,7 @@ impl Catalog {
         let mut catalog = Catalog {
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
+            marks: Marks::default(),
             deleted: deleted.into_iter().collect(),
             groups: RedBlackTreeMapSync::new_sync(),
             n_bytes: 0,
@@ -72,7 +83,6 @@ impl Catalog {
     }
 
     /// The logs `TOPIC` and `TOPIC~N`, also those behind a missing one, sorted by name.
-    #[cfg(feature = "directory")]
     pub(crate) fn logs_of_topic(&self, topic: &LogName) -> impl Iterator<Item = &LogEntry> {
         let others = topic.partition(1).into_iter().flat_map(|second| self.logs.range(second..));
         let others = others.map(|(_, log)| log);
@@ -81,7 +91,6 @@ impl Catalog {
     }
 
     /// The logs that have a cursor of this name, sorted by name.
-    #[cfg(feature = "program")]
     pub(crate) fn logs_with_cursor(&self, cursor: &str) -> impl Iterator<Item = &LogEntry> {
         let names = self.logs_by_cursor.get(cursor).into_iter().flatten();
         names.filter_map(|name| self.logs.get(name))
@@ -97,6 +106,12 @@ impl Catalog {
     #[must_use]
     pub fn n_named(&self) -> u64 {
         self.logs.size() as u64 - 1
+    }
+
+    /// The size that counts towards the limit, and that limit.
+    #[cfg(feature = "program")]
+    pub(crate) const fn usage_bytes(&self) -> (u64, u64) {
+        (self.n_bytes, MAX_BYTES)
     }
 
     /// The log of this name.
@@ -135,7 +150,7 @@ impl Catalog {
         match change {
             Change::Create { name, id, settings, max_logs } => {
                 self.check_create(name, settings, *max_logs)?;
-                self.check_size(BYTES_PER_LOG + name.as_str().len() as u64, 0)?;
+                self.check_size(BYTES_PER_LOG + name.as_str().len() as u64, 0, MAX_BYTES)?;
                 self.put_log(name.clone(), *id, *settings);
                 self.deleted.remove_mut(id);
             }
@@ -153,14 +168,17 @@ impl Catalog {
             Change::DeleteCursor { name, id, cursor, expected } => {
                 let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
                 expected.check(cursor, Some(found))?;
+                self.check_movable(name, cursor)?;
                 self.remove_cursor(name, cursor);
             }
             Change::SetGroup(name, state) => {
                 let old_bytes = group_bytes(name, self.groups.get(name));
-                self.check_size(group_bytes(name, state.as_ref()), old_bytes)?;
+                let new_bytes = group_bytes(name, state.as_ref());
+                self.check_size(new_bytes, old_bytes, self.max_bytes_for(name))?;
                 self.put_group(name, state.clone());
             }
             Change::All(changes) => return self.apply_all(changes),
+            Change::Group(name, change) => drop(self.change_group(name, change, true)?),
         }
         Ok(Vec::new())
     }
@@ -201,10 +219,17 @@ impl Catalog {
         let mut removed_bytes = 0;
         for (name, id, update) in updates {
             let old = self.find(name, Some(*id))?.cursor(&update.name);
-            cursors.push(update.apply(old)?);
+            let mut cursor = update.apply(old)?;
+            if old.is_none_or(|old| old.offset != cursor.offset) {
+                self.check_movable(name, &cursor.name)?;
+            }
+            cursor.is_group |= self.marks.has(&cursor.name, name.topic());
+            cursors.push(cursor);
             removed_bytes += old.map_or(0, cursor_bytes);
         }
-        self.check_size(cursors.iter().map(cursor_bytes).sum(), removed_bytes)?;
+        let max_bytes = cursors.iter().map(|cursor| self.max_bytes_for(&cursor.name)).min();
+        let added_bytes = cursors.iter().map(cursor_bytes).sum();
+        self.check_size(added_bytes, removed_bytes, max_bytes.unwrap_or(MAX_BYTES))?;
         for ((name, ..), cursor) in updates.iter().zip(&cursors) {
             self.put_cursor(name, cursor.clone());
         }
@@ -216,7 +241,7 @@ impl Catalog {
         Catalog { deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
     }
 
-    /// Adds a log. Like the next six methods it applies no rule, since a cluster's leader has done that.
+    /// Adds a log. Like the next seven methods it applies no rule, since a cluster's leader has done that.
     pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
         self.put_entry(LogEntry::new(name, id, settings));
     }
@@ -225,6 +250,7 @@ impl Catalog {
         self.remove_log(&log.name);
         self.n_bytes += log_bytes(&log);
         log.cursors().for_each(|cursor| self.index_cursor(&log.name, &cursor.name));
+        log.cursors().for_each(|cursor| self.marks.add(&log.name, cursor));
         self.logs.insert_mut(log.name.clone(), log);
     }
 
@@ -238,12 +264,18 @@ impl Catalog {
         let Some(log) = self.logs.get(name).cloned() else { return };
         self.n_bytes -= log_bytes(&log);
         log.cursors().for_each(|cursor| self.unindex_cursor(name, &cursor.name));
+        log.cursors().for_each(|cursor| self.marks.remove(name, cursor));
         self.logs.remove_mut(name);
     }
 
     pub(in crate::log) fn put_cursor(&mut self, name: &LogName, cursor: Cursor) {
         let Some(log) = self.logs.get_mut(name) else { return };
-        let old_bytes = log.cursor(&cursor.name).map(cursor_bytes);
+        let old = log.cursor(&cursor.name);
+        if old.is_none_or(|old| old.is_group != cursor.is_group) {
+            old.inspect(|old| self.marks.remove(name, old));
+            self.marks.add(name, &cursor);
+        }
+        let old_bytes = old.map(cursor_bytes);
         self.n_bytes = self.n_bytes + cursor_bytes(&cursor) - old_bytes.unwrap_or(0);
         let new = old_bytes.is_none().then(|| (log.name.clone(), cursor.name.clone()));
         log.put_cursor(cursor);
@@ -255,6 +287,7 @@ impl Catalog {
     pub(in crate::log) fn remove_cursor(&mut self, name: &LogName, cursor: &str) {
         let Some(log) = self.logs.get_mut(name) else { return };
         self.n_bytes -= log.cursor(cursor).map_or(0, cursor_bytes);
+        log.cursor(cursor).inspect(|old| self.marks.remove(name, old));
         log.remove_cursor(cursor);
         self.unindex_cursor(name, cursor);
     }
@@ -265,6 +298,14 @@ impl Catalog {
         match state {
             Some(state) => self.groups.insert_mut(name.to_owned(), state),
             None => drop(self.groups.remove_mut(name)),
+        }
+    }
+
+    pub(super) fn put(&mut self, edit: Edit) {
+        match edit {
+            Edit::SetCursor(log, cursor) => self.put_cursor(&log, cursor),
+            Edit::DeleteCursor(log, cursor) => self.remove_cursor(&log, &cursor),
+            Edit::SetGroup(name, state) => self.put_group(&name, state),
         }
     }
 
@@ -285,11 +326,24 @@ impl Catalog {
         }
     }
 
+    /// The limit up to which the group or the cursors of this name may grow the catalog.
+    fn max_bytes_for(&self, name: &str) -> u64 {
+        let is_known = self.logs_by_cursor.contains_key(name)
+            || self.groups.contains_key(name)
+            || name == GENERATION_FLOOR;
+        if is_known { MAX_BYTES } else { MAX_BYTES_FOR_NEW_NAMES }
+    }
+
     /// A change that doesn't grow the catalog always passes.
-    fn check_size(&self, added_bytes: u64, removed_bytes: u64) -> Result<(), CatalogError> {
+    fn check_size(
+        &self,
+        added_bytes: u64,
+        removed_bytes: u64,
+        max: u64,
+    ) -> Result<(), CatalogError> {
         let n_bytes = self.n_bytes + added_bytes - removed_bytes;
-        if n_bytes > MAX_BYTES.max(self.n_bytes) {
-            return Err(CatalogError::Full { max: MAX_BYTES });
+        if n_bytes > max.max(self.n_bytes) {
+            return Err(CatalogError::Full { max });
         }
         Ok(())
     }

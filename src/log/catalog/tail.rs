@@ -1,24 +1,14 @@
 //! The tail of the catalog's file: the items that a server appends for changes of cursors and groups. They carry
 //! results, not requests, so replaying them applies no rule.
 
-use std::sync::Arc;
-
-use super::change::Change;
+use super::change::{Change, Edit};
 use super::codec::{self, repeated};
 use super::cursor::Cursor;
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::torn_tail::is_torn;
-use crate::log::types::{LogError, LogName};
-
-/// The result of a change, as the tail has it.
-#[derive(Debug)]
-pub(super) enum Edit {
-    SetCursor(LogName, Cursor),
-    DeleteCursor(LogName, String),
-    SetGroup(String, Option<Arc<[u8]>>),
-}
+use crate::log::types::{CatalogError, LogError, LogName};
 
 /// The content of the catalog's file.
 #[derive(Debug)]
@@ -31,8 +21,8 @@ pub(in crate::log) struct Replayed {
 }
 
 impl Edit {
-    /// The results of an applied change that has set `cursors`. `None` if the tail can't hold such a change.
-    pub(super) fn of(change: &Change, cursors: &[Cursor]) -> Option<Vec<Edit>> {
+    /// The results of an applied change that has set `cursors`. `None` if they don't follow from these.
+    fn of(change: &Change, cursors: &[Cursor]) -> Option<Vec<Edit>> {
         match change {
             Change::SetCursors(updates) => {
                 let logs = updates.iter().map(|(log, ..)| log.clone());
@@ -48,6 +38,7 @@ impl Edit {
             Change::Create { .. }
             | Change::Configure { .. }
             | Change::Delete { .. }
+            | Change::Group(..)
             | Change::Forget(_)
             | Change::All(_) => None,
         }
@@ -89,13 +80,22 @@ impl Edit {
         if let Edit::SetCursor(log, _) | Edit::DeleteCursor(log, _) = &self {
             catalog.get(log).map_err(|_| DecodeError::Damage("its items contradict each other"))?;
         }
-        match self {
-            Edit::SetCursor(log, cursor) => catalog.put_cursor(&log, cursor),
-            Edit::DeleteCursor(log, cursor) => catalog.remove_cursor(&log, &cursor),
-            Edit::SetGroup(name, state) => catalog.put_group(&name, state),
-        }
+        catalog.put(self);
         Ok(())
     }
+}
+
+/// Applies a change. Returns the cursors that it has set, and its results if the tail can hold them.
+pub(super) fn apply(
+    catalog: &mut Catalog,
+    change: &Change,
+) -> Result<(Vec<Cursor>, Option<Vec<Edit>>), CatalogError> {
+    if let Change::Group(name, change) = change {
+        return Ok((Vec::new(), Some(catalog.change_group(name, change, true)?)));
+    }
+    let cursors = catalog.apply(change)?;
+    let edits = Edit::of(change, &cursors);
+    Ok((cursors, edits))
 }
 
 /// Encodes one item of the tail.

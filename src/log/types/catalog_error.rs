@@ -141,6 +141,31 @@ pub enum CatalogError {
         /// The cursor's offset; `None` if it doesn't exist.
         actual: Option<Offset>,
     },
+    /// The name of a consumer group isn't valid.
+    #[error("group {name:?} isn't valid: {reason}")]
+    BadGroup {
+        /// The start of the name.
+        name: String,
+        /// The reason, as a clause.
+        reason: &'static str,
+    },
+    /// No consumer group of this name has members or offsets.
+    #[error("there is no group {name:?}")]
+    NoSuchGroup {
+        /// The name that was requested.
+        name: String,
+    },
+    /// The offsets of a consumer group can't be changed while it has members.
+    #[error(
+        "group {name:?} has {n_members} member{}, whose next commit would undo the change",
+        if *n_members == 1 { "" } else { "s" }
+    )]
+    GroupActive {
+        /// The group's name.
+        name: String,
+        /// The number of its members.
+        n_members: u64,
+    },
 }
 
 fn is_at(offset: Option<Offset>) -> String {
@@ -158,6 +183,10 @@ impl CatalogError {
 
     pub(in crate::log) fn bad_cursor(name: &str, reason: &'static str) -> CatalogError {
         CatalogError::BadCursor { name: name.chars().take(MAX_QUOTED_CHARS).collect(), reason }
+    }
+
+    pub(in crate::log) fn bad_group(name: &str, reason: &'static str) -> CatalogError {
+        CatalogError::BadGroup { name: name.chars().take(MAX_QUOTED_CHARS).collect(), reason }
     }
 
     /// The stable name of this kind of failure, for programs.
@@ -182,6 +211,9 @@ impl CatalogError {
             CatalogError::LogMissing { .. } => "log_missing",
             CatalogError::NoSuchCursor { .. } => "no_such_cursor",
             CatalogError::CursorMismatch { .. } => "cursor_mismatch",
+            CatalogError::BadGroup { .. } => "bad_group",
+            CatalogError::NoSuchGroup { .. } => "no_such_group",
+            CatalogError::GroupActive { .. } => "group_active",
         }
     }
 
@@ -202,6 +234,7 @@ impl CatalogError {
                 let offsets = [("expected", expected), ("actual", actual)].into_iter();
                 offsets.filter_map(|(name, offset)| Some((name, offset.as_ref()?.0))).collect()
             }
+            CatalogError::GroupActive { n_members, .. } => vec![("members", *n_members)],
             _ => Vec::new(),
         }
     }

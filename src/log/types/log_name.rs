@@ -48,7 +48,6 @@ impl LogName {
     }
 
     /// The name without the number of a partition.
-    #[cfg(feature = "directory")]
     pub(crate) fn topic(&self) -> &str {
         self.0.split_once('~').map_or(&self.0, |(topic, _)| topic)
     }

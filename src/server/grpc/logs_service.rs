@@ -1,4 +1,4 @@
-//! The methods of `log.v1.Logs`: the methods of `Log` for any log, and the management of logs, topics and cursors.
+//! The methods of `log.v1.Logs`: those of `Log` for any log, and the management of logs, topics, cursors and groups.
 
 use tonic::{Request, Response, Status, Streaming};
 
@@ -7,7 +7,7 @@ use super::log_service::LogService;
 use super::produce::Acknowledgements;
 use super::response_memory::ResponseMemory;
 use super::status::{invalid, status};
-use super::{access, target};
+use super::{access, groups, target};
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, LogSettings, Offset, SettingsChange,
     TopicAction, TopicChange,
@@ -252,6 +252,8 @@ impl v1::logs_server::Logs for LogService {
                 CursorUpdate { name: cursor, offset: Offset(offset), expected, note, hold },
             ));
         }
+        let cursors = updates.iter().map(|(log, _, update)| (log, &*update.name)).collect();
+        groups::require_for_cursors(self.set()?, &caller, cursors).await?;
         respond(self.set()?.set_cursors(updates).await, |cursors| v1::SetCursorsResponse {
             cursors: cursors.into_iter().map(Into::into).collect(),
         })
@@ -265,6 +267,8 @@ impl v1::logs_server::Logs for LogService {
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
         let expected =
             message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
+        let cursors = vec![(&name, &*message.cursor)];
+        groups::require_for_cursors(self.set()?, &target::caller(&request), cursors).await?;
         let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected).await;
         respond(deleted, |()| v1::DeleteCursorResponse {})
     }
@@ -279,6 +283,31 @@ impl v1::logs_server::Logs for LogService {
         respond(self.set()?.cursors(&name, id, only).await, |cursors| v1::ListCursorsResponse {
             cursors: cursors.into_iter().map(Into::into).collect(),
         })
+    }
+
+    async fn list_groups(
+        &self,
+        request: Request<v1::ListGroupsRequest>,
+    ) -> Responded<v1::ListGroupsResponse> {
+        groups::list(self.set()?, request).await.map(Response::new)
+    }
+
+    async fn get_group(&self, request: Request<v1::GetGroupRequest>) -> Responded<v1::Group> {
+        groups::get(self.set()?, request).await.map(Response::new)
+    }
+
+    async fn reset_group(
+        &self,
+        request: Request<v1::ResetGroupRequest>,
+    ) -> Responded<v1::ResetGroupResponse> {
+        groups::reset(self.set()?, &self.admission, request).await.map(Response::new)
+    }
+
+    async fn delete_group(
+        &self,
+        request: Request<v1::DeleteGroupRequest>,
+    ) -> Responded<v1::DeleteGroupResponse> {
+        groups::delete(self.set()?, request).await.map(Response::new)
     }
 }
 

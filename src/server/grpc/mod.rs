@@ -20,6 +20,7 @@ mod cluster_service;
 mod consume;
 mod deadline;
 mod early_response;
+mod groups;
 mod health;
 mod log_service;
 mod logs_service;

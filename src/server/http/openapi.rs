@@ -14,6 +14,7 @@ use super::query::Query;
 use super::schemas::{JsonHeader, JsonKey, JsonRecord, Missing, NewRecords, Page, RawBytes};
 use super::{original, v1};
 use crate::text::catalog_json::{CursorDocument, ListedLog};
+use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
 use crate::text::settings_json::{Settings, TopicSettings};
 use crate::text::topic_json::{Partition, TopicDocument};
 
@@ -31,6 +32,7 @@ use crate::text::topic_json::{Partition, TopicDocument};
         (name = "logs", description = "Named logs"),
         (name = "topics", description = "All partitions of a topic, each of which is a named log"),
         (name = "cursors", description = "The offsets of consumers"),
+        (name = "groups", description = "Consumer groups"),
         (name = "original", description = "The interface of the Go original, kept for its clients"),
         (name = "server", description = "The server itself"),
     ),
@@ -40,6 +42,7 @@ use crate::text::topic_json::{Partition, TopicDocument};
         v1::LogServer, v1::NodeStatus, v1::Logs, ListedLog, Settings,
         v1::Topics, TopicDocument, Partition, TopicSettings,
         v1::Cursors, CursorDocument, v1::SetCursor,
+        v1::Groups, ListedGroup, GroupDocument, v1::ResetGroup, ResetDocument,
         original::ProduceRequest, original::ProduceRecord, original::ProduceResponse,
         original::ConsumeRequest, original::ConsumeResponse, original::ConsumedRecord,
     )),

@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::time::Instant;
@@ -26,6 +27,8 @@ pub(in crate::server) const PROTOCOL: &str = "kafka";
 pub(crate) struct KafkaConfig {
     pub(crate) listeners: Vec<(TcpListener, Endpoint)>,
     pub(crate) topics: TopicDefaults,
+    /// How long the offsets of a group without members are kept; `None` for ever.
+    pub(crate) group_retention: Option<Duration>,
 }
 
 /// How clients reach a listener.
@@ -72,11 +75,12 @@ impl Broker {
         logs: Arc<LogRegistry>,
         config: Arc<ServerConfig>,
         topics: TopicDefaults,
+        group_retention: Option<Duration>,
         metrics: &Metrics,
     ) -> Broker {
         let of_api = |api: &ApiKey| metrics.requests.of_named(PROTOCOL, api.name(), NONE.name);
         Broker {
-            groups: Coordinator::new(Arc::clone(&logs)),
+            groups: Coordinator::new(Arc::clone(&logs), group_retention),
             admission: Admission::by(config.protection.guard.clone()),
             request_budget: ByteBudget::new(config.max_bodies_bytes),
             element_budget: ByteBudget::new(config.max_bodies_bytes),
@@ -100,7 +104,7 @@ impl Broker {
     }
 
     /// Has to run as long as the server does.
-    pub(in crate::server) async fn follow_leadership(&self) -> Infallible {
-        self.groups.follow_leadership().await
+    pub(in crate::server) async fn coordinate(&self) -> Infallible {
+        self.groups.run().await
     }
 }

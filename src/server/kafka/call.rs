@@ -6,10 +6,9 @@ use std::net::SocketAddr;
 use futures_util::future::join_all;
 
 use super::broker::{Broker, Endpoint};
-use super::groups::coordinator::GENERATION_FLOOR;
 use super::protocol::error_code::{self as code, Failure};
 use super::protocol::reader::Topics;
-use crate::log::{Catalog, Cursor, LogEntry, LogName};
+use crate::log::{Catalog, GroupChange, LogEntry, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs};
 
@@ -117,11 +116,8 @@ impl Call<'_> {
 
     /// Checks the name of a group, which its cursors have, and the permission to use it.
     pub(super) fn check_group(&self, group: &str) -> Result<(), Failure> {
-        Cursor::check_name(group)
+        GroupChange::check_name(group)
             .map_err(|error| code::INVALID_GROUP_ID.because(error.to_string()))?;
-        if group == GENERATION_FLOOR {
-            return Err(code::INVALID_GROUP_ID.because("the name is reserved for proglog"));
-        }
         self.caller.require_group(group).map_err(|_| code::GROUP_AUTHORIZATION_FAILED.into())
     }
 }

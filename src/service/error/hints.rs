@@ -33,7 +33,9 @@ pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
         CatalogError::TooManyPartitions { .. } => {
             "ask for fewer, delete a topic, or start the server with a greater --max-logs"
         }
-        CatalogError::Full { .. } => "delete cursors or logs, or shorten the notes of cursors",
+        CatalogError::Full { .. } => {
+            "delete unused groups, cursors or logs, or start the server with --group-retention"
+        }
         CatalogError::Damaged { .. } => {
             "no record is lost; restore the file from a backup, or stop the server and run `proglog verify`, which says what to do"
         }
@@ -43,6 +45,13 @@ pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
         CatalogError::NoSuchCursor { .. } => "list the cursors of the log, or set it",
         CatalogError::CursorMismatch { .. } => {
             "another consumer has changed it: read the cursor, and continue there"
+        }
+        CatalogError::BadGroup { .. } => "a name has 1 to 255 bytes without control characters",
+        CatalogError::NoSuchGroup { .. } => {
+            "list the groups: one exists while it has members or offsets"
+        }
+        CatalogError::GroupActive { .. } => {
+            "stop its consumers, and retry; if they are gone for good, reset or delete the group with `force`"
         }
     }
 }

@@ -2,12 +2,15 @@
 //!
 //! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
 //! - `topics`: the calls about all logs of a topic
+//! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `backend`: what these need of a standalone server or of a node
 //! - `commit_log`, `handle`, `search`: one log
 //! - `registry`, `starting`: the logs while they are still being opened
 
 pub(super) mod backend;
+mod catalog_space;
 pub(super) mod commit_log;
+pub(super) mod groups;
 pub(super) mod handle;
 pub(crate) mod reads;
 pub(super) mod registry;

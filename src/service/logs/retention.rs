@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::backend::LogTable;
+use super::catalog_space::SpaceWarning;
 use crate::log::{LogName, Offset, SegmentInfo, held_before};
 use crate::service::retention::enforcer::{RetentionEnforcer, TICK};
 use crate::service::{Background, Retention};
@@ -16,9 +17,11 @@ pub(crate) fn start_retention(
     background: &Background,
 ) -> io::Result<()> {
     let mut enforcers = BTreeMap::<_, RetentionEnforcer>::new();
+    let mut space = SpaceWarning::default();
     background.start("proglog-retain", TICK, move || {
         // Without the catalog, holds are unknown.
         let Ok(catalog) = table.catalog() else { return };
+        space.check(&catalog);
         let mut previous = std::mem::take(&mut enforcers);
         for entry in catalog.logs() {
             let retention = default.with(&entry.settings);

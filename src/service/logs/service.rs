@@ -170,7 +170,7 @@ impl Logs {
         self.commit(change).await.map(drop)
     }
 
-    async fn commit(&self, change: Change) -> Result<Vec<CursorStatus>, ServiceError> {
+    pub(super) async fn commit(&self, change: Change) -> Result<Vec<CursorStatus>, ServiceError> {
         change.validate().map_err(LogError::from)?;
         self.backend.commit(change).await
     }

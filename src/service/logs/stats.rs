@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
-use crate::log::{Cursor, LogEntry};
-use crate::telemetry::{CursorStats, LogFigures, LogSetStats, Metrics, NamedLogStats};
+use crate::log::{Catalog, Cursor, GroupReader, LogEntry};
+use crate::telemetry::{CursorStats, GroupStats, LogFigures, LogSetStats, Metrics, NamedLogStats};
 
-/// The most logs, and the most cursors, that get series of their own.
+/// The most logs, the most cursors, and the most pairs of a group and a topic, that get series of their own.
 const MAX_LABELLED: usize = 1000;
 
 /// Exports all logs of a table, until it is dropped.
@@ -65,5 +65,32 @@ fn stats(table: &dyn LogTable) -> LogSetStats {
     };
     let named = catalog.logs().filter(|entry| !entry.name.is_default());
     let logs = named.take(MAX_LABELLED).map(of_log).collect();
-    LogSetStats { n_logs: catalog.n_named(), n_open, is_catalog_damaged: false, logs, cursors }
+    LogSetStats {
+        n_logs: catalog.n_named(),
+        n_open,
+        is_catalog_damaged: false,
+        catalog_bytes: Some(catalog.usage_bytes()),
+        logs,
+        cursors,
+        groups: group_stats(table, &catalog),
+    }
+}
+
+/// The metrics of groups by topic. Groups with members come first, so that abandoned ones never displace them.
+fn group_stats(table: &dyn LogTable, catalog: &Catalog) -> Vec<GroupStats> {
+    let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
+    let mut reader = GroupReader::new(catalog, &offsets_of, &|_| true);
+    let mut stats = Vec::new();
+    for group in catalog.group_names("").map(|name| reader.summary(name)) {
+        stats.extend(group.topics.into_iter().map(|topic| GroupStats {
+            group: group.name.clone(),
+            n_members: group.n_members,
+            topic: topic.topic,
+            lag_records: topic.lag,
+            is_behind_retention: topic.is_behind_retention,
+        }));
+    }
+    stats.sort_by_key(|stats| Reverse((stats.n_members > 0, stats.lag_records)));
+    stats.truncate(MAX_LABELLED);
+    stats
 }

@@ -1,6 +1,7 @@
 //! Conversions between the service's types and the messages of gRPC, for servers and clients.
 
 mod catalog;
+mod groups;
 
 use std::time::Duration;
 

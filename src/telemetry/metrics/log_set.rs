@@ -1,5 +1,6 @@
-//! The series of each log and each cursor. The default log's series have no label `log`.
+//! The series of each log, each cursor and each consumer group. The default log's series have no label `log`.
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 
@@ -17,8 +18,11 @@ pub(crate) struct LogSetStats {
     pub(crate) n_logs: u64,
     pub(crate) n_open: u64,
     pub(crate) is_catalog_damaged: bool,
+    /// The size of the catalog and its limit; `None` if it is damaged.
+    pub(crate) catalog_bytes: Option<(u64, u64)>,
     pub(crate) logs: Vec<NamedLogStats>,
     pub(crate) cursors: Vec<CursorStats>,
+    pub(crate) groups: Vec<GroupStats>,
 }
 
 #[derive(Debug)]
@@ -36,6 +40,16 @@ pub(crate) struct CursorStats {
     pub(crate) name: String,
     pub(crate) offset: u64,
     pub(crate) lag_records: u64,
+}
+
+/// A consumer group in one topic.
+#[derive(Debug)]
+pub(crate) struct GroupStats {
+    pub(crate) group: String,
+    pub(crate) n_members: u64,
+    pub(crate) topic: String,
+    pub(crate) lag_records: u64,
+    pub(crate) is_behind_retention: bool,
 }
 
 /// Where the values come from, once the logs are open.
@@ -90,6 +104,17 @@ const CURSORS: [Family<CursorStats>; 2] = [
     }),
 ];
 
+const GROUPS: [Family<GroupStats>; 2] = [
+    ("proglog_group_lag_records", "Records of a topic that a group has yet to read", |group| {
+        group.lag_records
+    }),
+    (
+        "proglog_group_behind_retention",
+        "Whether records of a topic were removed that a group hadn't read",
+        |group| group.is_behind_retention.into(),
+    ),
+];
+
 impl Collector for LogCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let probes = self.probes.lock();
@@ -128,6 +153,13 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
     gauge(encoder, "proglog_open_logs", "Named logs whose files are open", set.n_open as f64)?;
     let help = "Whether the catalog can't be read, which stops named logs, cursors and retention";
     gauge(encoder, "proglog_catalog_damaged", help, u8::from(set.is_catalog_damaged).into())?;
+    if let Some((n_bytes, max_bytes)) = set.catalog_bytes {
+        let help = "The size of the catalog of logs, cursors and groups";
+        gauge(encoder, "proglog_catalog_bytes", help, n_bytes as f64)?;
+        let help = "The limit on the size of the catalog";
+        gauge(encoder, "proglog_catalog_limit_bytes", help, max_bytes as f64)?;
+    }
+    encode_groups(encoder, &set.groups)?;
     let labels = set.cursors.iter().map(|cursor| {
         let log = cursor.log.as_deref().map(|log| ("log", log));
         log.into_iter().chain([("cursor", &*cursor.name)]).collect()
@@ -141,6 +173,19 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
             MetricType::Gauge,
         )
     })
+}
+
+fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> fmt::Result {
+    let labels = groups.iter().map(|it| vec![("group", &*it.group), ("topic", &*it.topic)]);
+    let labels: Vec<Labels<'_>> = labels.collect();
+    for (name, help, value) in GROUPS {
+        let series = labels.iter().zip(groups.iter().map(value));
+        family(encoder, (name, help), series, MetricType::Gauge)?;
+    }
+    let members = groups.iter().map(|it| (vec![("group", &*it.group)], it.n_members));
+    let members = BTreeMap::from_iter(members);
+    let series = members.iter().map(|(labels, n_members)| (labels, *n_members));
+    family(encoder, ("proglog_group_members", "Members of a group"), series, MetricType::Gauge)
 }
 
 /// Writes a family, unless it has no series.

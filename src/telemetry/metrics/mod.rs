@@ -15,7 +15,7 @@ pub use collectors::LogFigures;
 pub use disk::DiskFigures;
 pub use exposition::ExpositionFormat;
 pub use log::{Appends, LogMetrics};
-pub(crate) use log_set::{CursorStats, LogSetStats, NamedLogStats};
+pub(crate) use log_set::{CursorStats, GroupStats, LogSetStats, NamedLogStats};
 pub use raft::{LagFigures, PeerFigures, RaftFigures};
 pub use registry::Metrics;
 pub(crate) use requests::ConnectionMetrics;

@@ -1,5 +1,7 @@
 //! Flags for Kafka's protocol, which is off by default.
 
+use std::time::Duration;
+
 use clap::{Args, value_parser};
 use tokio::net::TcpListener;
 
@@ -10,6 +12,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::log::{LogSettings, MAX_PARTITIONS};
 use crate::server::kafka::{Endpoint, KafkaConfig, TopicDefaults};
 use crate::service::KafkaAddresses;
+use crate::text::settings::parse_retain_age;
 
 /// The listeners for Kafka's clients, and their topics.
 #[derive(Args, Clone, Debug)]
@@ -45,6 +48,13 @@ pub(super) struct KafkaArgs {
     /// Don't create a topic when a client that may produce asks for it
     #[arg(long)]
     no_kafka_auto_create: bool,
+
+    /// Delete the offsets of a group that has had no members and no commits for this long; by default never
+    ///
+    /// Holding cursors stay, and so do cursors that are no group's.
+    #[arg(long, env = "PROGLOG_GROUP_RETENTION", value_name = "DURATION")]
+    #[arg(allow_negative_numbers = true, value_parser = parse_retain_age, requires = "kafka_addr")]
+    group_retention: Option<Duration>,
 }
 
 /// The addresses that were looked up and may be listened on, with those to advertise.
@@ -81,7 +91,8 @@ impl KafkaArgs {
         let n_partitions = self.kafka_partitions;
         let auto_create = !self.no_kafka_auto_create;
         let topics = TopicDefaults { n_partitions, auto_create, settings };
-        (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics })
+        let group_retention = self.group_retention.filter(|retention| *retention != Duration::MAX);
+        (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics, group_retention })
     }
 }
 

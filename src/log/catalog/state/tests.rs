@@ -24,7 +24,7 @@ fn cursors_are_set_all_or_none() {
 }
 
 #[test]
-fn a_full_catalog_fits_its_limit_and_still_moves_cursors() {
+fn a_catalog_reserves_its_end_for_known_names_and_fits_its_limit() {
     let mut catalog = Catalog::default();
     let long = |n: u64| CursorUpdate {
         note: Some("x".repeat(4096)),
@@ -32,6 +32,17 @@ fn a_full_catalog_fits_its_limit_and_still_moves_cursors() {
         ..CursorUpdate::new(format!("{n:0255}"), Offset(u64::MAX))
     };
     let full = (0..).find_map(|n| catalog.apply(&set([long(n)])).err());
+    assert_eq!(full, Some(CatalogError::Full { max: MAX_BYTES_FOR_NEW_NAMES }));
+    let members = |name: &str| Change::SetGroup(name.to_owned(), Some([0; 9000].into()));
+    catalog.apply(&members("new")).expect_err("a new group takes the reserve");
+    catalog.apply(&members(&long(0).name)).expect("a group with a cursor has members");
+    catalog.apply(&Change::SetGroup(long(0).name, None)).expect("no members");
+    let name = LogName::new("new").expect("a name");
+    let settings = LogSettings::default();
+    let create = Change::Create { name: name.clone(), id: LogId(1), settings, max_logs: 1 };
+    catalog.apply(&create).expect("a log");
+    let known = |n| Change::SetCursors(vec![(name.clone(), LogId(1), long(n))]);
+    let full = (0..).find_map(|n| catalog.apply(&known(n)).err());
     assert_eq!(full, Some(CatalogError::Full { max: MAX_BYTES }));
     catalog.apply(&set([long(0)])).expect("the same size");
     let bytes = encode(&catalog).expect("bytes");
@@ -59,7 +70,9 @@ fn the_indexes_agree_with_the_cursors_after_any_change() {
             _ => {
                 let offset = Offset(random.u64(..4));
                 let hold = random.bool();
-                let cursor = Cursor { name: name.to_owned(), offset, hold, ..Cursor::default() };
+                let is_group = random.u8(..4) == 0;
+                let cursor =
+                    Cursor { name: name.to_owned(), offset, hold, is_group, ..Cursor::default() };
                 catalog.put_cursor(log, cursor);
             }
         }
@@ -67,6 +80,12 @@ fn the_indexes_agree_with_the_cursors_after_any_change() {
         assert_eq!(replay(&encode(&catalog).expect("bytes")).expect("read").catalog, catalog);
         let with_cursor = catalog.logs().filter(|log| log.cursor(name).is_some());
         assert!(catalog.logs_with_cursor(name).eq(with_cursor));
+        let is_marked = |log: &LogEntry, name: &str| log.cursor(name).is_some_and(|it| it.is_group);
+        let groups = ["x", "y", "z"].into_iter();
+        let groups = groups.filter(|name| catalog.logs().any(|log| is_marked(log, name)));
+        assert!(catalog.group_names("").eq(groups));
+        let marked = catalog.logs_of_topic(&logs[0]).any(|log| is_marked(log, name));
+        assert_eq!(catalog.is_group_offset(&logs[2], name), marked);
         let of_topic = catalog.logs().filter(|log| log.name.topic() == "a");
         assert!(catalog.logs_of_topic(&logs[0]).eq(of_topic));
         for log in catalog.logs() {

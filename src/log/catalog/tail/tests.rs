@@ -20,6 +20,7 @@ fn cursor(name: &str, offset: u64, hold: bool) -> Cursor {
         note: "note".to_owned(),
         updated_us: 1_800_000_000_000_000,
         hold,
+        is_group: false,
     }
 }
 

@@ -46,6 +46,7 @@ impl Server {
         let log = if method == "GET" { LOG } else { "other" };
         let path = path.replace("{topic}", log);
         let path = path.replace("{log}", log).replace("{offset}", "0").replace("{cursor}", "0");
+        let path = path.replace("{group}", "g");
         let body = Body::from(if path == "/" { r#"{"offset":0}"# } else { "" });
         let request = Request::builder().method(method).uri(path).header("accept", accept);
         let client = Client::default();
@@ -83,6 +84,7 @@ fn largest(method: &str, path: &str) -> (&'static [&'static str], Size) {
         ("HEAD", _)
         | ("GET", "/livez" | "/readyz" | "/startupz" | "/metrics")
         | ("GET", "/v1/log" | "/v1/logs" | "/v1/topics" | "/v1/servers")
+        | (_, "/v1/groups" | "/v1/groups/{group}" | "/v1/groups/{group}/reset")
         | ("POST", "/" | "/v1/records" | "/v1/log/truncate")
         | ("POST", "/v1/logs/{log}/records" | "/v1/logs/{log}/truncate")
         | (_, "/v1/topics/{topic}" | "/v1/logs/{log}" | "/v1/logs/{log}/cursors/{cursor}") => {

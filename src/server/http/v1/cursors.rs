@@ -106,6 +106,7 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
         return Err(RequestError::Malformed { reason, expected: SET_BODY }.into());
     }
     let logs = context.app.logs.set()?;
+    require_group(&context, &name).await?;
     let keeps_offset = offset.is_none() && expected == Expected::Any;
     let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
     loop {
@@ -150,8 +151,16 @@ pub(super) async fn delete_cursor(
 ) -> Result<StatusCode, Problem> {
     let name = cursor_name(&request)?;
     let expected = expected(&Query::of(&request, &[EXPECT])?)?;
+    require_group(&context, &name).await?;
     context.app.logs.set()?.delete_cursor(context.name(), context.log_id, name, expected).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Checks the group's permission, if the cursor is a group's offset.
+async fn require_group(context: &Context, cursor: &str) -> Result<(), Problem> {
+    let cursors = vec![(context.name(), cursor)];
+    let group = context.app.logs.set()?.forbidden_group(cursors, &context.caller).await?;
+    Ok(group.map_or(Ok(()), |group| context.caller.require_group(group))?)
 }
 
 fn cursor_name(request: &Request) -> Result<String, RequestError> {

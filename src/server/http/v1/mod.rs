@@ -3,6 +3,7 @@
 //! - `routes`: all routes and their permissions
 //! - `append`, `single`, `list`, `about`, `servers`, `truncate`: one handler each
 //! - `logs`, `cursors`, `json_body`: named logs and cursors
+//! - `groups`: consumer groups
 //! - `body_type`, `charset`, `batch`, `split`, `labels`, `header_count`: parse an append
 //! - `list_query`, `offset_lookup`, `tag`, `range_reader`: resolve and read a range
 //! - `ndjson`, `page`, `events`, `entity`, `chunk`, `list_response`: write responses
@@ -23,6 +24,7 @@ mod chunk;
 mod cursors;
 mod entity;
 mod events;
+mod groups;
 mod header_count;
 mod json_body;
 mod labels;
@@ -45,6 +47,7 @@ mod truncate;
 pub(super) use self::about::{About, Refusal};
 pub(super) use self::append::Appended;
 pub(super) use self::cursors::{Cursors, SetCursor};
+pub(super) use self::groups::{Groups, ResetGroup};
 pub(super) use self::logs::Logs;
 pub(super) use self::routes::resources;
 pub(super) use self::servers::{LogServer, NodeStatus, Servers};

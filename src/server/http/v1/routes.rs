@@ -1,6 +1,6 @@
 //! The routes of version 1, and the permission that each one requires.
 
-use super::{about, append, cursors, list, logs, servers, single, topics, truncate};
+use super::{about, append, cursors, groups, list, logs, servers, single, topics, truncate};
 use crate::server::admission::{Access, Action};
 use crate::server::http::resource::Resource;
 
@@ -53,5 +53,18 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
             .with(cursors::__path_get_cursor, cursors::get_cursor, CONSUME)
             .with(cursors::__path_set_cursor, cursors::set_cursor, CONSUME)
             .with(cursors::__path_delete_cursor, cursors::delete_cursor, CONSUME),
+        Resource::at("/v1/groups").with(
+            groups::__path_list_groups,
+            groups::list_groups,
+            Access::Known,
+        ),
+        Resource::at("/v1/groups/{group}")
+            .with(groups::__path_get_group, groups::get_group, Access::PerLog)
+            .with(groups::__path_delete_group, groups::delete_group, Access::PerLog),
+        Resource::at("/v1/groups/{group}/reset").with(
+            groups::__path_reset_group,
+            groups::reset_group,
+            Access::PerLog,
+        ),
     ]
 }

@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::join_all;
-
 use super::metadata::NO_OPERATIONS;
 use super::offsets::catalog_for;
-use crate::log::Expected;
+use crate::log::GroupChange;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::groups::state::{Group, Phase};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::request::{MemberId, Membership};
 use crate::server::kafka::protocol::writer::Writer;
 
 /// The protocol type of a group without members.
@@ -93,22 +92,33 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
     }
 }
 
+/// A deletion is a commit from outside the group, so it succeeds only while there are no members.
 async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
-    let catalog = catalog_for(call, group).await?;
-    if !call.broker.groups.with(group, |group| group.members.is_empty()).await? {
-        return Err(code::NON_EMPTY_GROUP.into());
+    call.check_group(group)?;
+    let claim = Membership { group: group.to_owned(), generation: -1, member: MemberId::default() };
+    match call.broker.groups.commit(&claim, deletion(call, group)).await {
+        Err(failure) if failure.code == code::UNKNOWN_MEMBER_ID => {
+            Err(code::NON_EMPTY_GROUP.into())
+        }
+        deleted => deleted,
     }
-    let logs = Vec::from_iter(catalog.logs_with_cursor(group));
-    if logs.is_empty() {
-        return Err(code::GROUP_ID_NOT_FOUND.into());
-    }
-    let is_allowed = logs.iter().all(|log| call.caller.require(&log.name, Action::Consume).is_ok());
-    if !is_allowed {
+}
+
+/// Passes over plain cursors of the group's name in logs that the caller may not consume: they are someone else's.
+async fn deletion(call: &Call<'_>, group: &str) -> Result<Option<GroupChange>, Failure> {
+    let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
+    let (allowed, others): (Vec<_>, Vec<_>) = catalog
+        .logs_with_cursor(group)
+        .partition(|log| call.caller.may(&log.name, Action::Consume));
+    let mut needed =
+        others.iter().filter(|log| allowed.is_empty() || catalog.is_group_offset(&log.name, group));
+    if needed.any(|log| call.caller.require(&log.name, Action::Consume).is_err()) {
         return Err(code::GROUP_AUTHORIZATION_FAILED
             .because("this needs the permission `consume` on all its topics"));
     }
-    let deletions = logs.iter().map(|log| {
-        call.set.delete_cursor(&log.name, Some(log.id), group.to_owned(), Expected::Any)
-    });
-    join_all(deletions).await.into_iter().try_for_each(|deleted| deleted.map_err(of_coordinator))
+    if allowed.is_empty() {
+        return Err(code::GROUP_ID_NOT_FOUND.into());
+    }
+    let deletions = allowed.iter().map(|log| (log.name.clone(), log.id, None));
+    Ok(Some(GroupChange::Commit(deletions.collect())))
 }

@@ -134,16 +134,20 @@ pub(super) async fn heartbeat(
 }
 
 pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], out: &mut Writer) {
+    let (waiter, stored) = oneshot::channel();
     let leave_all = |group: &mut Group<_>| {
+        group.flush(waiter);
         Vec::from_iter(
             members.iter().map(|it| group.leave(it, Instant::now()).map_err(Failure::from)),
         )
     };
-    let left = async {
+    let left = async move {
         call.check_group(group)?;
         call.broker.groups.change(group, 0, leave_all).await
     };
     let left = left.await;
+    // A reset right after the response must not find the last member in the catalog. The members have left either way.
+    drop(stored.await);
     let group = Resource::Group(group);
     if out.throttle(1).version < 3 {
         out.outcome(group, &left.and_then(|each| each.into_iter().collect::<Result<(), _>>()));

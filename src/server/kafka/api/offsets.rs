@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::log::{Catalog, Change, CursorUpdate, Expected, LogId, LogName, Offset};
+use crate::log::{Catalog, Cursor, CursorUpdate, GroupChange, LogName, Offset};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
@@ -32,8 +32,8 @@ pub(super) async fn commit(
     let mut checked = Vec::new();
     let committed = async {
         call.check_group(&claim.group)?;
-        let changes = changes_for(call, &claim.group, &topics, &mut checked);
-        call.broker.groups.commit(claim, changes).await
+        let change = change_for(call, &claim.group, &topics, &mut checked);
+        call.broker.groups.commit(claim, change).await
     };
     let committed = committed.await;
     let group = Resource::Group(&claim.group);
@@ -51,12 +51,12 @@ pub(super) async fn commit(
 }
 
 /// Adds the result of each partition's own checks to `checked`.
-async fn changes_for(
+async fn change_for(
     call: &Call<'_>,
     group: &str,
     topics: &Topics<Commit>,
     checked: &mut Vec<Result<(), Failure>>,
-) -> Result<Vec<Change>, Failure> {
+) -> Result<Option<GroupChange>, Failure> {
     let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
     let mut updates = BTreeMap::new();
     for (name, commits) in topics {
@@ -70,11 +70,7 @@ async fn changes_for(
                 );
                 let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
                 let update = update_for(group, commit)?;
-                let old = log.cursor(group).map(|old| (old.offset, Some(&old.note)));
-                // Idle consumers repeat their commits.
-                let is_repeated = old == update.as_ref().map(|new| (new.offset, new.note.as_ref()));
-                // Without a cursor, a write would have nothing to delete.
-                if is_repeated && (old.is_none() || call.set.backend.is_catalog_durable()) {
+                if is_redundant(call, log.cursor(group), &update) {
                     updates.remove(&log.id);
                     return Ok(());
                 }
@@ -85,13 +81,24 @@ async fn changes_for(
                         .await
                         .map_err(of_committed_log)?;
                 }
-                updates.insert(log.id, (log.name.clone(), update));
+                updates.insert(log.id, (log.name.clone(), log.id, update));
                 Ok(())
             };
             checked.push(prepared.await);
         }
     }
-    Ok(to_changes(group, updates))
+    Ok((!updates.is_empty()).then(|| GroupChange::Commit(updates.into_values().collect())))
+}
+
+/// Whether a commit needs no write. Idle consumers repeat theirs.
+fn is_redundant(call: &Call<'_>, old: Option<&Cursor>, update: &Update) -> bool {
+    let Some(old) = old else { return update.is_none() };
+    update
+        .as_ref()
+        .is_some_and(|new| new.offset == old.offset && new.note.as_ref() == Some(&old.note))
+        && old.is_group
+        && !call.broker.groups.needs_renewal(old)
+        && call.set.backend.is_catalog_durable()
 }
 
 /// A negative offset means "no position". kafkajs commits one to have `auto.offset.reset` applied.
@@ -105,24 +112,6 @@ fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
         .validate()
         .map_err(|error| code::OFFSET_METADATA_TOO_LARGE.because(error.to_string()))?;
     Ok(Some(update))
-}
-
-fn to_changes(group: &str, updates: BTreeMap<LogId, (LogName, Update)>) -> Vec<Change> {
-    let mut changes = Vec::new();
-    let mut moves = Vec::new();
-    for (id, (name, update)) in updates {
-        match update {
-            Some(update) => moves.push((name, id, update)),
-            None => changes.push(Change::DeleteCursor {
-                name,
-                id,
-                cursor: group.to_owned(),
-                expected: Expected::Any,
-            }),
-        }
-    }
-    changes.extend((!moves.is_empty()).then_some(Change::SetCursors(moves)));
-    changes
 }
 
 pub(super) async fn fetch(

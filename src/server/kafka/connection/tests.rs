@@ -37,10 +37,11 @@ impl Server {
         let topics =
             TopicDefaults { n_partitions: 1, auto_create: false, settings: LogSettings::default() };
         let config = Arc::new(logs.config.clone());
-        let broker = Broker::new(Arc::clone(&logs.registry), config, topics, &Metrics::default());
+        let broker =
+            Broker::new(Arc::clone(&logs.registry), config, topics, None, &Metrics::default());
         let broker = Arc::new(broker);
         let leading = Arc::clone(&broker);
-        tokio::spawn(async move { leading.follow_leadership().await });
+        tokio::spawn(async move { leading.coordinate().await });
         let (trigger, shutdown) = shutdown();
         Server { broker, shutdown, _held: (logs, trigger) }
     }

@@ -6,23 +6,27 @@
 //!   cursor of a partition that has a new owner.
 //! - A group's generation never goes back. A group without members is forgotten, but only after the generation floor,
 //!   from which all new groups count, has been raised to its generation.
+//! - The catalog has the members of every group that has handed out a generation. If a reset or a deletion has removed
+//!   them by force, they have to join anew, and a later coordinator doesn't know their generation.
+
+mod expiry;
+mod task;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use tokio::sync::{Notify, RwLock, oneshot};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
 use super::state::{Group, Reply};
 use crate::locks::{Mutex, MutexGuard};
-use crate::log::{CatalogError, Change, LogError};
+use crate::log::{Change, GENERATION_FLOOR, GroupChange};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::Membership;
-use crate::service::{LogRegistry, ServiceError};
+use crate::service::LogRegistry;
 
 /// The memory for the members of one group, and of all groups.
 const MAX_GROUP_BYTES: usize = 8 << 20;
@@ -34,14 +38,13 @@ const BYTES_PER_GROUP: usize = 2048;
 /// How often the coordinator looks whether it has become the leader, or has ceased to be.
 const LEADERSHIP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The generation floor is stored as a group of this name, without members.
-pub(in crate::server::kafka) const GENERATION_FLOOR: &str = "__proglog_generation_floor";
-
 pub(in crate::server::kafka) type Waiter = oneshot::Sender<Reply>;
 
 #[derive(Debug)]
 pub(in crate::server::kafka) struct Coordinator {
     logs: Arc<LogRegistry>,
+    /// How long the offsets of a group without members are kept; `None` for ever.
+    retention: Option<Duration>,
     state: Mutex<State>,
     /// The highest floor that this server has stored. Locked during the write, so that a lower one never follows.
     stored_floor: tokio::sync::Mutex<i32>,
@@ -51,6 +54,7 @@ pub(in crate::server::kafka) struct Coordinator {
 struct State {
     /// `None` unless the groups are loaded.
     term: Option<u64>,
+    loaded_at: Option<Instant>,
     groups: BTreeMap<String, Entry>,
     /// No group that has been forgotten has had a higher generation.
     floor: i32,
@@ -62,6 +66,8 @@ struct Entry {
     group: Group<Waiter>,
     /// The group's share of [`State::n_bytes`].
     n_bytes: usize,
+    /// Whether the coordinator has last stored the group with members.
+    is_stored: bool,
     signals: Arc<Signals>,
 }
 
@@ -80,9 +86,13 @@ impl Drop for Entry {
 }
 
 impl Coordinator {
-    pub(in crate::server::kafka) fn new(logs: Arc<LogRegistry>) -> Arc<Coordinator> {
+    pub(in crate::server::kafka) fn new(
+        logs: Arc<LogRegistry>,
+        retention: Option<Duration>,
+    ) -> Arc<Coordinator> {
         Arc::new(Coordinator {
             logs,
+            retention,
             state: Mutex::default(),
             stored_floor: tokio::sync::Mutex::default(),
         })
@@ -92,8 +102,16 @@ impl Coordinator {
         self.state.lock()
     }
 
+    /// Has to run as long as the server does.
+    pub(in crate::server::kafka) async fn run(self: &Arc<Self>) -> Infallible {
+        tokio::select! {
+            never = self.follow_leadership() => never,
+            never = self.expire_groups() => never,
+        }
+    }
+
     /// Loads the groups without a request, so that members which died with the last leader expire.
-    pub(in crate::server::kafka) async fn follow_leadership(self: &Arc<Self>) -> Infallible {
+    async fn follow_leadership(self: &Arc<Self>) -> Infallible {
         loop {
             // The next request or the next round tries again.
             let _ = self.term().await;
@@ -117,7 +135,8 @@ impl Coordinator {
             return Err(code::NOT_COORDINATOR.into());
         }
         if state.term != Some(term) {
-            *state = State { term: Some(term), ..State::default() };
+            *state =
+                State { term: Some(term), loaded_at: Some(Instant::now()), ..State::default() };
             for (name, bytes) in catalog.groups() {
                 match Group::decode(bytes, Instant::now()) {
                     Some(group) if name == GENERATION_FLOOR => state.floor = group.generation,
@@ -136,14 +155,37 @@ impl Coordinator {
 
     fn start(self: &Arc<Self>, name: &str, group: Group<Waiter>, term: u64) -> Entry {
         let signals = Arc::<Signals>::default();
-        tokio::spawn(Arc::clone(self).run(name.to_owned(), Arc::clone(&signals), term));
-        Entry { group, n_bytes: 0, signals }
+        tokio::spawn(Arc::clone(self).run_group(name.to_owned(), Arc::clone(&signals), term));
+        Entry { is_stored: !group.members.is_empty(), group, n_bytes: 0, signals }
     }
 
     fn state_in(&self, term: u64) -> Result<MutexGuard<'_, State>, Failure> {
         Some(self.state())
             .filter(|state| state.term == Some(term))
             .ok_or_else(|| code::NOT_COORDINATOR.into())
+    }
+
+    /// Like [`Coordinator::state_in`], but first forgets this group if its members were removed by force.
+    fn state_for(&self, term: u64, name: &str) -> Result<MutexGuard<'_, State>, Failure> {
+        let mut state = self.state_in(term)?;
+        if state.groups.get(name).is_some_and(|entry| self.was_forced_out(name, entry))
+            && let Some(entry) = state.groups.remove(name)
+        {
+            state.n_bytes -= entry.n_bytes;
+            state.floor = state.floor.max(entry.group.generation);
+        }
+        Ok(state)
+    }
+
+    /// Whether a reset or a deletion has removed the members that the coordinator has stored.
+    fn was_forced_out(&self, name: &str, entry: &Entry) -> bool {
+        entry.is_stored && self.lacks_members(name)
+    }
+
+    /// Whether the catalog is known to have no members of a group.
+    fn lacks_members(&self, name: &str) -> bool {
+        let catalog = self.logs.set().ok().and_then(|set| set.backend.cached_catalog());
+        catalog.is_some_and(|catalog| !catalog.has_members(name))
     }
 
     /// Looks at a group, or renews a session. A group that doesn't exist has no members.
@@ -153,7 +195,7 @@ impl Coordinator {
         look: impl FnOnce(&mut Group<Waiter>) -> T,
     ) -> Result<T, Failure> {
         let term = self.term().await?;
-        Ok(match self.state_in(term)?.groups.get_mut(name) {
+        Ok(match self.state_for(term, name)?.groups.get_mut(name) {
             Some(entry) => look(&mut entry.group),
             None => look(&mut Group::default()),
         })
@@ -167,7 +209,7 @@ impl Coordinator {
         change: impl FnOnce(&mut Group<Waiter>) -> T,
     ) -> Result<T, Failure> {
         let term = self.term().await?;
-        let state = &mut *self.state_in(term)?;
+        let state = &mut *self.state_for(term, name)?;
         let own_bytes = state.groups.get(name).map_or(0, |entry| entry.n_bytes);
         if n_bytes > 0
             && (own_bytes + n_bytes > MAX_GROUP_BYTES || state.n_bytes + n_bytes > MAX_BYTES)
@@ -191,14 +233,15 @@ impl Coordinator {
         let term = self.term().await?;
         let state = self.state_in(term)?;
         let groups = state.groups.iter().filter(|(_, entry)| !entry.group.members.is_empty());
+        let groups = groups.filter(|(name, entry)| !self.was_forced_out(name, entry));
         Ok(groups.map(|(name, entry)| (name.clone(), entry.group.protocol_type.clone())).collect())
     }
 
-    /// Changes cursors, if the member may commit. `changes` is awaited only then.
+    /// Changes cursors, if the member may commit. `change` is awaited only then.
     pub(in crate::server::kafka) async fn commit(
         self: &Arc<Self>,
         Membership { group, generation, member }: &Membership,
-        changes: impl Future<Output = Result<Vec<Change>, Failure>>,
+        change: impl Future<Output = Result<Option<GroupChange>, Failure>>,
     ) -> Result<(), Failure> {
         let term = self.term().await?;
         let signals =
@@ -212,101 +255,17 @@ impl Coordinator {
             code::REBALANCE_IN_PROGRESS => error.because("partitions are being assigned anew"),
             _ => error.into(),
         })?;
-        let stored = changes.await?.into_iter().map(|change| self.store(term, change));
-        join_all(stored).await.into_iter().collect()
+        let Some(change) = change.await? else { return Ok(()) };
+        // Only the read barrier of `change` reveals that another process has removed the members.
+        if *generation >= 0 && self.lacks_members(group) {
+            return Err(code::UNKNOWN_MEMBER_ID.into());
+        }
+        self.store(term, Change::Group(group.clone(), change)).await
     }
 
     async fn store(&self, term: u64, change: Change) -> Result<(), Failure> {
         let set = self.logs.set().map_err(of_coordinator)?;
-        match set.backend.commit_as_leader(term, change).await {
-            // Another request has dropped the cursor meanwhile.
-            Err(ServiceError::Failed(LogError::Catalog(CatalogError::NoSuchCursor { .. }))) => {
-                Ok(())
-            }
-            stored => stored.map_err(of_coordinator),
-        }
-    }
-
-    /// Stores the state of a group. An empty state removes the group.
-    async fn store_group(
-        &self,
-        term: u64,
-        name: &str,
-        bytes: Vec<u8>,
-        generation: i32,
-    ) -> Result<(), Failure> {
-        if bytes.is_empty() {
-            self.raise_floor(term, generation).await?;
-        }
-        let state = (!bytes.is_empty()).then(|| bytes.into());
-        self.store(term, Change::SetGroup(name.to_owned(), state)).await
-    }
-
-    async fn raise_floor(&self, term: u64, generation: i32) -> Result<(), Failure> {
-        self.state_in(term).map(|mut state| state.floor = state.floor.max(generation))?;
-        let mut stored = self.stored_floor.lock().await;
-        if *stored < generation {
-            let floor = self.state_in(term)?.floor;
-            let bytes = Group::<Waiter>::after(floor).encode();
-            self.store(term, Change::SetGroup(GENERATION_FLOOR.to_owned(), Some(bytes.into())))
-                .await?;
-            *stored = floor;
-        }
-        Ok(())
-    }
-
-    /// The task of a group. It ends with the group, or with the term.
-    async fn run(self: Arc<Self>, name: String, signals: Arc<Signals>, term: u64) {
-        let with_own = |work: &mut dyn FnMut(&mut Group<Waiter>) -> bool| {
-            let State { groups, n_bytes, .. } = &mut *self.state();
-            let entry =
-                groups.get_mut(&name).filter(|entry| Arc::ptr_eq(&entry.signals, &signals))?;
-            let is_kept = work(&mut entry.group);
-            entry.measure(n_bytes);
-            if !is_kept {
-                *n_bytes -= groups.remove(&name)?.n_bytes;
-            }
-            is_kept.then_some(())
-        };
-        loop {
-            let mut unstored = None;
-            let mut replies = Vec::new();
-            let mut deadline = None;
-            let mut generation = 0;
-            let stepped = with_own(&mut |group| {
-                group.expire(Instant::now());
-                generation = group.generation;
-                (unstored, replies) = group.take_output();
-                deadline = group.next_deadline();
-                unstored.is_some() || !replies.is_empty() || deadline.is_some()
-            });
-            let Some(()) = stepped else { return };
-            if let Some(bytes) = unstored {
-                let _writing = signals.writing.write().await;
-                if let Err(failure) = self.store_group(term, &name, bytes, generation).await {
-                    tracing::warn!(
-                        group = name,
-                        error = failure.code.name,
-                        reason = failure.message,
-                        "a group can't be stored, so its members join again"
-                    );
-                    with_own(&mut |group| {
-                        group.fail_to_store(
-                            std::mem::take(&mut replies),
-                            code::COORDINATOR_NOT_AVAILABLE,
-                            Instant::now(),
-                        );
-                        true
-                    });
-                    continue;
-                }
-            }
-            // A client may have gone.
-            replies.into_iter().for_each(|(waiter, reply): (Waiter, _)| drop(waiter.send(reply)));
-            if let Some(deadline) = deadline {
-                let _ = timeout_at(deadline, signals.changed.notified()).await;
-            }
-        }
+        set.backend.commit_as_leader(term, change).await.map_err(of_coordinator)
     }
 }
 

@@ -10,6 +10,8 @@
 //! - A generation or an assignment is handed out only after [`Group::take_output`] has asked to store it.
 
 mod protocols;
+mod rebalance;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -34,6 +36,8 @@ pub(in crate::server::kafka) enum Phase {
 pub(in crate::server::kafka) enum Reply {
     Joined(Joined),
     Assigned(Vec<u8>),
+    /// All earlier changes of the group are stored.
+    Stored,
     Rejected(ErrorCode),
 }
 
@@ -232,6 +236,11 @@ impl<T> Group<T> {
         Ok(())
     }
 
+    /// Replies to `request` once the group is stored as it is now.
+    pub(in crate::server::kafka) fn flush(&mut self, request: T) {
+        self.replies.push((request, Reply::Stored));
+    }
+
     /// Removes the members whose session has ended, and the dynamic ones that hold up a rebalance for too long.
     pub(super) fn expire(&mut self, now: Instant) {
         let is_late = matches!(self.phase, Phase::PreparingRebalance(end) | Phase::CompletingRebalance(end) if end <= now);
@@ -328,106 +337,6 @@ impl<T> Group<T> {
         let mut member = self.members.remove(id)?;
         self.replies.extend(member.waiting.take().map(|request| (request, Reply::Rejected(error))));
         Some(member)
-    }
-
-    /// Replies to all members that wait.
-    fn reply_to_all(&mut self, now: Instant, reply: impl Fn(&Group<T>, &str) -> Reply) {
-        let waiting = self.members.iter_mut().filter_map(|(id, member)| {
-            let request = member.waiting.take()?;
-            member.renew_session(now);
-            Some((id.clone(), request))
-        });
-        for (id, request) in Vec::from_iter(waiting) {
-            self.replies.push((request, reply(self, &id)));
-        }
-    }
-
-    fn rebalance_deadline(&self, now: Instant) -> Instant {
-        now + self
-            .members
-            .values()
-            .map(|member| member.metadata.rebalance_timeout)
-            .max()
-            .unwrap_or_default()
-    }
-
-    /// Begins the first phase, unless the group is in it.
-    fn rebalance(&mut self, now: Instant) {
-        if !matches!(self.phase, Phase::PreparingRebalance(_)) {
-            self.reply_to_all(now, |_, _| Reply::Rejected(code::REBALANCE_IN_PROGRESS));
-            self.phase = Phase::PreparingRebalance(self.rebalance_deadline(now));
-        }
-    }
-
-    /// Begins the next generation, if all members have joined.
-    fn finish_joining(&mut self, now: Instant) {
-        let has_joined =
-            |member: &Member<T>| member.waiting.is_some() && self.pending_members.is_empty();
-        let have_joined = self.members.values().all(has_joined);
-        if matches!(self.phase, Phase::PreparingRebalance(_)) && have_joined {
-            self.begin_generation(now);
-        }
-    }
-
-    /// Ends the first phase. Static members that are away get partitions too, but one that has joined has to lead.
-    fn begin_generation(&mut self, now: Instant) {
-        let joined = self.members.iter().filter(|(_, member)| member.waiting.is_some());
-        let leader = joined.map(|(id, _)| id).min_by_key(|id| **id != self.leader).cloned();
-        if leader.is_none() && !self.members.is_empty() {
-            self.phase = Phase::PreparingRebalance(self.rebalance_deadline(now));
-            return;
-        }
-        self.generation = self.generation.checked_add(1).unwrap_or(1);
-        let Some(leader) = leader else {
-            self.phase = Phase::Stable;
-            self.unstored = Some(Vec::new());
-            return;
-        };
-        self.leader = leader;
-        self.protocol = self.elect_protocol();
-        self.phase = Phase::CompletingRebalance(self.rebalance_deadline(now));
-        self.unstored = Some(self.encode());
-        self.reply_to_all(now, |group, id| Reply::Joined(group.joined(id)));
-    }
-
-    fn joined(&self, id: &str) -> Joined {
-        let members = self.members.iter().filter(|_| id == self.leader).map(
-            |(id, Member { metadata, .. })| {
-                let subscription =
-                    metadata.subscription(&self.protocol).unwrap_or_default().to_vec();
-                (MemberId { id: id.clone(), instance: metadata.instance.clone() }, subscription)
-            },
-        );
-        let protocol = self.protocol.clone();
-        let leader = self.leader.clone();
-        Joined { generation: self.generation, protocol, leader, members: members.collect() }
-    }
-
-    fn finish_syncing(&mut self, assignments: Vec<(String, Vec<u8>)>, now: Instant) {
-        let mut assignments = BTreeMap::from_iter(assignments);
-        for (id, member) in &mut self.members {
-            member.assignment = assignments.remove(id).unwrap_or_default();
-        }
-        self.phase = Phase::Stable;
-        self.unstored = Some(self.encode());
-        self.reply_to_all(now, |group, id| Reply::Assigned(group.members[id].assignment.clone()));
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let names = [&self.protocol_type, &self.protocol, &self.leader];
-        super::stored::encode((self.phase == Phase::Stable, self.generation, names), &self.members)
-    }
-
-    /// A stored group, whose members all begin a new session. An unfinished rebalance begins again.
-    pub(super) fn decode(bytes: &[u8], now: Instant) -> Option<Group<T>> {
-        let ((is_stable, generation, [protocol_type, protocol, leader]), members) =
-            super::stored::decode(bytes, now).ok()?;
-        let mut group =
-            Group { protocol_type, protocol, leader, members, ..Group::after(generation) };
-        if !is_stable {
-            group.rebalance(now);
-        }
-        Some(group)
     }
 }
 

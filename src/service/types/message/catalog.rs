@@ -3,7 +3,7 @@
 use crate::log::{
     Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, Offset, TopicSummary,
 };
-use crate::wire::v1;
+use crate::wire::{extended, v1};
 
 impl From<LogSettings> for v1::LogSettings {
     fn from(settings: LogSettings) -> v1::LogSettings {
@@ -72,19 +72,34 @@ impl v1::Topic {
     }
 }
 
+impl From<CursorStatus> for extended::Cursor {
+    fn from(CursorStatus { cursor, lag }: CursorStatus) -> extended::Cursor {
+        let Cursor { name, offset, note, updated_us, hold, is_group } = cursor;
+        extended::Cursor { name, offset: offset.0, note, updated_us, hold, lag, group: is_group }
+    }
+}
+
+impl From<extended::Cursor> for CursorStatus {
+    fn from(cursor: extended::Cursor) -> CursorStatus {
+        let extended::Cursor { name, offset, note, updated_us, hold, lag, group } = cursor;
+        let offset = Offset(offset);
+        CursorStatus {
+            cursor: Cursor { name, offset, note, updated_us, hold, is_group: group },
+            lag,
+        }
+    }
+}
+
 impl From<CursorStatus> for v1::Cursor {
-    fn from(CursorStatus { cursor, lag }: CursorStatus) -> v1::Cursor {
-        let Cursor { name, offset, note, updated_us, hold } = cursor;
-        v1::Cursor { name, offset: offset.0, note, updated_us, hold, lag }
+    fn from(status: CursorStatus) -> v1::Cursor {
+        let extended::Cursor { name, offset, note, updated_us, hold, lag, .. } = status.into();
+        v1::Cursor { name, offset, note, updated_us, hold, lag }
     }
 }
 
 impl From<v1::Cursor> for CursorStatus {
     fn from(cursor: v1::Cursor) -> CursorStatus {
         let v1::Cursor { name, offset, note, updated_us, hold, lag } = cursor;
-        CursorStatus {
-            cursor: Cursor { name, offset: Offset(offset), note, updated_us, hold },
-            lag,
-        }
+        extended::Cursor { name, offset, note, updated_us, hold, lag, group: false }.into()
     }
 }

@@ -1,0 +1,191 @@
+//! The consumer groups of a catalog, and the rules for changing them.
+//!
+//! A group's topics are those in which it has a marked cursor, or that its members consume. All cursors of its name in
+//! these topics are its offsets: an unmarked one may be from an earlier release, and consumers start there, too.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+
+use super::{Catalog, cursor_bytes};
+use crate::log::catalog::change::{Edit, GroupChange};
+use crate::log::catalog::cursor::{Cursor, CursorUpdate};
+use crate::log::catalog::entry::LogEntry;
+use crate::log::catalog::members::{GENERATION_FLOOR, StoredGroup};
+use crate::log::types::{CatalogError, LogId, LogName};
+
+/// A cursor's new state; `None` deletes it.
+type Update = (LogName, LogId, Option<CursorUpdate>);
+
+impl Catalog {
+    /// Whether any cursor is marked as a group's.
+    pub(crate) fn has_group_cursors(&self) -> bool {
+        !self.marks.is_empty()
+    }
+
+    pub(crate) fn has_members(&self, group: &str) -> bool {
+        self.groups.contains_key(group) && group != GENERATION_FLOOR
+    }
+
+    /// The members of a group. A state that can't be read has none, as for the coordinator.
+    pub(crate) fn members(&self, group: &str) -> StoredGroup<'_> {
+        self.groups.get(group).and_then(|bytes| StoredGroup::decode(bytes)).unwrap_or_default()
+    }
+
+    /// The names of the groups with members or marked cursors that are greater than `after`, sorted.
+    pub(crate) fn group_names<'a>(
+        &'a self,
+        after: &str,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let next = |after: &str| {
+            let stored = self.groups.range::<str, _>((Bound::Excluded(after), Bound::Unbounded));
+            let stored = stored.map(|(name, _)| &**name).find(|name| *name != GENERATION_FLOOR);
+            stored.into_iter().chain(self.marks.group_after(after)).min()
+        };
+        std::iter::successors(next(after), move |name| next(name))
+    }
+
+    /// Fails unless the group has members or marked cursors.
+    pub(crate) fn find_group(&self, group: &str) -> Result<(), CatalogError> {
+        GroupChange::check_name(group)?;
+        if self.has_members(group) || self.marks.topics(group).next().is_some() {
+            return Ok(());
+        }
+        Err(CatalogError::NoSuchGroup { name: group.to_owned() })
+    }
+
+    /// The topics of a group that exist.
+    pub(crate) fn topics_of_group(&self, group: &str) -> BTreeSet<LogName> {
+        let topics = self.marks.topics(group).chain(self.members(group).topics());
+        let topics = topics.filter_map(|topic| LogName::new(topic).ok());
+        let exists = |topic: &LogName| {
+            topic.partition_number() == 0 && self.logs_of_topic(topic).next().is_some()
+        };
+        topics.filter(exists).collect()
+    }
+
+    /// The offsets of a group, with their logs.
+    pub(crate) fn offsets_of_group<'a>(
+        &'a self,
+        group: &'a str,
+    ) -> impl Iterator<Item = (&'a LogEntry, &'a Cursor)> {
+        let consumed = self.members(group).topics();
+        let logs = self.logs_with_cursor(group).filter(move |log| {
+            self.marks.has(group, log.name.topic()) || consumed.contains(log.name.topic())
+        });
+        logs.filter_map(move |log| Some((log, log.cursor(group)?)))
+    }
+
+    /// The logs in which a group has offsets.
+    pub(crate) fn logs_of_group(&self, group: &str) -> Result<Vec<(LogName, LogId)>, CatalogError> {
+        self.find_group(group)?;
+        Ok(self.offsets_of_group(group).map(|(log, _)| (log.name.clone(), log.id)).collect())
+    }
+
+    /// Whether the cursor of this name in `log` is an offset of the group of that name, or would be one.
+    pub(crate) fn is_group_offset(&self, log: &LogName, name: &str) -> bool {
+        self.marks.has(name, log.topic()) || self.members(name).topics().contains(log.topic())
+    }
+
+    /// The marked cursors that expire, if the group has no members and has set no offset since `before_us`.
+    pub(crate) fn expired<'a>(
+        &'a self,
+        group: &'a str,
+        before_us: u64,
+    ) -> impl Iterator<Item = &'a LogEntry> {
+        let is_idle = !self.has_members(group)
+            && self.offsets_of_group(group).all(|(_, cursor)| cursor.updated_us < before_us);
+        let offsets = is_idle.then(|| self.offsets_of_group(group)).into_iter().flatten();
+        offsets.filter(|(_, cursor)| cursor.is_group && !cursor.hold).map(|(log, _)| log)
+    }
+
+    /// Rejects moving, creating or deleting an offset of a group with members: their next commit would undo it.
+    pub(super) fn check_movable(&self, log: &LogName, name: &str) -> Result<(), CatalogError> {
+        if self.is_group_offset(log, name) { self.check_inactive(name) } else { Ok(()) }
+    }
+
+    fn check_inactive(&self, group: &str) -> Result<(), CatalogError> {
+        match self.members(group).members.len() as u64 {
+            0 => Ok(()),
+            n_members => Err(CatalogError::GroupActive { name: group.to_owned(), n_members }),
+        }
+    }
+
+    /// Applies a change of a group, or nothing of it, and returns its results. Only `may_mark` allows new marks.
+    pub(crate) fn change_group(
+        &mut self,
+        group: &str,
+        change: &GroupChange,
+        may_mark: bool,
+    ) -> Result<Vec<Edit>, CatalogError> {
+        GroupChange::check_name(group)?;
+        let updates = self.updates_of(group, change)?;
+        let marks = may_mark && !matches!(change, GroupChange::Vacate);
+        let mut edits = self.edits_of(group, updates, marks)?;
+        let keeps_members = matches!(change, GroupChange::Commit(_) | GroupChange::Expire { .. });
+        if !keeps_members && self.has_members(group) {
+            edits.push(Edit::SetGroup(group.to_owned(), None));
+        }
+        edits.iter().cloned().for_each(|edit| self.put(edit));
+        Ok(edits)
+    }
+
+    fn updates_of(&self, group: &str, change: &GroupChange) -> Result<Vec<Update>, CatalogError> {
+        if let GroupChange::Reset { force: false, .. } | GroupChange::Delete { force: false, .. } =
+            change
+        {
+            self.check_inactive(group)?;
+        }
+        let set = |name: &LogName, id, offset: Option<_>| {
+            (name.clone(), id, offset.map(|offset| CursorUpdate::new(group, offset)))
+        };
+        Ok(match change {
+            GroupChange::Commit(updates) => updates.clone(),
+            GroupChange::Vacate => {
+                let offsets = self.offsets_of_group(group);
+                offsets.map(|(log, cursor)| set(&log.name, log.id, Some(cursor.offset))).collect()
+            }
+            GroupChange::Expire { before_us } => {
+                self.expired(group, *before_us).map(|log| set(&log.name, log.id, None)).collect()
+            }
+            GroupChange::Reset { offsets, .. } => {
+                offsets.iter().map(|(name, id, offset)| set(name, *id, Some(*offset))).collect()
+            }
+            GroupChange::Delete { logs, .. } => {
+                self.find_group(group)?;
+                logs.iter().map(|(name, id)| set(name, *id, None)).collect()
+            }
+        })
+    }
+
+    fn edits_of(
+        &self,
+        group: &str,
+        updates: Vec<Update>,
+        marks: bool,
+    ) -> Result<Vec<Edit>, CatalogError> {
+        let mut edits = Vec::new();
+        let mut added_bytes = 0;
+        let mut removed_bytes = 0;
+        for (name, id, update) in updates {
+            // A deleted log has taken its cursor with it.
+            let old = match self.find(&name, Some(id)) {
+                Err(_) if update.is_none() => continue,
+                log => log?.cursor(group),
+            };
+            removed_bytes += old.map_or(0, cursor_bytes);
+            if let Some(update) = update {
+                let mut cursor = update.apply(old)?;
+                cursor.is_group |= marks;
+                added_bytes += cursor_bytes(&cursor);
+                edits.push(Edit::SetCursor(name, cursor));
+            } else if old.is_some() {
+                edits.push(Edit::DeleteCursor(name, group.to_owned()));
+            }
+        }
+        self.check_size(added_bytes, removed_bytes, self.max_bytes_for(group))?;
+        Ok(edits)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,62 @@
+//! A catalog with a group, compared with a golden file, and the changes that only a coordinator makes.
+
+use super::*;
+use crate::log::catalog::codec::encode;
+use crate::log::catalog::tail::replay;
+use crate::log::types::Offset;
+
+const GROUP: &str = "mailer";
+
+/// When the cursors of the golden file were set.
+const UPDATED_US: u64 = 1_800_000_000_000_000;
+
+fn golden() -> Vec<u8> {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/catalog-with-group");
+    std::fs::read(path).expect("the golden file")
+}
+
+fn catalog() -> Catalog {
+    replay(&golden()).expect("a catalog").catalog
+}
+
+fn marks(catalog: &Catalog) -> Vec<bool> {
+    catalog.offsets_of_group(GROUP).map(|(_, cursor)| cursor.is_group).collect()
+}
+
+#[test]
+fn a_catalog_with_a_group_is_read_and_written_as_ever() {
+    let catalog = catalog();
+    assert_eq!(encode(&catalog).expect("bytes"), golden());
+    assert_eq!(Vec::from_iter(catalog.group_names("")), [GROUP]);
+    assert_eq!(marks(&catalog), [true]);
+    let group = catalog.members(GROUP);
+    let [member] = &group.members[..] else { panic!("{group:?}") };
+    assert_eq!((member.id, member.instance, member.host), ("m-1", Some("worker-1"), "/10.0.0.7"));
+    assert_eq!(group.assignment(member), [("orders", vec![0, 1])]);
+}
+
+#[test]
+fn a_commit_beside_older_nodes_marks_nothing() {
+    let second = LogName::new("orders~1").expect("a name");
+    let update = Some(CursorUpdate::new(GROUP, Offset(1)));
+    let commit = GroupChange::Commit(vec![(second, LogId(0xA2), update)]);
+    let mut catalog = catalog();
+    for may_mark in [false, true] {
+        catalog.change_group(GROUP, &commit, may_mark).expect("committed");
+        assert_eq!(marks(&catalog), [true, may_mark]);
+    }
+}
+
+#[test]
+fn an_expiry_that_members_or_a_commit_have_overtaken_deletes_nothing() {
+    let expire = |catalog: &mut Catalog, before_us| {
+        catalog.change_group(GROUP, &GroupChange::Expire { before_us }, true).expect("applied");
+        catalog.find_group(GROUP).is_err()
+    };
+    let mut catalog = catalog();
+    assert!(!expire(&mut catalog, u64::MAX));
+    catalog.put_group(GROUP, None);
+    assert!(!expire(&mut catalog, UPDATED_US));
+    assert!(expire(&mut catalog, UPDATED_US + 1));
+    assert_eq!(Vec::from_iter(catalog.logs_with_cursor("plain")).len(), 1);
+}

@@ -1,0 +1,86 @@
+//! The methods of `log.v1.Logs` for consumer groups, with their permissions.
+
+use tonic::{Request, Status};
+
+use super::status::{invalid, status};
+use super::{access, target};
+use crate::log::{LogName, ResetOptions, ResetTo};
+use crate::server::admission::{Action, Admission, Caller};
+use crate::service::Logs;
+use crate::wire::v1::{self, reset_group_request::To};
+
+pub(super) async fn list(
+    logs: &Logs,
+    request: Request<v1::ListGroupsRequest>,
+) -> Result<v1::ListGroupsResponse, Status> {
+    let caller = target::caller(&request);
+    let v1::ListGroupsRequest { after, limit } = request.into_inner();
+    let page = logs.list_groups(after, (limit > 0).then_some(limit.into()), caller).await;
+    let (groups, next_after) = page.map_err(|error| status(&error))?;
+    Ok(v1::ListGroupsResponse {
+        groups: groups.into_iter().map(Into::into).collect(),
+        next_after: next_after.unwrap_or_default(),
+    })
+}
+
+pub(super) async fn get(
+    logs: &Logs,
+    request: Request<v1::GetGroupRequest>,
+) -> Result<v1::Group, Status> {
+    let caller = target::caller(&request);
+    let group = request.into_inner().group;
+    require(&caller, &group)?;
+    Ok(logs.describe_group(group, caller).await.map_err(|error| status(&error))?.into())
+}
+
+pub(super) async fn reset(
+    logs: &Logs,
+    admission: &Admission,
+    request: Request<v1::ResetGroupRequest>,
+) -> Result<v1::ResetGroupResponse, Status> {
+    let caller = target::caller(&request);
+    let v1::ResetGroupRequest { group, topic, to, dry_run, force } = request.into_inner();
+    require(&caller, &group)?;
+    let topic = admission.log_name(&topic).map_err(|error| status(&error))?;
+    caller.require(&topic, Action::Consume).map_err(|refusal| access::status(&refusal))?;
+    let to = match to {
+        Some(To::Start(true)) => ResetTo::Start,
+        Some(To::End(true)) => ResetTo::End,
+        Some(To::TimestampUs(timestamp_us)) => ResetTo::Time(timestamp_us),
+        Some(To::Start(false) | To::End(false)) | None => {
+            let hint = "set `start`, `end` or `timestamp_us`";
+            return Err(invalid("bad_group", "the reset has no target", hint));
+        }
+    };
+    let reset = logs.reset_group(&group, &topic, ResetOptions { to, dry_run, force }).await;
+    Ok(reset.map_err(|error| status(&error))?.into())
+}
+
+pub(super) async fn delete(
+    logs: &Logs,
+    request: Request<v1::DeleteGroupRequest>,
+) -> Result<v1::DeleteGroupResponse, Status> {
+    let caller = target::caller(&request);
+    let v1::DeleteGroupRequest { group, force } = request.into_inner();
+    require(&caller, &group)?;
+    let found = logs.logs_of_group(&group).await.map_err(|error| status(&error))?;
+    for (log, _) in &found {
+        caller.require(log, Action::Consume).map_err(|refusal| access::status(&refusal))?;
+    }
+    logs.delete_group(group, found, force).await.map_err(|error| status(&error))?;
+    Ok(v1::DeleteGroupResponse {})
+}
+
+/// Checks the group's permission for each of these cursors that is a group's offset.
+pub(super) async fn require_for_cursors(
+    logs: &Logs,
+    caller: &Caller,
+    cursors: Vec<(&LogName, &str)>,
+) -> Result<(), Status> {
+    let group = logs.forbidden_group(cursors, caller).await.map_err(|error| status(&error))?;
+    group.map_or(Ok(()), |group| require(caller, group))
+}
+
+fn require(caller: &Caller, group: &str) -> Result<(), Status> {
+    caller.require_group(group).map_err(|refusal| access::status(&refusal))
+}

@@ -1,0 +1,162 @@
+//! `/v1/groups`: lists, describes, resets and deletes consumer groups.
+
+use axum::extract::Request;
+use axum::response::Response;
+use hyper::StatusCode;
+use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::super::context::Context;
+use super::super::document::document;
+use super::super::problem::Problem;
+use super::super::query::{Query, positive, truth};
+use super::super::request_error::RequestError;
+use super::json_body;
+use crate::log::ResetOptions;
+use crate::server::admission::Action;
+use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::reset_to::reset_to;
+
+const RESET_BODY: &str = r#"one JSON object, such as {"topic":"orders","to":"start"}"#;
+
+/// A page of consumer groups.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct Groups {
+    /// Sorted by name.
+    groups: Vec<ListedGroup>,
+    /// The `after` for the next page; `null` if there is none.
+    next_after: Option<String>,
+}
+
+/// Where to move a group in all partitions of a topic.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::server::http) struct ResetGroup {
+    topic: String,
+    /// `start`, `end` or `@TIME`.
+    to: String,
+    /// Only shows what would be done.
+    #[serde(default)]
+    dry_run: bool,
+    /// Removes the group's members instead of failing with `group_active`.
+    #[serde(default)]
+    force: bool,
+}
+
+/// List the consumer groups
+///
+/// Shows those for which the caller has the permission `consume` on `group:NAME`.
+#[utoipa::path(
+    method(get, head),
+    path = "/v1/groups",
+    tag = "groups",
+    params(
+        ("after" = Option<String>, Query, description = "The list begins after this name"),
+        ("limit" = Option<u64>, Query, minimum = 1, description = "The most groups: 1,000 by default, and at most"),
+    ),
+    responses(
+        (status = 200, description = "A page of groups", body = Groups, content_type = "application/json"),
+        (status = 400, description = "A parameter is invalid"),
+    ),
+)]
+pub(super) async fn list_groups(context: Context, request: Request) -> Result<Response, Problem> {
+    let query = Query::of(&request, &["after", "limit"])?;
+    let after = query.get("after", |name| Ok(name.to_owned()))?.unwrap_or_default();
+    let limit = query.get("limit", positive)?;
+    let Context { app, caller, .. } = context;
+    let (groups, next_after) = app.logs.set()?.list_groups(after, limit, caller).await?;
+    Ok(document(&Groups { groups: groups.into_iter().map(Into::into).collect(), next_after })?)
+}
+
+/// Describe a consumer group
+///
+/// Needs the permission `consume` on `group:NAME`.
+#[utoipa::path(
+    method(get, head),
+    path = "/v1/groups/{group}",
+    tag = "groups",
+    params(("group" = String, Path, description = "The group's name")),
+    responses(
+        (status = 200, description = "The group with its members and offsets", body = GroupDocument, content_type = "application/json"),
+        (status = 404, description = "There is no such group"),
+    ),
+)]
+pub(super) async fn get_group(context: Context, request: Request) -> Result<Response, Problem> {
+    let name = permitted_name(&context, &request)?;
+    Query::of(&request, &[])?;
+    let group = context.app.logs.set()?.describe_group(name, context.caller.clone()).await?;
+    Ok(document(&GroupDocument::from(group))?)
+}
+
+/// Reset a consumer group
+///
+/// Moves its offsets in all partitions of a topic atomically, and creates it if need be. Needs the permission `consume`
+/// on `group:NAME` and on the topic.
+#[utoipa::path(
+    post,
+    path = "/v1/groups/{group}/reset",
+    tag = "groups",
+    params(("group" = String, Path, description = "The group's name")),
+    request_body(content = ResetGroup, content_type = "application/json"),
+    responses(
+        (status = 200, description = "The previous and the new offsets", body = ResetDocument, content_type = "application/json"),
+        (status = 400, description = "The name or the body is invalid"),
+        (status = 404, description = "There is no such topic"),
+        (status = 409, description = "The group has members"),
+        (status = 415, description = "The body is not application/json"),
+    ),
+)]
+pub(super) async fn reset_group(context: Context, request: Request) -> Result<Response, Problem> {
+    let name = permitted_name(&context, &request);
+    let body = json_body::read(&context, request, &[]).await;
+    let name = name?;
+    let ResetGroup { topic, to, dry_run, force } = json_body::parse(&body?.0, RESET_BODY)?;
+    let to = reset_to(&OffsetSpec::parse(&to), &to)
+        .map_err(|reason| RequestError::Malformed { reason, expected: RESET_BODY })?;
+    let topic = context.app.admission.log_name(&topic)?;
+    context.caller.require(&topic, Action::Consume)?;
+    let options = ResetOptions { to, dry_run, force };
+    let reset = context.app.logs.set()?.reset_group(&name, &topic, options).await?;
+    Ok(document(&ResetDocument::of(&name, topic.as_str(), dry_run, &reset))?)
+}
+
+/// Delete a consumer group
+///
+/// Deletes its offsets atomically. Needs the permission `consume` on `group:NAME` and on all its topics.
+#[utoipa::path(
+    delete,
+    path = "/v1/groups/{group}",
+    tag = "groups",
+    params(
+        ("group" = String, Path, description = "The group's name"),
+        ("force" = Option<bool>, Query, description = "Removes the group's members instead of failing with `group_active`"),
+    ),
+    responses(
+        (status = 204, description = "Deleted"),
+        (status = 404, description = "There is no such group"),
+        (status = 409, description = "The group has members"),
+    ),
+)]
+pub(super) async fn delete_group(
+    context: Context,
+    request: Request,
+) -> Result<StatusCode, Problem> {
+    let name = permitted_name(&context, &request)?;
+    let force = Query::of(&request, &["force"])?.get("force", truth)?.unwrap_or_default();
+    let logs = context.app.logs.set()?;
+    let found = logs.logs_of_group(&name).await?;
+    found.iter().try_for_each(|(log, _)| context.caller.require(log, Action::Consume))?;
+    logs.delete_group(name, found, force).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The name in the path, if the caller may use that group.
+fn permitted_name(context: &Context, request: &Request) -> Result<String, Problem> {
+    let name = percent_decode_str(request.uri().path().split('/').nth(3).unwrap_or_default());
+    let bad = |_| RequestError::BadParameter { name: "group", reason: "is not UTF-8".to_owned() };
+    let name = name.decode_utf8().map_err(bad)?;
+    context.caller.require_group(&name)?;
+    Ok(name.into_owned())
+}

@@ -1,0 +1,100 @@
+//! The task of one group: it expires members, stores the group, and only then sends the replies.
+
+use std::sync::Arc;
+
+use tokio::time::{Instant, timeout_at};
+
+use super::{Coordinator, Entry, Signals, State, Waiter};
+use crate::log::{Change, GENERATION_FLOOR, GroupChange};
+use crate::server::kafka::groups::state::Group;
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
+
+impl Coordinator {
+    /// Stores the state of a group. An empty state removes the group.
+    async fn store_group(
+        &self,
+        term: u64,
+        name: &str,
+        bytes: Vec<u8>,
+        generation: i32,
+    ) -> Result<(), Failure> {
+        if !bytes.is_empty() {
+            return self.store(term, Change::SetGroup(name.to_owned(), Some(bytes.into()))).await;
+        }
+        self.raise_floor(term, generation).await?;
+        self.store(term, Change::Group(name.to_owned(), GroupChange::Vacate)).await
+    }
+
+    async fn raise_floor(&self, term: u64, generation: i32) -> Result<(), Failure> {
+        self.state_in(term).map(|mut state| state.floor = state.floor.max(generation))?;
+        let mut stored = self.stored_floor.lock().await;
+        if *stored < generation {
+            let floor = self.state_in(term)?.floor;
+            let bytes = Group::<Waiter>::after(floor).encode();
+            self.store(term, Change::SetGroup(GENERATION_FLOOR.to_owned(), Some(bytes.into())))
+                .await?;
+            *stored = floor;
+        }
+        Ok(())
+    }
+
+    /// Ends with the group, or with the term.
+    pub(super) async fn run_group(self: Arc<Self>, name: String, signals: Arc<Signals>, term: u64) {
+        let with_own = |work: &mut dyn FnMut(&mut Entry) -> bool| {
+            let State { groups, n_bytes, .. } = &mut *self.state();
+            let entry =
+                groups.get_mut(&name).filter(|entry| Arc::ptr_eq(&entry.signals, &signals))?;
+            let is_kept = work(entry);
+            entry.measure(n_bytes);
+            if !is_kept {
+                *n_bytes -= groups.remove(&name)?.n_bytes;
+            }
+            is_kept.then_some(())
+        };
+        loop {
+            let mut unstored = None;
+            let mut replies = Vec::new();
+            let mut deadline = None;
+            let mut generation = 0;
+            let stepped = with_own(&mut |Entry { group, is_stored, .. }| {
+                group.expire(Instant::now());
+                generation = group.generation;
+                (unstored, replies) = group.take_output();
+                *is_stored &= !unstored.as_ref().is_some_and(Vec::is_empty);
+                deadline = group.next_deadline();
+                unstored.is_some() || !replies.is_empty() || deadline.is_some()
+            });
+            let Some(()) = stepped else { return };
+            if let Some(bytes) = unstored {
+                let _writing = signals.writing.write().await;
+                let has_members = !bytes.is_empty();
+                if let Err(failure) = self.store_group(term, &name, bytes, generation).await {
+                    tracing::warn!(
+                        group = name,
+                        error = failure.code.name,
+                        reason = failure.message,
+                        "a group can't be stored, so its members join again"
+                    );
+                    with_own(&mut |Entry { group, .. }| {
+                        group.fail_to_store(
+                            std::mem::take(&mut replies),
+                            code::COORDINATOR_NOT_AVAILABLE,
+                            Instant::now(),
+                        );
+                        true
+                    });
+                    continue;
+                }
+                with_own(&mut |entry| {
+                    entry.is_stored = has_members;
+                    true
+                });
+            }
+            // A client may have gone.
+            replies.into_iter().for_each(|(waiter, reply): (Waiter, _)| drop(waiter.send(reply)));
+            if let Some(deadline) = deadline {
+                let _ = timeout_at(deadline, signals.changed.notified()).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The calls about consumer groups. They need only the catalog, so every node serves them, with or without a coordinator.
+
+use super::backend::LogRef;
+use super::service::Logs;
+use crate::log::{
+    Change, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary, LogEntry, LogError,
+    LogName, ResetOptions, ResetPlan, ResetTo,
+};
+use crate::service::ServiceError;
+
+/// The default and the largest number of groups in a page.
+const MAX_PAGE_GROUPS: u64 = 1000;
+
+/// A caller's permissions.
+pub(crate) trait GroupAccess: Send + Sync + 'static {
+    fn may_use_group(&self, group: &str) -> bool;
+
+    fn may_consume(&self, topic: &LogName) -> bool;
+}
+
+impl Logs {
+    /// A page of the groups that the caller may use, and the name after which the next page begins.
+    pub(crate) async fn list_groups(
+        &self,
+        after: String,
+        limit: Option<u64>,
+        caller: impl GroupAccess,
+    ) -> Result<(Vec<GroupSummary>, Option<String>), ServiceError> {
+        let limit = limit.unwrap_or(MAX_PAGE_GROUPS).min(MAX_PAGE_GROUPS) as usize;
+        let catalog = self.backend.read_barrier().await?;
+        self.with_table(move |table| {
+            let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
+            let is_visible = |topic: &LogName| caller.may_consume(topic);
+            let mut reader = GroupReader::new(&catalog, &offsets_of, &is_visible);
+            let mut names = catalog.group_names(&after).filter(|name| caller.may_use_group(name));
+            let groups = Vec::from_iter(names.by_ref().take(limit).map(|it| reader.summary(it)));
+            let next_after = names.next().and(groups.last()).map(|last| last.name.clone());
+            Ok((groups, next_after))
+        })
+        .await
+    }
+
+    /// A group, with the topics that the caller may consume.
+    pub(crate) async fn describe_group(
+        &self,
+        name: String,
+        caller: impl GroupAccess,
+    ) -> Result<GroupStatus, ServiceError> {
+        let catalog = self.backend.read_barrier().await?;
+        self.with_table(move |table| {
+            let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
+            let is_visible = |topic: &LogName| caller.may_consume(topic);
+            Ok(GroupReader::new(&catalog, &offsets_of, &is_visible).status(&name)?)
+        })
+        .await
+    }
+
+    /// Moves a group in all partitions of a topic, atomically.
+    pub(crate) async fn reset_group(
+        &self,
+        name: &str,
+        topic: &LogName,
+        options: ResetOptions,
+    ) -> Result<GroupReset, ServiceError> {
+        let catalog = self.backend.read_barrier().await?;
+        let (mut plan, logs) = ResetPlan::begin(&catalog, name, topic).map_err(LogError::from)?;
+        for entry in logs {
+            let log = self.handle(&entry.name, Some(entry.id)).await?;
+            let offset = match options.to {
+                ResetTo::Start => log.info().lowest,
+                ResetTo::End => log.info().next,
+                ResetTo::Time(timestamp_us) => log.offset_at_time(timestamp_us).await?,
+            };
+            if !options.dry_run {
+                self.backend.sync_before(&entry.name, entry.id, offset).await?;
+            }
+            plan.add(entry, offset, log.info().next);
+        }
+        let (change, reset) = plan.finish(options.force);
+        if !options.dry_run {
+            self.commit(change).await?;
+            tracing::info!(group = name, topic = topic.as_str(), "a group was reset");
+        }
+        Ok(reset)
+    }
+
+    /// The logs in which a group has offsets, on which its deletion needs permissions.
+    pub(crate) async fn logs_of_group(&self, name: &str) -> Result<Vec<LogRef>, ServiceError> {
+        Ok(self.backend.read_barrier().await?.logs_of_group(name).map_err(LogError::from)?)
+    }
+
+    /// Deletes a group's offsets in these logs, atomically.
+    pub(crate) async fn delete_group(
+        &self,
+        name: String,
+        logs: Vec<LogRef>,
+        force: bool,
+    ) -> Result<(), ServiceError> {
+        self.commit(Change::Group(name.clone(), GroupChange::Delete { logs, force })).await?;
+        tracing::info!(group = name, "a group was deleted");
+        Ok(())
+    }
+
+    /// The name of the first of these cursors that is the offset of a group which the caller may not use.
+    pub(crate) async fn forbidden_group<'a>(
+        &self,
+        mut cursors: Vec<(&LogName, &'a str)>,
+        caller: &impl GroupAccess,
+    ) -> Result<Option<&'a str>, ServiceError> {
+        cursors.retain(|(_, name)| !caller.may_use_group(name));
+        if cursors.is_empty() {
+            return Ok(None);
+        }
+        let catalog = self.backend.read_barrier().await?;
+        let forbidden = cursors.into_iter().find(|(log, name)| catalog.is_group_offset(log, name));
+        Ok(forbidden.map(|(_, name)| name))
+    }
+}
