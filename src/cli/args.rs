@@ -10,6 +10,7 @@ use super::commands::bench::BenchArgs;
 use super::commands::completions::CompletionsArgs;
 use super::commands::cursors::CursorsArgs;
 use super::commands::dump_index::DumpIndexArgs;
+use super::commands::groups::GroupsArgs;
 use super::commands::info::InfoArgs;
 use super::commands::logs::LogsArgs;
 use super::commands::man::ManArgs;
@@ -98,6 +99,7 @@ pub(crate) enum Command {
     Truncate(TruncateArgs),
     Logs(LogsArgs),
     Cursors(CursorsArgs),
+    Groups(GroupsArgs),
     Backup(BackupArgs),
     Restore(RestoreArgs),
     Bench(BenchArgs),
@@ -120,6 +122,7 @@ impl Command {
             Command::Truncate(args) => args.server.server = None,
             Command::Logs(args) => args.server_mut().server = None,
             Command::Cursors(args) => args.server_mut().server = None,
+            Command::Groups(args) => args.server_mut().server = None,
             Command::Bench(args) => args.forget_server(),
             _ => {}
         }

@@ -10,7 +10,7 @@ use clap::{ArgMatches, FromArgMatches};
 
 use super::args::{Cli, Command, command};
 use super::commands::{
-    append, backup, bench, completions, cursors, dump_index, info, logs, man, read, repair,
+    append, backup, bench, completions, cursors, dump_index, groups, info, logs, man, read, repair,
     restore, truncate, verify,
 };
 use super::parsing::guesses::Guess;
@@ -232,6 +232,7 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Truncate(args) => truncate::run(args, context, &mut out),
         Command::Logs(args) => logs::run(args, context, &mut out),
         Command::Cursors(args) => cursors::run(args, context, &mut out),
+        Command::Groups(args) => groups::run(args, context, &mut out),
         Command::Backup(args) => backup::run(&args, context, &mut out),
         Command::Restore(args) => restore::run(&args, context, &mut out),
         Command::Bench(args) => bench::run(args, context, &mut out),

@@ -1,6 +1,8 @@
 //! A server with metrics in this process, and requests to it.
 
 use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -53,6 +55,7 @@ impl Server {
         let catalog = reader.load().expect("a catalog");
         let default = catalog.logs().next().expect("the default log");
         reader.set_cursor(default, CursorUpdate::new("c", Offset(0))).expect("a cursor");
+        create_group(&dir.path().join("log"));
         let (http, http_address) = listener().await;
         let (grpc, grpc_address) = listener().await;
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
@@ -94,6 +97,13 @@ impl Server {
         self.trigger.request();
         self.running.await.expect("it stops");
     }
+}
+
+fn create_group(dir: &Path) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
+    command.args("groups reset g --topic @default --to end --yes --dir".split(' ')).arg(dir);
+    let output = command.output().expect("proglog runs");
+    assert!(output.status.success(), "{output:?}");
 }
 
 async fn listener() -> (TcpListener, SocketAddr) {

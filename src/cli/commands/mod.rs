@@ -1,6 +1,6 @@
 //! The subcommands, one module each, with its `Args` and a `run` that prints to a writer and returns an `Exit`.
 //!
-//! - Data: `append`, `read`, `truncate`, `logs`, `cursors`, `backup`, `restore`.
+//! - Data: `append`, `read`, `truncate`, `logs`, `cursors`, `groups`, `backup`, `restore`.
 //! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
 //! - Servers: `serve`, `cluster`, and for security `token`, `acl`, `certs`.
 //! - Documentation: `completions`, `man`.
@@ -11,6 +11,7 @@ pub(super) mod bench;
 pub(super) mod completions;
 pub(super) mod cursors;
 pub(super) mod dump_index;
+pub(super) mod groups;
 pub(super) mod info;
 pub(super) mod logs;
 pub(super) mod man;

@@ -30,7 +30,8 @@ pub(crate) enum LogTarget {
 /// it names two servers, or a server and a flag that only applies to a directory.
 pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     let Some((name, subcommand)) = matches.subcommand() else { return Ok(LogTarget::AsNamed) };
-    let leaf = subcommand.subcommand().filter(|_| ["bench", "logs", "cursors"].contains(&name));
+    let leaf =
+        subcommand.subcommand().filter(|_| ["bench", "logs", "cursors", "groups"].contains(&name));
     let matches = leaf.map_or(subcommand, |(_, matches)| matches);
     let source = |id: &str| {
         let is_there = matches.ids().any(|known| known.as_str() == id);

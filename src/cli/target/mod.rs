@@ -1,12 +1,14 @@
 //! The directory or the server that a command works on. Commands call a [`Target`], and so are written once for both.
 //!
-//! Each operation is one method with an arm for each: `logs` manages logs, `cursors` their cursors, `records` has
-//! offsets and frames, and `truncation` removes segments. `directory` keeps a directory's files open between calls.
+//! Each operation is one method with an arm for each: `logs` manages logs, `cursors` their cursors, `groups` consumer
+//! groups, `records` has offsets and frames, and `truncation` removes segments. `directory` keeps a directory's files
+//! open between calls.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 
 mod cursors;
 mod directory;
+mod groups;
 mod logs;
 mod records;
 mod truncation;

@@ -1,0 +1,108 @@
+//! Lists, describes, resets and deletes the consumer groups of a target.
+
+use std::sync::Arc;
+
+use super::Target;
+use super::directory::Directory;
+use crate::cli::reporting::failure::Failure;
+use crate::log::{
+    Catalog, Change, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary, LogEntry,
+    LogError, LogName, ResetOptions, ResetPlan, ResetTo,
+};
+
+impl Target {
+    pub(crate) fn groups(&self) -> Result<Vec<GroupSummary>, Failure> {
+        match self {
+            Target::Directory(dir) => dir.read_groups(|catalog, mut reader| {
+                Ok(catalog.group_names("").map(|name| reader.summary(name)).collect())
+            }),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.list_groups()),
+        }
+    }
+
+    pub(crate) fn group(&self, name: &str) -> Result<GroupStatus, Failure> {
+        match self {
+            Target::Directory(dir) => dir.read_groups(|_, mut reader| Ok(reader.status(name)?)),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.describe_group(name)),
+        }
+    }
+
+    pub(crate) fn reset_group(
+        &self,
+        name: &str,
+        topic: &LogName,
+        options: ResetOptions,
+    ) -> Result<GroupReset, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                Ok(dir.reset_group(&*dir.for_groups()?, name, topic, options)?)
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.reset_group(name, topic, options)),
+        }
+    }
+
+    pub(crate) fn delete_group(&self, name: &str, force: bool) -> Result<(), Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let logs = dir.for_groups()?.logs_of_group(name).map_err(LogError::from)?;
+                dir.catalog()?
+                    .file
+                    .change(Change::Group(name.into(), GroupChange::Delete { logs, force }))?;
+                Ok(())
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.delete_group(name, force)),
+        }
+    }
+}
+
+impl Directory {
+    /// The catalog. Rejects a directory without a log, and that of a node, where groups may be stale.
+    fn for_groups(&self) -> Result<Arc<Catalog>, Failure> {
+        let reader = self.catalog()?;
+        reader.check_standalone().map_err(Directory::rejected)?;
+        self.existing(&LogEntry::default())?;
+        Ok(reader.load()?)
+    }
+
+    fn read_groups<T>(
+        &self,
+        read: impl FnOnce(&Catalog, GroupReader<'_>) -> Result<T, LogError>,
+    ) -> Result<T, Failure> {
+        let catalog = self.for_groups()?;
+        let offsets_of = |log: &LogEntry| {
+            self.refreshed(log).map(|reader| reader.lowest_offset()..reader.next_offset())
+        };
+        Ok(read(&catalog, GroupReader::new(&catalog, &offsets_of, &|_| true))?)
+    }
+
+    fn reset_group(
+        &self,
+        catalog: &Catalog,
+        name: &str,
+        topic: &LogName,
+        options: ResetOptions,
+    ) -> Result<GroupReset, LogError> {
+        let (mut plan, logs) = ResetPlan::begin(catalog, name, topic)?;
+        for log in logs {
+            let reader = self.refreshed(log)?;
+            let offset = match options.to {
+                ResetTo::Start => reader.lowest_offset(),
+                ResetTo::End => reader.next_offset(),
+                ResetTo::Time(timestamp_us) => reader.offset_at_time(timestamp_us)?,
+            };
+            if !options.dry_run {
+                reader.sync_before(offset)?;
+            }
+            plan.add(log, offset, reader.next_offset());
+        }
+        let (change, reset) = plan.finish(options.force);
+        if !options.dry_run {
+            self.catalog()?.file.change(change)?;
+        }
+        Ok(reset)
+    }
+}
