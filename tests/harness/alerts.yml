@@ -89,6 +89,44 @@ tests:
             exp_annotations:
               summary: "Cursor dead of orders doesn't move, and lags by 4 records or more"
               description: "Check its consumer, or delete the cursor if there is none."
+  - name: only a group whose lag keeps growing raises an alert, once for all nodes
+    interval: 1m
+    input_series:
+      - {series: 'proglog_group_lag_records{instance="a", group="slow", topic="orders"}', values: '0+200x60'}
+      - {series: 'proglog_group_lag_records{instance="b", group="slow", topic="orders"}', values: '0+200x60'}
+      - {series: 'proglog_group_lag_records{instance="a", group="steady", topic="orders"}', values: '5000x60'}
+      - {series: 'proglog_group_lag_records{instance="a", group="burst", topic="orders"}', values: '0x20 90000-1000x40'}
+      - {series: 'proglog_group_behind_retention{instance="a", group="slow", topic="orders"}', values: '0x50 1x9'}
+      - {series: 'proglog_group_behind_retention{instance="a", group="steady", topic="orders"}', values: '0x60'}
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: ProglogGroupLagGrows
+        exp_alerts:
+          - exp_labels: {severity: warning, group: slow, topic: orders}
+            exp_annotations:
+              summary: "Group slow falls behind in orders: it lags by 9000 records or more"
+              description: "`proglog groups describe` shows its members and partitions. Add consumers, or delete the group if it is unused."
+      - eval_time: 55m
+        alertname: ProglogGroupBehindRetention
+        exp_alerts:
+          - exp_labels: {severity: warning, group: slow, topic: orders}
+            exp_annotations:
+              summary: "Records of orders were removed before group slow had read them"
+              description: "Its consumers continue where their auto.offset.reset says. Keep records longer, or delete the group if it is unused."
+  - name: a catalog raises an alert before it rejects new groups
+    interval: 1m
+    input_series:
+      - {series: 'proglog_catalog_bytes{instance="a"}', values: '79x10 85x10'}
+      - {series: 'proglog_catalog_limit_bytes{instance="a"}', values: '100x21'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: ProglogCatalogNearlyFull}
+      - eval_time: 17m
+        alertname: ProglogCatalogNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The catalog of a is 85% full"
+              description: "From 90 % on it rejects new groups and cursors. Remove unused ones with `proglog groups delete`, or set --group-retention."
   - name: pods that are gone raise an alert after five minutes
     interval: 1m
     input_series:

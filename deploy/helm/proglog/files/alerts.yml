@@ -49,6 +49,31 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't read its catalog: named logs, cursors and retention have stopped"
           description: "`proglog verify` says what to do."
+      - alert: ProglogCatalogNearlyFull
+        expr: proglog_catalog_bytes / proglog_catalog_limit_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The catalog of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
+          description: "From 90 % on it rejects new groups and cursors. Remove unused ones with `proglog groups delete`, or set --group-retention."
+      - alert: ProglogGroupLagGrows
+        # The lowest lag of ten minutes, so that neither a burst nor the time between two commits counts.
+        expr: |
+          max by (job, group, topic) (min_over_time(proglog_group_lag_records[10m]))
+            > max by (job, group, topic) (min_over_time(proglog_group_lag_records[10m] offset 10m))
+            > 1000
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} falls behind in {{ $labels.topic }}: it lags by {{ $value }} records or more"
+          description: "`proglog groups describe` shows its members and partitions. Add consumers, or delete the group if it is unused."
+      - alert: ProglogGroupBehindRetention
+        expr: max by (job, group, topic) (proglog_group_behind_retention) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }} were removed before group {{ $labels.group }} had read them"
+          description: "Its consumers continue where their auto.offset.reset says. Keep records longer, or delete the group if it is unused."
       - alert: ProglogCursorStalled
         expr: min_over_time(proglog_cursor_lag_records[1h]) > 0 and changes(proglog_cursor_offset[1h]) == 0
         for: 1h
