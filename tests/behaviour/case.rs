@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use proglog::log::{CursorUpdate, Expected, LogSettings, Offset};
 
-use crate::deployments::Route;
+use crate::deployments::{Deployment, Route};
 use crate::interfaces::{Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Tail, Target};
+use crate::kafka::Connection;
 use crate::nodes::PATIENCE;
 
 /// A value that fills a segment, so that truncation and retention remove records one by one.
@@ -29,17 +30,24 @@ pub(crate) struct Case<'a> {
     pub(crate) via: &'a dyn Interface,
     /// Another way to the same logs, in a cluster through another node. It has the features that `via` may lack.
     pub(crate) other: &'a dyn Interface,
+    coordinator: Option<String>,
     route: &'a Route,
     uses_default_log: bool,
 }
 
 impl<'a> Case<'a> {
-    pub(crate) fn on_named_log(route: &'a Route) -> Case<'a> {
-        Case { via: &*route.via, other: &*route.other, route, uses_default_log: false }
+    pub(crate) fn on_named_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {
+        Case {
+            via: &*route.via,
+            other: &*route.other,
+            coordinator: deployment.coordinator.clone(),
+            route,
+            uses_default_log: false,
+        }
     }
 
-    pub(crate) fn on_default_log(route: &'a Route) -> Case<'a> {
-        Case { uses_default_log: true, ..Case::on_named_log(route) }
+    pub(crate) fn on_default_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {
+        Case { uses_default_log: true, ..Case::on_named_log(deployment, route) }
     }
 
     /// Returns an empty log: the default log or a new one.
@@ -67,6 +75,11 @@ impl<'a> Case<'a> {
     /// Returns the same log through the other interface.
     pub(crate) fn elsewhere(&self, log: &Log<'a>) -> Log<'a> {
         Log { via: self.other, ..log.clone() }
+    }
+
+    /// Connects to the coordinator of consumer groups.
+    pub(crate) fn coordinator(&self) -> Connection {
+        Connection::to(self.coordinator.as_ref().expect("a deployment with Kafka's protocol"))
     }
 
     /// Asserts a rejection by the interface under test, with this stable code.

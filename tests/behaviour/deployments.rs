@@ -39,6 +39,8 @@ pub(crate) const TIGHT: Limits = Limits { max_logs: 3, max_open_logs: 1 };
 /// Logs that are served, and the ways to them.
 pub(crate) struct Deployment {
     pub(crate) routes: Vec<Route>,
+    /// The address of Kafka's protocol at the leader.
+    pub(crate) coordinator: Option<String>,
     /// The servers or the directory, which end with the deployment.
     _kept: Box<dyn Any + Sync>,
 }
@@ -93,7 +95,8 @@ pub(crate) fn standalone(limits: Limits) -> Deployment {
         Route::new("the Rust client", RustClient::new(&servers.grpc[0]), http()),
         Route::new("Kafka", Kafka::new(&servers.kafka[0], &servers.kafka[0]), grpc()),
     ];
-    Deployment { routes, _kept: Box::new(servers) }
+    let coordinator = Some(servers.kafka[0].clone());
+    Deployment { routes, coordinator, _kept: Box::new(servers) }
 }
 
 pub(crate) fn cluster(limits: Limits) -> Deployment {
@@ -113,7 +116,8 @@ pub(crate) fn cluster(limits: Limits) -> Deployment {
         Route::new("the Rust client at a follower", client, http(leader)),
         Route::new("Kafka", kafka, grpc(follower)),
     ];
-    Deployment { routes, _kept: Box::new(servers) }
+    let coordinator = Some(servers.kafka[leader].clone());
+    Deployment { routes, coordinator, _kept: Box::new(servers) }
 }
 
 pub(crate) fn local_log_set(limits: Limits) -> Deployment {
@@ -125,7 +129,7 @@ pub(crate) fn local_log_set(limits: Limits) -> Deployment {
     config.hold_bytes = HOLD_BYTES;
     let logs = Arc::new(LocalLogSet::start(log, config, None).expect("storage threads"));
     let routes = vec![Route::new("LocalLogSet", Library(Arc::clone(&logs)), Library(logs))];
-    Deployment { routes, _kept: Box::new(dir) }
+    Deployment { routes, coordinator: None, _kept: Box::new(dir) }
 }
 
 pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
@@ -151,7 +155,7 @@ pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
         Route::new("ClusterLogSet at the leader", library(leader), library(follower)),
         Route::new("ClusterLogSet at a follower", library(follower), library(leader)),
     ];
-    Deployment { routes, _kept: Box::new(nodes) }
+    Deployment { routes, coordinator: None, _kept: Box::new(nodes) }
 }
 
 /// A `Log` without a server, and `server::run` for a single log. Only programs that embed the library have these.
@@ -176,5 +180,5 @@ pub(crate) fn single_log() -> Deployment {
     for route in &mut routes {
         route.lacks.push((Feature::Catalog, "a single log has no named logs and no cursors"));
     }
-    Deployment { routes, _kept: Box::new((trigger, dir)) }
+    Deployment { routes, coordinator: None, _kept: Box::new((trigger, dir)) }
 }

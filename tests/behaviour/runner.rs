@@ -18,7 +18,7 @@ pub(crate) fn run_concurrently(deployment: &Deployment) {
     let failed = Mutex::new(Vec::new());
     let work = || {
         while let Some(&(rule, route)) = cases.get(n_taken.fetch_add(1, Ordering::Relaxed)) {
-            if !passes(rule, route, &Case::on_named_log(route)) {
+            if !passes(rule, route, &Case::on_named_log(deployment, route)) {
                 failed.lock().expect("no panic").push(name(rule, route));
             }
         }
@@ -32,7 +32,7 @@ pub(crate) fn run_in_turn(deployment: &Deployment) {
     let cases = cases(deployment, [Scope::AnyLog, Scope::Server]);
     let mut failed = Vec::new();
     for &(rule, route) in &cases {
-        let case = Case::on_default_log(route);
+        let case = Case::on_default_log(deployment, route);
         if !passes(rule, route, &case) {
             failed.push(name(rule, route));
         }

@@ -2,12 +2,14 @@
 //!
 //! - `coordinator`: joining, syncing, heartbeats, leaving, static members and timeouts
 //! - `commits`: who may commit, and what a commit stores
+//! - `administration`: groups on the command line, their permission, metrics and expiry
 //! - `restarts`: groups and offsets after a kill, a failover, and the return of a deposed coordinator
 //! - `requests`: every version of every API, whole, truncated, and with lengths that lie
 //! - `batches`: record batches with each codec, and damaged ones
 //!
 //! `layouts` has the messages, in the notation of `schema`, and `support` the broker and its consumers.
 
+mod administration;
 mod batches;
 mod commits;
 mod coordinator;

@@ -32,11 +32,15 @@ pub(crate) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> 
 }
 
 /// A standalone server that has [`TOPIC`].
-pub(crate) struct Broker(Servers);
+pub(crate) struct Broker(pub(crate) Servers);
 
 impl Broker {
     pub(crate) fn start() -> Broker {
-        let broker = Broker(block_on(Servers::standalone(&[])));
+        Broker::start_with(&[])
+    }
+
+    pub(crate) fn start_with(flags: &[&str]) -> Broker {
+        let broker = Broker(block_on(Servers::standalone(flags)));
         broker.connect().create_topic(TOPIC, 3, &[]).expect("created");
         broker
     }

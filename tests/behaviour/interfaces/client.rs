@@ -7,12 +7,13 @@ use proglog::log::{CursorUpdate, LogSettings, Offset};
 
 use super::library::{batch, log_name};
 use super::{
-    Ack, Coded, Conditions, Cursor, Feature, Interface, Summary, Tail, Target, block_on, lacking,
+    Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Summary, Tail, Target, block_on,
+    lacking,
 };
 
-pub(crate) struct RustClient(Client);
+pub(crate) struct RustClient(pub(super) Client);
 
-fn call<T>(work: impl Future<Output = Result<T, ClientError>>) -> Coded<T> {
+pub(super) fn call<T>(work: impl Future<Output = Result<T, ClientError>>) -> Coded<T> {
     block_on(work).map_err(|error| error.code().to_owned())
 }
 
@@ -36,6 +37,10 @@ impl Interface for RustClient {
             (Feature::AtomicCursors, "the client sets one cursor in a call"),
             (Feature::Producers, "the client chooses its producers itself; see tests/client"),
         ]
+    }
+
+    fn groups(&self) -> &dyn Groups {
+        self
     }
 
     fn append(&self, log: &Target, values: &[&[u8]], conditions: Conditions) -> Coded<Ack> {

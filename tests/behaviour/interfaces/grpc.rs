@@ -11,8 +11,8 @@ use tonic::{Request, Response, Status, Streaming};
 use tonic_types::StatusExt;
 
 use super::{
-    Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Setting, Summary, Tail, Target,
-    block_on,
+    Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Sender, Setting, Summary, Tail,
+    Target, block_on,
 };
 
 /// Messages of proto/log/v1/log.proto that `wire::v1` lacks, or has without their newer fields.
@@ -111,7 +111,7 @@ impl Grpc {
         LogsClient::new(self.0.clone())
     }
 
-    fn unary<In, Out>(&self, method: &str, request: Request<In>) -> Coded<Out>
+    pub(super) fn unary<In, Out>(&self, method: &str, request: Request<In>) -> Coded<Out>
     where
         In: Message + 'static,
         Out: Message + Default + 'static,
@@ -137,6 +137,10 @@ impl Grpc {
 impl Interface for Grpc {
     fn lacks(&self) -> &'static [(Feature, &'static str)] {
         &[]
+    }
+
+    fn groups(&self) -> &dyn Groups {
+        self
     }
 
     fn append(&self, log: &Target, values: &[&[u8]], conditions: Conditions) -> Coded<Ack> {

@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
 use super::{
-    Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Setting, Summary, Tail, Target,
-    block_on, from_numbers, lacking, to_numbers,
+    Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Sender, Setting, Summary, Tail,
+    Target, block_on, from_numbers, lacking, to_numbers,
 };
 
 pub(crate) struct Http {
@@ -23,7 +23,7 @@ pub(crate) struct Http {
 }
 
 /// Begins a request. Parameters without a value are left out.
-fn request(method: &str, path: &str, parameters: &[(&str, Option<String>)]) -> Builder {
+pub(super) fn request(method: &str, path: &str, parameters: &[(&str, Option<String>)]) -> Builder {
     let given =
         parameters.iter().filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?)));
     let query = Vec::from_iter(given).join("&");
@@ -44,7 +44,7 @@ fn about(method: &str, log: &Target, rest: &str, parameters: &[(&str, Option<Str
     request(method, &path, &[parameters, &[("log_id", log.id.clone())]].concat())
 }
 
-fn escape(name: &str) -> String {
+pub(super) fn escape(name: &str) -> String {
     utf8_percent_encode(name, NON_ALPHANUMERIC).to_string()
 }
 
@@ -60,11 +60,11 @@ fn json_of(body: &[u8]) -> Value {
     serde_json::from_slice(body).expect("JSON")
 }
 
-fn number(value: &Value) -> u64 {
+pub(super) fn number(value: &Value) -> u64 {
     value.as_u64().expect("a number")
 }
 
-fn string(value: &Value) -> String {
+pub(super) fn string(value: &Value) -> String {
     value.as_str().expect("a string").to_owned()
 }
 
@@ -119,7 +119,7 @@ impl Http {
     }
 
     /// Sends a request on a new connection, and returns the body of a successful response.
-    fn send(&self, request: Builder, body: String) -> Coded<Incoming> {
+    pub(super) fn send(&self, request: Builder, body: String) -> Coded<Incoming> {
         let request = request.body(Full::new(Bytes::from(body))).expect("a request");
         let response = block_on(async {
             let stream = TcpStream::connect(&self.address).await.expect("connected");
@@ -138,11 +138,11 @@ impl Http {
         self.send(request.header("accept", media_type), String::new())
     }
 
-    fn get(&self, request: Builder) -> Coded<Value> {
+    pub(super) fn get(&self, request: Builder) -> Coded<Value> {
         Ok(json_of(&collect(self.accept(request, "application/json")?)))
     }
 
-    fn submit(&self, request: Builder, document: &Value) -> Coded<Value> {
+    pub(super) fn submit(&self, request: Builder, document: &Value) -> Coded<Value> {
         let request = request.header("content-type", "application/json");
         Ok(json_of(&collect(self.send(request, document.to_string())?)))
     }
@@ -151,6 +151,10 @@ impl Http {
 impl Interface for Http {
     fn lacks(&self) -> &'static [(Feature, &'static str)] {
         &[(Feature::AtomicCursors, "a request sets one cursor")]
+    }
+
+    fn groups(&self) -> &dyn Groups {
+        self
     }
 
     fn append(&self, log: &Target, values: &[&[u8]], conditions: Conditions) -> Coded<Ack> {

@@ -62,6 +62,10 @@ impl Interface for Kafka {
             (Feature::CheckedCursors, "as in Kafka, a commit may have any offset"),
             (Feature::AtomicCursors, "each partition of a commit has its own error"),
             (Feature::SettingHolds, "a commit has no hold"),
+            (
+                Feature::Groups,
+                "the rules use it for their consumers; see tests/broker and tests/kafka",
+            ),
             (Feature::RetryExtensions, "Kafka has only numbered batches"),
             (Feature::CheckedFirstSequences, "as in Kafka, an unknown producer may start anywhere"),
         ]

@@ -94,7 +94,10 @@ macro_rules! interface {
 
         impl Interface for Library<$set> {
             fn lacks(&self) -> &'static [(Feature, &'static str)] {
-                &[(Feature::ChangingSettings, "the log sets have no public method for it")]
+                &[
+                    (Feature::ChangingSettings, "the log sets have no public method for it"),
+                    (Feature::Groups, "only the program has a coordinator"),
+                ]
             }
 
             fn append(&self, log: &Target, values: &[&[u8]], with: Conditions) -> Coded<Ack> {

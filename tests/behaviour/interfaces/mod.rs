@@ -2,6 +2,7 @@
 
 mod client;
 mod engine;
+mod groups;
 mod grpc;
 mod http;
 mod kafka;
@@ -14,6 +15,7 @@ use tokio::runtime::Runtime;
 
 pub(crate) use self::client::RustClient;
 pub(crate) use self::engine::Engine;
+pub(crate) use self::groups::{Group, Groups};
 pub(crate) use self::grpc::Grpc;
 pub(crate) use self::http::Http;
 pub(crate) use self::kafka::Kafka;
@@ -48,6 +50,8 @@ pub(crate) enum Feature {
     RetryExtensions,
     /// Rejecting an unknown producer that doesn't start at sequence 0.
     CheckedFirstSequences,
+    /// Listing, describing, resetting and deleting consumer groups.
+    Groups,
 }
 
 /// The log of a call.
@@ -216,6 +220,10 @@ pub(crate) trait Interface: Sync {
 
     fn delete_cursor(&self, _log: &Target, _name: &str, _expected: Option<u64>) -> Coded<()> {
         lacking(Feature::Catalog)
+    }
+
+    fn groups(&self) -> &dyn Groups {
+        lacking(Feature::Groups)
     }
 }
 

@@ -3,6 +3,7 @@
 //! After each rule stand the features that it needs. Each adapter in `interfaces` says which of them it lacks, and why.
 
 mod cursors;
+mod groups;
 mod holds;
 mod limits;
 mod logs;
@@ -72,6 +73,13 @@ rules! {
         logs::a_tailing_reader_gets_nothing_of_a_new_log: LogIds;
 
         cursors::cursors_of_several_logs_move_all_or_none: AtomicCursors;
+
+        groups::the_lag_covers_every_partition_from_its_lowest_offset: Groups;
+        groups::a_plain_cursor_is_no_group_and_stays: Groups;
+        groups::a_reset_moves_all_partitions: Groups;
+        groups::the_offsets_of_a_group_with_members_stay: Groups;
+        groups::force_removes_the_members: Groups;
+        groups::a_bad_request_creates_no_group: Groups;
 
         producers::an_unknown_producer_starts_at_0: Producers, CheckedFirstSequences;
         producers::each_log_has_its_own_producers: Producers;

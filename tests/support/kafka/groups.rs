@@ -48,6 +48,16 @@ impl Default for Join {
     }
 }
 
+/// A consumer's subscription to one topic, or with `partitions` its assignment there. Short names and small numbers make
+/// it valid UTF-8.
+pub(crate) fn consumer_protocol(topic: &str, partitions: Option<&[i32]>) -> &'static str {
+    let mut fields = Fields::default().i16(0).i32(1).string(topic);
+    if let Some(partitions) = partitions {
+        fields = fields.array(partitions, |out, partition| out.i32(*partition));
+    }
+    String::from_utf8(fields.bytes(&[]).0).expect("UTF-8").leak()
+}
+
 /// The response to JoinGroup. With `MEMBER_ID_REQUIRED` it has an id, too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Joined {
@@ -141,6 +151,20 @@ impl Connection {
     pub(crate) fn synced(&mut self) -> Outcome<String> {
         let mut response = self.receive();
         response.skip_throttle_time().outcome().map(|()| text(&mut response))
+    }
+
+    /// Joins a group as its only member, and assigns itself these partitions.
+    pub(crate) fn join_alone(&mut self, group: &str, topic: &str, partitions: &[i32]) -> Member {
+        let join = Join { subscription: consumer_protocol(topic, None), ..Join::default() };
+        let mut member = Member::outside(group);
+        member.id = self.send_join(&member, join).joined().id;
+        member.generation = self.send_join(&member, join).joined().generation;
+        let assignment = consumer_protocol(topic, Some(partitions));
+        assert_eq!(
+            self.send_sync(&member, &[(&member.id, assignment)]).synced().as_deref(),
+            Ok(assignment)
+        );
+        member
     }
 
     pub(crate) fn heartbeat(&mut self, member: &Member) -> Outcome<()> {

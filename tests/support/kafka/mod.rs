@@ -37,11 +37,13 @@ pub(crate) mod api {
     pub(crate) const SYNC_GROUP: i16 = 14;
     pub(crate) const DESCRIBE_GROUPS: i16 = 15;
     pub(crate) const LIST_GROUPS: i16 = 16;
+    pub(crate) const SASL_HANDSHAKE: i16 = 17;
     pub(crate) const API_VERSIONS: i16 = 18;
     pub(crate) const CREATE_TOPICS: i16 = 19;
     pub(crate) const DELETE_TOPICS: i16 = 20;
     pub(crate) const DELETE_RECORDS: i16 = 21;
     pub(crate) const DESCRIBE_CONFIGS: i16 = 32;
+    pub(crate) const SASL_AUTHENTICATE: i16 = 36;
     pub(crate) const DELETE_GROUPS: i16 = 42;
 }
 
@@ -62,6 +64,7 @@ pub(crate) mod code {
     pub(crate) const UNKNOWN_MEMBER_ID: i16 = 25;
     pub(crate) const INVALID_SESSION_TIMEOUT: i16 = 26;
     pub(crate) const REBALANCE_IN_PROGRESS: i16 = 27;
+    pub(crate) const GROUP_AUTHORIZATION_FAILED: i16 = 30;
     pub(crate) const TOPIC_ALREADY_EXISTS: i16 = 36;
     pub(crate) const INVALID_CONFIG: i16 = 40;
     pub(crate) const UNSUPPORTED_FOR_MESSAGE_FORMAT: i16 = 43;

@@ -1,0 +1,201 @@
+//! Groups as their operator sees them: on the command line, in backups and metrics; their permission, and their expiry.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+
+use crate::kafka::{Commit, Connection, Fields, Member, api, code};
+use crate::servers::{Servers, proglog};
+use crate::support::{Broker, GROUP, TOPIC, block_on, until};
+
+/// Runs a command whose words have no spaces, and returns its output with single spaces.
+fn run(command: &str) -> Result<String, String> {
+    let output = block_on(proglog(&Vec::from_iter(command.split(' '))))?;
+    let lines = output.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
+    Ok(Vec::from_iter(lines).join("\n"))
+}
+
+#[track_caller]
+fn assert_fails(command: &str, words: &str) {
+    let said = run(command).expect_err(words);
+    assert!(said.contains(words), "{said}");
+}
+
+#[test]
+fn a_directory_shows_what_its_server_does_and_members_outlive_that() {
+    let mut broker = Broker::start();
+    let server = format!("--server {}", broker.0.grpc[0]);
+    let dir = format!("--dir {}", broker.0.log_dir(0).display());
+    block_on(broker.0.call(0, "POST /v1/logs/t~1/records?split=lines", "", "a\nb\nc\n"));
+    let mut consumer = broker.connect();
+    let member = consumer.join_alone(GROUP, TOPIC, &[0, 1]);
+    assert_eq!(consumer.commit(&member, Commit::new(TOPIC, 1, 1)), Ok(()));
+    let id = &member.id;
+    let described = Ok(format!(
+        "NAME STATE MEMBERS LAG TOPICS PROBLEM\ng stable 1 2 t\n\n\
+         MEMBER INSTANCE CLIENT HOST ASSIGNMENT\n{id} - test 127.0.0.1 t:0,1\n\n\
+         TOPIC PARTITION OFFSET LOWEST NEXT LAG MEMBER PROBLEM\n\
+         t 0 - 0 0 0 {id}\nt 1 1 0 3 2 {id}\nt 2 - 0 0 0 -"
+    ));
+    assert_eq!(run(&format!("groups describe g {server}")), described);
+    let metrics = block_on(broker.0.get(0, "/metrics")).expect("metrics").1;
+    for line in [r#"_lag_records{group="g",topic="t"} 2.0"#, r#"_members{group="g"} 1.0"#] {
+        assert!(metrics.contains(&format!("\nproglog_group{line}\n")), "{metrics}");
+    }
+    let backup = tempfile::tempdir().expect("a directory");
+    let backup = backup.path().display();
+    run(&format!("backup {backup} {server}")).expect("a backup");
+    let listed = run(&format!("--dir {backup} groups list")).expect("a list");
+    assert_eq!(listed.lines().nth(1), Some("g empty 0 2 t"), "a backup has the mark");
+
+    broker.0.end(0, Signal::TERM);
+    assert_eq!(run(&format!("groups describe g {dir}")), described);
+    let reset = format!("groups reset g --topic t --to end {dir}");
+    let moves = Ok("PARTITION FROM TO LAG\n0 - 0 0\n1 1 3 0\n2 - 0 0".to_owned());
+    assert_eq!(run(&reset), moves);
+    assert_fails(&format!("{reset} --yes"), "has 1 member,");
+    assert_fails(&format!("--log t~1 cursors set g start {dir}"), "--force");
+    assert_eq!(run(&format!("{reset} --yes --force")), moves);
+    assert_fails(&format!("groups delete g {dir}"), "--yes");
+    run(&format!("groups delete g --yes {dir}")).expect("the reset has removed the members");
+    assert_eq!(run(&format!("groups list --output json {dir}")).as_deref(), Ok(""));
+}
+
+#[test]
+fn a_commit_does_not_undo_a_reset_that_another_process_has_forced() {
+    let broker = Broker::start();
+    let mut consumer = broker.connect();
+    let member = consumer.join_alone(GROUP, TOPIC, &[0]);
+    let dir = broker.0.log_dir(0);
+    run(&format!("groups reset g --topic t --to start --yes --force --dir {}", dir.display()))
+        .expect("reset");
+    assert_eq!(consumer.commit(&member, Commit::new(TOPIC, 0, 7)), Err(code::UNKNOWN_MEMBER_ID));
+}
+
+const POLICY: &str = "p, root, *, admin\np, root, *, consume\n\
+                      p, ann, t, consume\np, ann, group:ann, consume\n\
+                      p, bob, t, consume\np, bob, group:bob, consume\n";
+
+#[test]
+fn changing_an_offset_needs_the_permission_of_its_group() {
+    let files = tempfile::tempdir().expect("a directory");
+    let write = |name: &str, text: &str| {
+        let path = files.path().join(name);
+        fs::write(&path, text).expect("written");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("private");
+        path.display().to_string()
+    };
+    let key = write("key", "0f4e9a1c7b3d58e2a6c0f91d4b7e3a85c2d6f0b9e8a14c73");
+    let flags = ["--token-key", &key, "--acl-policy-file", &write("policy", POLICY)];
+    let server = block_on(Servers::standalone(&flags));
+    let token =
+        |who| run(&format!("token issue --sub {who} --ttl 1h --key {key}")).expect("a token");
+    let [root, ann, bob] = ["root", "ann", "bob"]
+        .map(|who| format!("--server {} --token-file {}", server.grpc[0], write(who, &token(who))));
+    let login = |who| {
+        let mut connection = Connection::to(&server.kafka[0]);
+        connection.call(api::SASL_HANDSHAKE, 1, &Fields::default().string("PLAIN"));
+        let plain = Fields::default().bytes(format!("\0\0{}", token(who)).as_bytes());
+        assert_eq!(connection.call(api::SASL_AUTHENTICATE, 0, &plain).outcome(), Ok(()));
+        connection
+    };
+    for topic in [TOPIC, "secret"] {
+        login("root").create_topic(topic, 2, &[]).expect("created");
+    }
+    assert_eq!(login("bob").commit(&Member::outside("bob"), Commit::new(TOPIC, 0, 0)), Ok(()));
+
+    let headers =
+        format!("Authorization: Bearer {}\r\nContent-Type: application/json\r\n", token("ann"));
+    for line in [
+        "PUT /v1/logs/t/cursors/bob",
+        "PUT /v1/logs/t~1/cursors/bob",
+        "DELETE /v1/logs/t/cursors/bob",
+    ] {
+        let response = block_on(server.call(0, line, &headers, r#"{"offset":0}"#));
+        assert_eq!(response.expect("a response").0, 403, "{line} without the permission");
+    }
+    for command in [
+        "--log t cursors set bob --note x",
+        "--log t~1 cursors set bob end",
+        "--log t cursors delete bob",
+        "groups describe bob",
+        "groups reset bob --topic t --to end",
+        "groups reset ann --topic secret --to end",
+        "groups delete bob --yes",
+    ] {
+        assert_fails(&format!("{command} {ann}"), "permission");
+    }
+    assert_eq!(run(&format!("groups list --output json {ann}")).as_deref(), Ok(""));
+    assert!(run(&format!("--log t cursors list {ann}")).is_ok_and(|list| list.contains("bob")));
+    run(&format!("--log t cursors set plain end {ann}")).expect("no group's cursor");
+    run(&format!("--log t~1 cursors set bob end {bob}")).expect("the group's owner");
+
+    run(&format!("groups reset bob --topic secret --to end --yes {root}")).expect("reset");
+    assert!(run(&format!("groups describe bob {bob}")).is_ok_and(|it| !it.contains("secret")));
+    assert_fails(&format!("groups delete bob --yes {bob}"), "permission");
+    assert_eq!(login("bob").delete_group("bob"), Err(code::GROUP_AUTHORIZATION_FAILED));
+
+    run(&format!("groups reset ann --topic t --to end --yes {ann}")).expect("reset");
+    run(&format!("--log secret cursors set ann end {root}")).expect("a plain cursor");
+    assert_eq!(login("ann").delete_group("ann"), Ok(()));
+    assert_eq!(login("root").all_committed("ann"), Ok(vec![Commit::new("secret", 0, 0)]));
+}
+
+const RETENTION: Duration = Duration::from_secs(1);
+
+fn has_offset(connection: &mut Connection, group: &str) -> bool {
+    connection.committed(group, TOPIC, 0).expect("a response").offset >= 0
+}
+
+/// Commits for a group without members, and returns how long its offset lasts.
+fn commit_and_wait_for_expiry(connection: &mut Connection, group: &str) -> Duration {
+    let begun = Instant::now();
+    assert_eq!(connection.commit(&Member::outside(group), Commit::new(TOPIC, 0, 0)), Ok(()));
+    until("the group expires", || (!has_offset(connection, group)).then(|| begun.elapsed()))
+}
+
+#[test]
+fn the_idle_time_of_a_group_begins_when_its_last_member_leaves() {
+    let broker = Broker::start_with(&["--group-retention", "1s"]);
+    let server = format!("--server {}", broker.0.grpc[0]);
+    let mut connection = broker.connect();
+    run(&format!("--log t cursors set plain 0 {server}")).expect("set");
+    run(&format!("--log t cursors set held 0 --hold {server}")).expect("set");
+    assert_eq!(connection.commit(&Member::outside("held"), Commit::new(TOPIC, 0, 0)), Ok(()));
+    let member = connection.join_alone(GROUP, TOPIC, &[0]);
+    assert_eq!(connection.commit(&member, Commit::new(TOPIC, 0, 0)), Ok(()));
+
+    assert!(commit_and_wait_for_expiry(&mut connection, "idle") >= RETENTION);
+    for kept in ["plain", "held", GROUP] {
+        assert!(has_offset(&mut connection, kept), "{kept} has EXPIRED");
+    }
+    let leaving = Instant::now();
+    assert_eq!(connection.leave(&member), Ok(()));
+    until("the group expires", || (!has_offset(&mut connection, GROUP)).then_some(()));
+    assert!(leaving.elapsed() >= RETENTION, "EXPIRED after {:?}", leaving.elapsed());
+}
+
+#[test]
+fn a_commit_that_moves_nothing_renews_an_offset_and_a_restart_gives_time() {
+    let mut broker = Broker::start_with(&["--group-retention", "1s"]);
+    let mut connection = broker.connect();
+    let outsider = Member::outside(GROUP);
+    let first = Instant::now();
+    assert_eq!(connection.commit(&outsider, Commit::new(TOPIC, 0, 0)), Ok(()));
+    until("half of the retention passes", || (first.elapsed() > RETENTION / 2).then_some(()));
+    let lasted = commit_and_wait_for_expiry(&mut connection, GROUP);
+    assert!(lasted >= RETENTION.mul_f32(0.9), "EXPIRED after {lasted:?}");
+
+    assert_eq!(connection.commit(&outsider, Commit::new(TOPIC, 0, 0)), Ok(()));
+    let committed = Instant::now();
+    broker.0.end(0, Signal::KILL);
+    until("the offset is old", || (committed.elapsed() > RETENTION).then_some(()));
+    let starting = Instant::now();
+    broker.0.start_one(0);
+    block_on(broker.0.wait_for_status(0, "/readyz", 200));
+    let mut connection = broker.connect();
+    until("the group expires", || (!has_offset(&mut connection, GROUP)).then_some(()));
+    assert!(starting.elapsed() >= RETENTION, "EXPIRED {:?} after a start", starting.elapsed());
+}
