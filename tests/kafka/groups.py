@@ -76,7 +76,7 @@ def check_a_consumer_continues_where_its_group_was_reset() -> None:
             run(reset)
 
 
-def check_manual() -> None:
+def check_manual_of_groups() -> None:
     """Runs the commands of the manual's section on the directory of a server that runs."""
     section = (ROOT / "docs/topics.md").read_text().split("## Consumer groups\n")[1].split("\n## ")[0]
     commands = re.findall(r"^    (?:\$ )?(proglog .*)", section, re.M)
