@@ -30,6 +30,7 @@ mod text;
 pub mod tls;
 mod token;
 
+pub(crate) use acl::object_of;
 pub use acl::{AccessList, AccessListConfig, AccessListError};
 pub use file::FileError;
 pub use guard::{Guard, GuardConfig};

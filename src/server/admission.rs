@@ -14,7 +14,7 @@ use hyper::body::{Frame, SizeHint};
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
 use crate::log::{CatalogError, LogError, LogName};
-use crate::security::{Credentials, Guard, Refusal, Subject, bearer_token};
+use crate::security::{Credentials, Guard, Refusal, Subject, bearer_token, object_of};
 use crate::service::{GroupAccess, ServiceError};
 
 pub(super) use crate::security::Action;
@@ -184,9 +184,9 @@ impl Lease {
     }
 }
 
-/// The name of a log in the ACL. All partitions of a topic share one.
+/// The name of a log in the ACL.
 fn object<'a>(guard: &'a Guard, log: &'a LogName) -> &'a str {
-    if log.is_default() { guard.log_name() } else { log.topic() }
+    object_of(log.as_str(), guard.log_name())
 }
 
 impl Caller {

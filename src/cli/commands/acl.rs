@@ -10,7 +10,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
-use crate::security::{AccessList, AccessListConfig, Action, Decision, check_subject};
+use crate::security::{AccessList, AccessListConfig, Action, Decision, check_subject, object_of};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -63,7 +63,7 @@ struct CheckArgs {
     #[arg(value_name = "SUB", value_parser = subject)]
     subject: String,
 
-    /// The log; `*` stands for all
+    /// The log, or group:NAME; `*` stands for all, and a partition for its topic
     #[arg(value_name = "OBJ")]
     object: String,
 
@@ -71,13 +71,18 @@ struct CheckArgs {
     #[arg(value_name = "ACT", value_parser = action)]
     action: Action,
 
+    /// The server's name for the default log, @default, in the policy
+    #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
+    log_name: String,
+
     #[command(flatten)]
     files: AclFileArgs,
 }
 
 /// Prints the ACL's decision.
 pub(crate) fn run(args: AclArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
-    let AclCommand::Check(args) = args.command;
+    let AclCommand::Check(mut args) = args.command;
+    args.object = object_of(&args.object, &args.log_name).to_owned();
     let config = AccessListConfig {
         policy_file: args.files.acl_policy_file.clone(),
         model_file: args.files.acl_model_file.clone(),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::action::Action;
 use super::error::AccessListError;
 use super::model::{DEFAULT_MODEL, Model};
+use super::object::flaw_of;
 use super::policy::{Policy, Rule};
 use super::rules::Rules;
 use crate::security::reload::{FileSource, LiveValue, Reload};
@@ -87,7 +88,21 @@ impl FileSource for AccessListConfig {
         let model = Model::parse(text.model.as_deref().unwrap_or(DEFAULT_MODEL))
             .map_err(|reason| AccessListError::Model { path: self.model_file.clone(), reason })?;
         let policy = Policy::parse(&text.policy, &self.policy_file, &model)?;
+        warn_of_useless_rules(&policy, &model, text.model.as_deref());
         Rules::new(model, self.model_file.as_deref(), policy)
+    }
+}
+
+/// Warns of rules that never match. They are no error, since earlier versions have accepted them.
+fn warn_of_useless_rules(policy: &Policy, model: &Model, model_text: Option<&str>) {
+    let is_built_in =
+        model_text.is_none_or(|text| text.split_whitespace().eq(DEFAULT_MODEL.split_whitespace()));
+    let names = model.fields("p").unwrap_or_default();
+    let Some(object) = names.iter().position(|name| *name == "obj") else { return };
+    for (fields, rule) in &policy.rules {
+        if let Some(flaw) = flaw_of(&fields[object], is_built_in) {
+            tracing::warn!("this rule never matches: {rule}; {flaw}");
+        }
     }
 }
 

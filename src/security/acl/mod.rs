@@ -18,6 +18,7 @@ mod effect;
 mod error;
 mod expression;
 mod model;
+mod object;
 mod policy;
 mod rules;
 
@@ -25,4 +26,5 @@ pub use access_list::{AccessList, AccessListConfig, Decision};
 pub use action::Action;
 pub use error::AccessListError;
 pub use model::DEFAULT_MODEL;
+pub(crate) use object::object_of;
 pub use policy::Rule;
