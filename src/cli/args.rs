@@ -1,6 +1,6 @@
 //! The command line of `proglog`: global flags and subcommands.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args, Command as ClapCommand, CommandFactory, Parser, Subcommand};
 
@@ -17,6 +17,7 @@ use super::commands::man::ManArgs;
 use super::commands::read::ReadArgs;
 use super::commands::repair::RepairArgs;
 use super::commands::restore::RestoreArgs;
+use super::commands::topics::TopicsArgs;
 use super::commands::truncate::TruncateArgs;
 use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
@@ -25,6 +26,7 @@ use super::reporting::context::Context;
 use super::reporting::logging::LogFormat;
 use super::reporting::output::OutputFormat;
 use super::server_commands::{ServerCommand, WatchCommand};
+use super::target::Target;
 use crate::log::LogName;
 
 const EXAMPLES: &str = "\
@@ -98,6 +100,7 @@ pub(crate) enum Command {
     Repair(RepairArgs),
     Truncate(TruncateArgs),
     Logs(LogsArgs),
+    Topics(TopicsArgs),
     Cursors(CursorsArgs),
     Groups(GroupsArgs),
     Backup(BackupArgs),
@@ -121,6 +124,7 @@ impl Command {
             Command::Backup(args) => args.server.server = None,
             Command::Truncate(args) => args.server.server = None,
             Command::Logs(args) => args.server_mut().server = None,
+            Command::Topics(args) => args.server_mut().server = None,
             Command::Cursors(args) => args.server_mut().server = None,
             Command::Groups(args) => args.server_mut().server = None,
             Command::Bench(args) => args.forget_server(),
@@ -139,6 +143,20 @@ impl Command {
             Command::DumpIndex(_) | Command::Verify(_) | Command::Repair(_) => true,
             _ => false,
         }
+    }
+
+    /// The directory or the server of a command that works on one log only.
+    pub(crate) fn target_of_log(&mut self, root: &Path) -> Option<Target> {
+        let server = match self {
+            Command::Append(args) => &args.server,
+            Command::Read(args) => &args.server,
+            Command::Info(args) => &args.server,
+            Command::Truncate(args) => &args.server,
+            Command::Cursors(args) => &*args.server_mut(),
+            Command::Verify(args) if args.all => return None,
+            _ => return self.uses_segments().then(|| Target::directory(root)),
+        };
+        server.target(root).ok()
     }
 
     /// Whether the command prints notes about recovery itself, so that the log's warnings would repeat them.
@@ -186,8 +204,9 @@ mod tests {
     fn every_value_has_its_variable() {
         // The values that these flags store mustn't come from the environment of a server, which has flags of the same
         // names.
-        let is_stored =
-            |long: &str| LOG_SETTINGS.contains(&long) || ["expect", "note"].contains(&long);
+        let is_stored = |long: &str| {
+            LOG_SETTINGS.contains(&long) || ["expect", "note", "partitions"].contains(&long)
+        };
         for command in all(&command()) {
             let values = command.get_arguments().filter(|arg| arg.get_action().takes_values());
             for (arg, long) in values.filter_map(|arg| Some((arg, arg.get_long()?))) {

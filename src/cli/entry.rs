@@ -11,7 +11,7 @@ use clap::{ArgMatches, FromArgMatches};
 use super::args::{Cli, Command, command};
 use super::commands::{
     append, backup, bench, completions, cursors, dump_index, groups, info, logs, man, read, repair,
-    restore, truncate, verify,
+    restore, topics, truncate, verify,
 };
 use super::parsing::guesses::Guess;
 use super::parsing::log_target::LogTarget;
@@ -24,6 +24,7 @@ use super::reporting::failure::Failure;
 use super::reporting::logging;
 use super::reporting::output::OutputFormat;
 use super::reporting::streams::{print_of_clap, stderr, stdout};
+use super::reporting::topic_notes::note_one_partition;
 use super::system::{file_limit, log_dir, log_files, named_log, signals};
 use crate::text::printable::Escaping;
 
@@ -104,6 +105,12 @@ fn complete(
     if let Command::Logs(args) = &mut cli.command {
         args.keep_only_given(matches);
     }
+    if let Command::Topics(args) = &mut cli.command {
+        args.keep_only_given(matches);
+    }
+    if let Command::Read(args) = &mut cli.command {
+        log_target::choose_log_or_topic(matches, &mut cli.global.log, &mut args.topic)?;
+    }
     if let Command::Backup(args) = &mut cli.command {
         // A default for other commands, from the environment or a file, must not leave logs out of a backup.
         cli.global.log.take_if(|_| matches.value_source("log") != Some(ValueSource::CommandLine));
@@ -181,7 +188,7 @@ fn output_format(words: &[OsString]) -> OutputFormat {
     if chosen.as_deref() == Some("json") { OutputFormat::Json } else { OutputFormat::Text }
 }
 
-fn run(cli: Cli, words: &[OsString]) -> Exit {
+fn run(mut cli: Cli, words: &[OsString]) -> Exit {
     let mut context = cli.global.context();
     let located =
         if cli.command.uses_segments() { named_log::locate(&mut context) } else { Ok(()) };
@@ -192,6 +199,13 @@ fn run(cli: Cli, words: &[OsString]) -> Exit {
     let level = logging::level(cli.global.verbose, cli.global.quiet);
     let traces = logging::start(level, cli.global.log_format, cli.command.notes_recovery());
     settings::warn_of_near_misses(command);
+    let names_topic = !context.log.is_default() && context.log.partition_number() == 0;
+    if names_topic
+        && !context.quiet
+        && let Some(target) = cli.command.target_of_log(&context.root)
+    {
+        note_one_partition(&target.names_in_topic(&context.log), &context);
+    }
     let exit = match located.and_then(|()| dispatch(cli.command, &context)) {
         Ok(exit) => exit,
         Err(error) => Failure::from_error(error).map_or(Exit::Done, |failure| {
@@ -231,6 +245,7 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Repair(args) => repair::run(args, context, &mut out),
         Command::Truncate(args) => truncate::run(args, context, &mut out),
         Command::Logs(args) => logs::run(args, context, &mut out),
+        Command::Topics(args) => topics::run(args, context, &mut out),
         Command::Cursors(args) => cursors::run(args, context, &mut out),
         Command::Groups(args) => groups::run(args, context, &mut out),
         Command::Backup(args) => backup::run(&args, context, &mut out),

@@ -147,6 +147,6 @@ fn explain(status: Status) -> Status {
     if status.code() != Code::Unimplemented {
         return status;
     }
-    let message = "the server has no methods for topics";
-    with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it to version 0.1.2")
+    let message = "the server has no methods for topics, which need version 0.1.2";
+    with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it")
 }

@@ -65,7 +65,7 @@ pub(crate) mod fuzzing_catalog;
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
     Change, GroupChange, GroupReader, MAX_PARTITIONS, ResetPlan, SettingsChange, TopicAction,
-    TopicChange, count_partitions, held_before,
+    TopicChange, describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;

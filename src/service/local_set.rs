@@ -18,6 +18,7 @@ use self::directory::Directory;
 use self::slots::Slots;
 use super::local::slot::Slot;
 use super::local::storage::Storage;
+use super::logs::service::warn_of_hole;
 use super::meter::Meter;
 use super::{
     CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs, start_retention,
@@ -187,6 +188,9 @@ impl LocalLogSet {
 
 /// Logs what an operator has to know about the catalog at the start.
 fn report(directory: &Directory) {
+    if let Ok(catalog) = directory.refresh() {
+        catalog.partitioned_topics().for_each(|logs| warn_of_hole(&logs));
+    }
     match directory.refresh().and_then(|_| directory.logs.catalog().unlisted()) {
         Ok(unlisted) => unlisted.iter().for_each(|path| {
             tracing::warn!(

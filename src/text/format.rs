@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::template::Template;
-use crate::log::RecordRef;
+use crate::log::{Position, RecordRef};
 use crate::text::json_record;
 
 /// A format in which records are printed.
@@ -49,6 +49,22 @@ impl RecordFormat {
     /// Whether the user can choose a delimiter.
     pub(crate) fn has_delimiter(&self) -> bool {
         !matches!(self, RecordFormat::Json | RecordFormat::Raw)
+    }
+
+    /// Like [`RecordFormat::write`], for a record of a topic: JSON has its partition, and `%p` prints that.
+    pub(crate) fn write_of_partition(
+        &self,
+        record: &RecordRef<'_>,
+        partition: u32,
+        delimiter: u8,
+        out: &mut impl Write,
+    ) -> io::Result<()> {
+        if *self == RecordFormat::Json {
+            return json_record::write_of_partition(record, partition, out);
+        }
+        let mut record = *record;
+        record.position = Position(partition.into());
+        self.write(&record, delimiter, out)
     }
 
     pub(crate) fn write(

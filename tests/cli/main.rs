@@ -11,6 +11,7 @@
 //! - `messages`: foreign text, typos, and advice
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
+//! - `topics`: all partitions of a topic, and the commands that mean one
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `filters`: searches by key, header and pattern
 //! - `backup`: copies of a directory and of a server
@@ -48,6 +49,7 @@ mod support;
 mod terminal;
 mod token;
 mod top;
+mod topics;
 mod truncate;
 
 #[test]

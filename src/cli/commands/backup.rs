@@ -22,6 +22,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::log::backup::{self, BackupDir};
@@ -32,6 +33,8 @@ const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only that of --log. The next run copies what is
 new, after checking that DEST is a prefix of the source. Exit code 0 means that everything before the
 printed offsets is synced. A log that fails doesn't stop the others. `proglog restore` copies it back.
+
+For --log and --exclude, the name of a topic means all its partitions, and NAME~N only that one.
 
 Examples:
   proglog backup /backup/proglog
@@ -57,7 +60,7 @@ pub(crate) struct BackupArgs {
     #[arg(short, long)]
     follow: bool,
 
-    /// Leave this log out; repeatable
+    /// Leave this log or topic out; repeatable
     #[arg(long, env = "PROGLOG_EXCLUDE", value_name = "NAME", value_delimiter = ',')]
     #[arg(value_parser = LogName::new)]
     exclude: Vec<LogName>,
@@ -101,7 +104,8 @@ pub(crate) fn run(
             source::check_node(&context.root, context, args.prune)?;
             destination::check_apart(&context.root, path)?;
         }
-        let source = &args.server.lasting_target(&context.root, args.follow, stop)?;
+        let source =
+            &args.server.lasting_target(&context.root, &LogName::default(), args.follow, stop)?;
         let backup = &open_destination(path, source, options, context)?;
         run_passes(&Pass { source, backup, path, options, context, stop }, args.follow, out)
     };
@@ -147,8 +151,13 @@ fn open_destination(
     if !logs.iter().any(|log| options.selects(&log.name)) {
         return Err(Failure::usage("--exclude leaves no log to copy"));
     }
-    for name in options.excluded.iter().filter(|name| logs.iter().all(|log| log.name != **name)) {
+    for name in
+        options.excluded.iter().filter(|name| !logs.iter().any(|log| name.covers(&log.name)))
+    {
         context.note(&format!("--exclude {name} matches no log"));
+    }
+    if options.only.as_ref().is_none_or(|only| only.partition_number() == 0) {
+        note_holes(logs.iter().map(|log| &log.name), context);
     }
     let default = logs.iter().find(|log| log.name.is_default());
     let first_offset = match default.map(|log| source.bounds(log, Offset(0))) {

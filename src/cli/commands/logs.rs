@@ -13,7 +13,10 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
+use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::log_dir;
+use crate::cli::target::Target;
+use crate::log::{LogEntry, LogName, SettingsChange};
 
 /// Does what the subcommand says, and prints the logs that it is about.
 pub(crate) fn run(
@@ -40,20 +43,70 @@ pub(crate) fn run(
                 return Err(log_dir::failure(&context.root).into());
             }
             report::print(&logs, context, out)?;
+            note_holes(logs.iter().map(|log| &log.name), context);
         }
         LogsCommand::Create { name, settings, max_logs, .. } => {
-            let log = target.create_log(name, settings.change().settings(), *max_logs)?;
+            let others = logs_of_topic(&target, name)?;
+            let inherited = others.first().map(|log| log.settings).unwrap_or_default();
+            let log = target.create_log(name, inherited.changed(settings.change()), *max_logs)?;
             let sentence = format!("created log {name}");
             print_result(out, context.output, &sentence, &report::document(&log))?;
+            note_holes(others.iter().map(|log| &log.name).chain([name]), context);
         }
         LogsCommand::Set { name, settings, .. } => {
-            report::print(&[target.configure_log(name, settings.change())?], context, out)?;
+            set(&target, name, settings.change(), context, out)?
         }
-        LogsCommand::Delete { name, .. } => {
-            target.delete_log(name)?;
-            let document = json!({"name": name.as_str(), "deleted": true});
-            print_result(out, context.output, &format!("deleted log {name}"), &document)?;
-        }
+        LogsCommand::Delete { name, .. } => delete(&target, name, context, out)?,
     }
     Ok(Exit::Done)
+}
+
+/// The logs of the topic that a log belongs to, if there are any.
+fn logs_of_topic(target: &Target, log: &LogName) -> Result<Vec<LogEntry>, Failure> {
+    match target.logs_covered_by(&log.topic_name()) {
+        Err(failure) if failure.code == "no_such_log" => Ok(Vec::new()),
+        logs => logs,
+    }
+}
+
+/// Changes one log, or all that the name of a topic covers.
+fn set(
+    target: &Target,
+    name: &LogName,
+    change: SettingsChange,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    if name.is_default() || target.logs_covered_by(name)?.iter().all(|log| log.name == *name) {
+        return Ok(report::print(&[target.configure_log(name, change)?], context, out)?);
+    }
+    let logs = target.configure_topic(name, None, change, 0)?.logs;
+    // Scripts expect one object.
+    report::print(if context.is_json() { &logs[..1] } else { &logs }, context, out)?;
+    context.note(&format!("this has changed all partitions of topic {name}"));
+    note_holes(logs.iter().map(|log| &log.name), context);
+    Ok(())
+}
+
+/// Deletes one log, and says what becomes of its topic.
+fn delete(
+    target: &Target,
+    name: &LogName,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    let mut others = logs_of_topic(target, name)?;
+    others.retain(|log| log.name != *name);
+    target.delete_log(name)?;
+    let document = json!({"name": name.as_str(), "deleted": true});
+    print_result(out, context.output, &format!("deleted log {name}"), &document)?;
+    if !others.is_empty() {
+        let topic = name.topic_name();
+        context.note(&format!(
+            "this was only partition {} of topic {topic}; `proglog topics delete {topic} --yes` deletes the others",
+            name.partition_number()
+        ));
+        note_holes(others.iter().map(|log| &log.name), context);
+    }
+    Ok(())
 }

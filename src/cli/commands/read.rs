@@ -7,10 +7,12 @@ mod command;
 mod cursor;
 mod filter_args;
 mod follow;
+mod merge;
 mod printer;
 #[cfg(feature = "program")]
 mod server;
 mod setup;
+mod topic;
 pub(crate) mod watchdog;
 
 use std::io::Write;
@@ -40,6 +42,13 @@ pub(crate) fn run(
     check_delimiter(&args, &format)?;
     local_time::note(context, args.offset.time_points());
     if let Some(name) = &args.cursor {
+        if let Some(topic) = &args.topic {
+            let hint =
+                format!("read one partition, as with --log {topic}, or use a consumer group");
+            return Err(Failure::usage("a cursor belongs to one log, not to a topic")
+                .hint(hint)
+                .into());
+        }
         return cursor::read(name, &args, format, context, out);
     }
     if !args.command.is_empty() {
@@ -76,6 +85,9 @@ fn print(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    if let Some(name) = &args.topic {
+        return topic::print(name, &args, &format, context, out);
+    }
     #[cfg(feature = "program")]
     if let Some(address) = &args.server.server {
         return server::print(address, &args, format, context, out);

@@ -46,6 +46,8 @@ If a server goes away, that is shown, and it is retried until it is back. Of sev
 needs permission for `metrics`, and for `consume` to show the committed offset and why appends are
 rejected.
 
+With --log it watches one log: for a topic, only partition 0.
+
 A directory may be in use by a writer. Nothing is written to it, and no lock is held.
 
 Examples:

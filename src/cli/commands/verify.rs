@@ -33,7 +33,7 @@ Examples:
 pub(crate) struct VerifyArgs {
     /// Check the default log and all named logs
     #[arg(long)]
-    all: bool,
+    pub(crate) all: bool,
 }
 
 /// Prints the findings, then a summary in one line.

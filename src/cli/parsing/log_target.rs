@@ -4,6 +4,7 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use crate::cli::reporting::failure::Failure;
+use crate::log::LogName;
 
 /// Flags that only apply to a directory, by their ids in clap.
 const OF_A_DIRECTORY: [&str; 5] =
@@ -30,8 +31,9 @@ pub(crate) enum LogTarget {
 /// it names two servers, or a server and a flag that only applies to a directory.
 pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     let Some((name, subcommand)) = matches.subcommand() else { return Ok(LogTarget::AsNamed) };
-    let leaf =
-        subcommand.subcommand().filter(|_| ["bench", "logs", "cursors", "groups"].contains(&name));
+    let leaf = subcommand
+        .subcommand()
+        .filter(|_| ["bench", "logs", "topics", "cursors", "groups"].contains(&name));
     let matches = leaf.map_or(subcommand, |(_, matches)| matches);
     let source = |id: &str| {
         let is_there = matches.ids().any(|known| known.as_str() == id);
@@ -58,13 +60,34 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     let server = if has_http && target != LogTarget::Server { "http" } else { "server" };
     let conflicting: &[&str] = match name {
         "bench" => &OF_A_LOCAL_BENCH,
-        "logs" => &["dir"],
+        "logs" | "topics" => &["dir"],
         _ => &OF_A_DIRECTORY,
     };
     match conflicting.iter().copied().find(is_said) {
         Some(id) => Err(conflict(server, id)),
         None => Ok(target),
     }
+}
+
+/// Leaves `read` either its log or its topic. The command line wins over environment and configuration file.
+pub(crate) fn choose_log_or_topic(
+    matches: &ArgMatches,
+    log: &mut Option<LogName>,
+    topic: &mut Option<LogName>,
+) -> Result<(), Failure> {
+    let Some((_, read)) = matches.subcommand().filter(|_| log.is_some() && topic.is_some()) else {
+        return Ok(());
+    };
+    let is_said = |id| read.value_source(id) == Some(ValueSource::CommandLine);
+    if is_said("log") == is_said("topic") {
+        return Err(Failure::usage("--log and --topic both say what to read").hint("leave one out"));
+    }
+    if is_said("log") {
+        *topic = None
+    } else {
+        *log = None
+    }
+    Ok(())
 }
 
 fn conflict(server: &str, id: &str) -> Failure {

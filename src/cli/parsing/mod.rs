@@ -13,6 +13,7 @@ pub(super) mod log_args;
 pub(super) mod log_target;
 pub(super) mod missing;
 pub(super) mod settings;
+pub(super) mod settings_args;
 pub(super) mod short_help;
 pub(super) mod usage_error;
 

@@ -9,6 +9,7 @@ use super::missing::sentence;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
+use crate::log::LogName;
 
 /// An address of a server. There is none.
 #[derive(Clone, Debug)]
@@ -26,7 +27,13 @@ impl ServerArgs {
         Ok(Target::directory(root))
     }
 
-    pub(crate) fn lasting_target(&self, root: &Path, _: bool, _: &Stop) -> Result<Target, Failure> {
+    pub(crate) fn lasting_target(
+        &self,
+        root: &Path,
+        _: &LogName,
+        _: bool,
+        _: &Stop,
+    ) -> Result<Target, Failure> {
         self.target(root)
     }
 }

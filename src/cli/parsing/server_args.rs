@@ -29,7 +29,7 @@ pub(crate) struct ServerArgs {
     pub(crate) server: Option<String>,
 
     /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
-    /// forever; 3s for `logs`, `cursors`, `truncate` and `cluster`]
+    /// forever; 3s for `logs`, `topics`, `cursors`, `truncate` and `cluster`]
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
     retry_for: Option<Duration>,
 
@@ -133,11 +133,12 @@ impl ServerArgs {
     pub(crate) fn lasting_target(
         &self,
         root: &Path,
+        log: &LogName,
         follows: bool,
         stop: &Stop,
     ) -> Result<Target, Failure> {
         let Some(address) = &self.server else { return Ok(Target::directory(root)) };
-        let mut server = self.connect(address, &LogName::default(), follows, &[])?.0;
+        let mut server = self.connect(address, log, follows, &[])?.0;
         server.stop = stop.clone();
         Ok(Target::Server(server))
     }

@@ -8,11 +8,13 @@ pub(super) mod context;
 pub(super) mod exit;
 pub(super) mod failure;
 pub(super) mod log_failure;
+pub(super) mod log_rows;
 pub(super) mod logging;
 pub(super) mod output;
 pub(super) mod progress;
 pub(super) mod recovery_notes;
 pub(super) mod streams;
+pub(super) mod topic_notes;
 
 #[cfg(feature = "program")]
 pub(super) mod client_failure;

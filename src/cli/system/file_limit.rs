@@ -22,6 +22,11 @@ pub(crate) fn connections(wanted: usize, limit: Option<u64>) -> usize {
     wanted.min(half).max(1)
 }
 
+/// The number of logs that a command may keep open. Each has two files open, and half of the files stay free.
+pub(crate) fn readers(limit: Option<u64>) -> usize {
+    limit.map_or(usize::MAX, |limit| usize::try_from(limit / 4).unwrap_or(usize::MAX))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

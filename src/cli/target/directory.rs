@@ -1,5 +1,6 @@
 //! The readers of a directory. They need no lock, so a writer or a server may run meanwhile.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -11,13 +12,19 @@ use crate::log::{CatalogReader, LogEntry, LogError, LogId, LogName, LogReader};
 pub(crate) struct Directory {
     pub(super) root: PathBuf,
     catalog: OnceLock<CatalogReader>,
-    /// The log that was last read.
-    last: Mutex<Option<(LogId, Arc<LogReader>)>>,
+    /// The readers that stay open between calls: up to `max_readers`.
+    readers: Mutex<BTreeMap<LogId, Arc<LogReader>>>,
+    pub(super) max_readers: usize,
 }
 
 impl Directory {
     pub(super) fn new(root: &Path) -> Directory {
-        Directory { root: root.to_owned(), catalog: OnceLock::new(), last: Mutex::default() }
+        Directory {
+            root: root.to_owned(),
+            catalog: OnceLock::new(),
+            readers: Mutex::default(),
+            max_readers: 1,
+        }
     }
 
     pub(super) fn catalog(&self) -> Result<&CatalogReader, LogError> {
@@ -34,20 +41,22 @@ impl Directory {
 
     /// A reader of a log, as of its last refresh.
     pub(crate) fn reader(&self, log: &LogEntry) -> Result<Arc<LogReader>, LogError> {
-        let mut last = self.last.lock();
-        if let Some((_, reader)) = last.as_ref().filter(|(id, _)| *id == log.id) {
+        let mut readers = self.readers.lock();
+        if let Some(reader) = readers.get(&log.id) {
             return Ok(Arc::clone(reader));
         }
         let reader = Arc::new(self.catalog()?.read(log)?);
-        *last = Some((log.id, Arc::clone(&reader)));
+        if readers.len() >= self.max_readers {
+            readers.pop_last();
+        }
+        readers.insert(log.id, Arc::clone(&reader));
         Ok(reader)
     }
 
     /// A reader of a log as it is now.
     pub(super) fn refreshed(&self, log: &LogEntry) -> Result<Arc<LogReader>, LogError> {
-        let reader = self.reader(log)?;
-        reader.refresh()?;
-        Ok(reader)
+        let known = self.readers.lock().get(&log.id).cloned();
+        known.map_or_else(|| self.reader(log), |reader| reader.refresh().map(|_| reader))
     }
 
     /// Like [`Directory::refreshed`], but fails if the directory holds no log.

@@ -4,8 +4,7 @@ use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{
-    CatalogReader, LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary,
-    SettingsChange,
+    LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary, SettingsChange,
 };
 
 const THROUGH_SERVER: &str = "if a server has the directory, ask it, with --server; otherwise wait until the default log's writer ends";
@@ -24,8 +23,7 @@ impl Target {
                     Some(name) => vec![server.call(server.client.describe_log(name))?],
                     None => self.summaries()?,
                 };
-                let entry = |log: LogSummary| LogEntry::new(log.name, log.id, log.settings);
-                Ok(logs.into_iter().map(entry).collect())
+                Ok(logs.iter().map(entry_of).collect())
             }
         }
     }
@@ -34,8 +32,7 @@ impl Target {
     pub(crate) fn summaries(&self) -> Result<Vec<LogSummary>, Failure> {
         match self {
             Target::Directory(dir) => {
-                let reader = dir.catalog()?;
-                Ok(reader.load()?.logs().map(|entry| summary(reader, entry)).collect())
+                Ok(dir.catalog()?.load()?.logs().map(|entry| dir.summary(entry)).collect())
             }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.client.list_logs()),
@@ -67,7 +64,7 @@ impl Target {
         match self {
             Target::Directory(dir) => dir.change(Some(name), |logs| {
                 logs.change_settings(name, change)?;
-                Ok(summary(logs.catalog(), logs.list()?.get(name)?))
+                Ok(dir.summary(logs.list()?.get(name)?))
             }),
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.client.change_settings(name, change)),
@@ -84,9 +81,21 @@ impl Target {
 }
 
 impl Directory {
+    /// A log as it is now.
+    pub(super) fn summary(&self, entry: &LogEntry) -> LogSummary {
+        match self.refreshed(entry) {
+            Ok(log) => {
+                let damage =
+                    log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
+                LogSummary::of(entry, &log.segments(), damage)
+            }
+            Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
+        }
+    }
+
     /// Makes a change under the writer's lock. The log that it `needs` is looked for first, because locking would create
     /// a directory that doesn't exist.
-    fn change<T>(
+    pub(super) fn change<T>(
         &self,
         needs: Option<&LogName>,
         change: impl FnOnce(LogSet) -> Result<T, LogError>,
@@ -102,12 +111,7 @@ impl Directory {
     }
 }
 
-fn summary(reader: &CatalogReader, entry: &LogEntry) -> LogSummary {
-    match reader.read(entry) {
-        Ok(log) => {
-            let damage = log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
-            LogSummary::of(entry, &log.segments(), damage)
-        }
-        Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
-    }
+/// A listed log, without its cursors.
+pub(crate) fn entry_of(log: &LogSummary) -> LogEntry {
+    LogEntry::new(log.name.clone(), log.id, log.settings)
 }

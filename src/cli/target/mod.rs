@@ -1,8 +1,8 @@
 //! The directory or the server that a command works on. Commands call a [`Target`], and so are written once for both.
 //!
-//! Each operation is one method with an arm for each: `logs` manages logs, `cursors` their cursors, `groups` consumer
-//! groups, `records` has offsets and frames, and `truncation` removes segments. `directory` keeps a directory's files
-//! open between calls.
+//! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors` their
+//! cursors, and `groups` consumer groups. `records` has offsets and frames, `scans` reads records in parts, and
+//! `truncation` removes segments. `directory` keeps a directory's files open between calls.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 
@@ -11,15 +11,20 @@ mod directory;
 mod groups;
 mod logs;
 mod records;
+mod scans;
+mod topics;
 mod truncation;
 
 use std::path::Path;
 
 use self::directory::Directory;
+pub(super) use self::logs::entry_of;
 pub(super) use self::records::Bounds;
+pub(super) use self::scans::{Gap, ScanRequest};
 pub(super) use self::truncation::{Removal, RemovedSegments, Truncation};
 #[cfg(feature = "program")]
 use super::system::blocking_client::BlockingClient;
+use super::system::file_limit;
 
 /// A directory or a server, with all its logs.
 pub(crate) enum Target {
@@ -33,6 +38,17 @@ impl Target {
     /// The directory at `root`. Nothing is opened or created yet.
     pub(crate) fn directory(root: &Path) -> Target {
         Target::Directory(Directory::new(root))
+    }
+
+    /// The same target, for a command that takes turns between many logs: a directory keeps them open, as far as
+    /// the limit of open files allows.
+    pub(crate) fn keeping_readers(mut self) -> Target {
+        match &mut self {
+            Target::Directory(dir) => dir.max_readers = file_limit::readers(file_limit::raise()),
+            #[cfg(feature = "program")]
+            Target::Server(_) => {}
+        }
+        self
     }
 
     /// The path of the directory, if the target is one.

@@ -25,7 +25,16 @@ pub(crate) struct Bounds {
 impl Target {
     /// The offsets that `spec` stands for now.
     pub(crate) fn resolve(&self, log: &LogEntry, spec: OffsetSpec) -> Result<ReadRange, Failure> {
-        let now_us = now_us();
+        self.resolve_at(log, spec, now_us())
+    }
+
+    /// Like [`Target::resolve`], with relative times that count from `now_us`.
+    pub(crate) fn resolve_at(
+        &self,
+        log: &LogEntry,
+        spec: OffsetSpec,
+        now_us: u64,
+    ) -> Result<ReadRange, Failure> {
         Ok(match self {
             Target::Directory(dir) => resolve(spec, &*dir.refreshed(log)?, true, now_us)?,
             #[cfg(feature = "program")]

@@ -73,6 +73,6 @@ pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;
 pub use status::{CursorStatus, LogSummary};
 #[cfg(feature = "directory")]
-pub(crate) use topic::{MAX_PARTITIONS, TopicAction, TopicChange, count_partitions};
+pub(crate) use topic::{MAX_PARTITIONS, TopicAction, TopicChange, describe_hole};
 #[cfg(feature = "directory")]
 pub use topic_summary::TopicSummary;

@@ -1,6 +1,7 @@
 //! Topics: the logs `orders`, `orders~1`, ... up to the first missing one. Nothing is stored about a topic itself, so a
 //! change of a topic is a list of changes of its logs, which are applied all or none.
 
+#[cfg(feature = "program")]
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -54,8 +55,26 @@ impl TopicChange {
 }
 
 /// The number of partitions of a topic whose logs have these names, in order. Further logs are behind a hole.
-pub(crate) fn count_partitions<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> u32 {
+pub(super) fn count_partitions<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> u32 {
     (0..).zip(logs).take_while(|(number, log)| log.partition_number() == *number).count() as u32
+}
+
+/// The first log that is missing before others of a topic, and a clause that says what it hides. `logs` are in order.
+pub(crate) fn describe_hole<'a>(
+    logs: impl IntoIterator<Item = &'a LogName>,
+) -> Option<(LogName, String)> {
+    let logs = Vec::from_iter(logs);
+    let missing = count_partitions(logs.iter().copied());
+    let (first, others) = logs[missing as usize..].split_first()?;
+    let hidden = first_and_more(first, others.len());
+    let clause =
+        format!("partition {missing} is missing, which hides {hidden} from Kafka's clients");
+    Some((first.partition(missing.cast_signed())?, clause))
+}
+
+/// `orders~2`, or `orders~2 and 3 more`.
+pub(super) fn first_and_more(first: &LogName, n_more: usize) -> String {
+    if n_more == 0 { first.to_string() } else { format!("{first} and {n_more} more") }
 }
 
 impl Catalog {
@@ -72,9 +91,18 @@ impl Catalog {
     }
 
     /// The names of all topics, sorted. The default log isn't among them, since Kafka doesn't allow its name.
+    #[cfg(feature = "program")]
     pub(crate) fn topic_names(&self) -> BTreeSet<LogName> {
         let named = self.logs().filter(|log| !log.name.is_default());
         named.map(|log| log.name.topic_name()).collect()
+    }
+
+    /// The logs of each topic that has several, or a hole; by partition.
+    #[cfg(feature = "program")]
+    pub(crate) fn partitioned_topics(&self) -> impl Iterator<Item = Vec<&LogEntry>> {
+        let further = self.logs().filter(|log| log.name.partition_number() > 0);
+        let names = BTreeSet::from_iter(further.map(|log| log.name.topic_name()));
+        names.into_iter().filter_map(|name| self.topic(&name).ok())
     }
 
     /// The changes of logs that a change of a topic consists of. This catalog accepts all of them.

@@ -1,8 +1,10 @@
 //! A topic as it is listed, from a directory and from a server alike.
 
+use std::collections::BTreeMap;
+
 use super::settings::LogSettings;
 use super::status::LogSummary;
-use super::topic::count_partitions;
+use super::topic::{count_partitions, describe_hole, first_and_more};
 use crate::log::types::LogName;
 
 /// A topic: the logs `orders`, `orders~1`, ... Its partitions are those up to the first missing one.
@@ -16,6 +18,24 @@ pub struct TopicSummary {
 }
 
 impl TopicSummary {
+    /// The topics of these logs, sorted by name. The default log is left out.
+    pub(crate) fn group(logs: Vec<LogSummary>) -> Vec<TopicSummary> {
+        let mut topics = BTreeMap::<LogName, Vec<LogSummary>>::new();
+        for log in logs.into_iter().filter(|log| !log.name.is_default()) {
+            topics.entry(log.name.topic_name()).or_default().push(log);
+        }
+        let topic = |(name, mut logs): (LogName, Vec<LogSummary>)| {
+            logs.sort_by_cached_key(|log| log.name.partition_number());
+            TopicSummary { name, logs }
+        };
+        topics.into_iter().map(topic).collect()
+    }
+
+    /// Says which logs a missing partition hides.
+    pub(crate) fn hole(&self) -> Option<String> {
+        describe_hole(self.logs.iter().map(|log| &log.name)).map(|(_, clause)| clause)
+    }
+
     /// The logs that Kafka's clients see. The index of each is its partition.
     #[must_use]
     pub fn partitions(&self) -> &[LogSummary] {
@@ -49,28 +69,16 @@ impl TopicSummary {
     /// Describes a hole, logs with other settings than the first, and logs that fail; for people.
     #[must_use]
     pub fn problem(&self) -> Option<String> {
-        let hole = self.hidden().first().map(|first| {
-            let hidden = named(first, self.hidden().len() - 1);
-            let missing = self.partitions().len();
-            format!("partition {missing} is missing, which hides {hidden} from Kafka's clients")
-        });
         let mut differing = self.logs.iter().filter(|log| log.settings != self.settings());
         let differing = differing.next().map(|first| {
-            let others = named(first, differing.count());
+            let others = first_and_more(&first.name, differing.count());
             format!("the settings of {others} differ from those of {}", self.logs[0].name)
         });
         let mut failing = self.logs.iter().filter_map(|log| Some((log, log.problem.as_ref()?)));
-        let failing = failing
-            .next()
-            .map(|(first, problem)| format!("{}: {problem}", named(first, failing.count())));
-        let problems = Vec::from_iter([hole, differing, failing].into_iter().flatten());
+        let failing = failing.next().map(|(first, problem)| {
+            format!("{}: {problem}", first_and_more(&first.name, failing.count()))
+        });
+        let problems = Vec::from_iter([self.hole(), differing, failing].into_iter().flatten());
         (!problems.is_empty()).then(|| problems.join("; "))
-    }
-}
-
-fn named(first: &LogSummary, n_more: usize) -> String {
-    match n_more {
-        0 => first.name.to_string(),
-        _ => format!("{} and {n_more} more", first.name),
     }
 }

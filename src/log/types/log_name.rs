@@ -75,6 +75,18 @@ impl LogName {
         }
     }
 
+    /// Whether `log` is this log, or a partition of the topic of this name.
+    #[cfg(feature = "directory")]
+    pub(crate) fn covers(&self, log: &LogName) -> bool {
+        self == log || self.as_str() == log.topic()
+    }
+
+    /// Checks the name of a topic.
+    #[cfg(feature = "directory")]
+    pub(crate) fn parse_topic(name: &str) -> Result<LogName, CatalogError> {
+        LogName::new(name).and_then(|name| name.check_topic().map(|()| name))
+    }
+
     /// Rejects the name of a further partition.
     #[cfg(feature = "directory")]
     pub(crate) fn check_topic(&self) -> Result<(), CatalogError> {

@@ -8,7 +8,7 @@ use super::backend::{Backend, LogTable};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
-    LogError, LogId, LogName, LogSettings, LogSummary, SettingsChange,
+    LogError, LogId, LogName, LogSettings, LogSummary, SettingsChange, describe_hole,
 };
 use crate::service::{NO_LEADER, ServiceError};
 
@@ -123,7 +123,14 @@ impl Logs {
         id: Option<LogId>,
     ) -> Result<(), ServiceError> {
         let id = self.resolve(name, id).await?;
-        self.commit(Change::Delete { name: name.clone(), id }).await.map(drop)
+        self.commit(Change::Delete { name: name.clone(), id }).await?;
+        if let Some(catalog) = self.backend.cached_catalog() {
+            let mut others = catalog.topic(&name.topic_name()).unwrap_or_default();
+            // A follower may not have applied the deletion yet.
+            others.retain(|log| log.id != id);
+            warn_of_hole(&others);
+        }
+        Ok(())
     }
 
     /// The cursors of a log, sorted by name; with `only`, just that one.
@@ -202,6 +209,16 @@ pub(super) fn after_change<T>(read: Result<T, ServiceError>) -> Result<T, Servic
             Err(ServiceError::AnswerLost)
         }
         read => read,
+    }
+}
+
+/// Warns of a missing partition among the logs of a topic.
+pub(in crate::service) fn warn_of_hole(logs: &[&LogEntry]) {
+    if let Some((missing, hole)) = describe_hole(logs.iter().map(|log| &log.name)) {
+        tracing::warn!(
+            topic = missing.topic(),
+            "{hole}; creating the log {missing} fills the hole"
+        );
     }
 }
 

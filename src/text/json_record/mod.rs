@@ -18,4 +18,4 @@ mod timestamp;
 pub(crate) use application_json::is_application_json;
 pub(crate) use document::{MAX_DOCUMENT_RECORDS, parse_document};
 pub(crate) use parse::parse;
-pub(crate) use print::{write, write_object};
+pub(crate) use print::{write, write_object, write_of_partition};

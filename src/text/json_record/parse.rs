@@ -62,6 +62,7 @@ pub(super) struct RecordLine {
     _term: Option<IgnoredAny>,
     #[serde(rename = "tag")]
     _tag: Option<IgnoredAny>,
+    partition: Option<IgnoredAny>,
 }
 
 impl RecordLine {
@@ -71,6 +72,10 @@ impl RecordLine {
             return Err(format!("type {TYPE_LOST} is reserved for records lost to damage"));
         }
         let is_printed = self.offset.is_some();
+        // `read --topic` prints both. Without an offset, the sender expects the record to go to that partition.
+        if self.partition.is_some() && !is_printed {
+            return Err("`partition` selects nothing: append to that partition's log".into());
+        }
         let timestamp_us = self.timestamp.map(|time| time.to_micros(is_printed)).transpose()?;
         let HeaderList(mut headers, null_headers) =
             self.headers.unwrap_or_else(|| HeaderList(defaults.headers.clone(), Vec::new()));

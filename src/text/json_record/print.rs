@@ -17,15 +17,31 @@ pub(crate) fn write(record: &RecordRef<'_>, out: &mut impl Write) -> io::Result<
 
 /// Writes a record as an object, without a line end.
 pub(crate) fn write_object(record: &RecordRef<'_>, out: &mut impl Write) -> io::Result<()> {
-    Ok(serde_json::to_writer(out, &RecordObject(record))?)
+    Ok(serde_json::to_writer(out, &RecordObject { record, partition: None })?)
 }
 
-struct RecordObject<'a>(&'a RecordRef<'a>);
+/// Writes a record of a topic as a line.
+pub(crate) fn write_of_partition(
+    record: &RecordRef<'_>,
+    partition: u32,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    serde_json::to_writer(&mut *out, &RecordObject { record, partition: Some(partition) })?;
+    out.write_all(b"\n")
+}
+
+struct RecordObject<'a> {
+    record: &'a RecordRef<'a>,
+    partition: Option<u32>,
+}
 
 impl Serialize for RecordObject<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let record = self.0;
+        let record = self.record;
         let mut map = serializer.serialize_map(None)?;
+        if let Some(partition) = self.partition {
+            map.serialize_entry("partition", &partition)?;
+        }
         map.serialize_entry("offset", &record.offset.0)?;
         if let Some(micros) = record.timestamp_us {
             match format_rfc3339(micros) {

@@ -7,7 +7,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::log::backup::MAX_GAP_RECORDS;
-use crate::log::{LogError, LogName, Offset};
+use crate::log::{Catalog, LogError, LogName, Offset};
 
 /// The error code if the backup is no prefix of the source.
 pub(super) const CODE: &str = "backup_mismatch";
@@ -68,15 +68,20 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
     about(Failure::new(Exit::NotInLog, "backup_gap", message), log, lost).hint(hint)
 }
 
-/// The source lacks a log of the backup, and may be another one, such as a server that has started on a new disk.
-pub(super) fn nothing_in_common(lacking: &LogName, backup: &Path) -> Failure {
+/// The source lacks logs of the backup, and may be another one, such as a server that has started on a new disk.
+pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: &Path) -> Failure {
+    let lacking = &all_lacking[0];
+    let partitions = own.topic(lacking).unwrap_or_default();
+    let lacks_topic =
+        partitions.len() > 1 && partitions.iter().all(|log| all_lacking.contains(&log.name));
+    let command = if lacks_topic { "topics" } else { "logs" };
     let message = format!(
         "the source lacks the backup's log {lacking}, and has no log or record in common with the backup"
     );
     let dir = quoted(backup.as_os_str());
     Failure::new(Exit::Precondition, CODE, message).field("log", lacking.as_str()).hint(format!(
         "if the source has lost its data, restore it from {dir}. If the log was deleted on purpose, start another \
-         backup in a new directory, or give up its copy with `proglog -d {dir} logs delete {lacking} --yes`"
+         backup in a new directory, or give up its copy with `proglog -d {dir} {command} delete {lacking} --yes`"
     ))
 }
 

@@ -35,7 +35,8 @@ pub(super) struct Options {
 
 impl Options {
     pub(super) fn selects(&self, name: &LogName) -> bool {
-        self.only.as_ref().is_none_or(|only| only == name) && !self.excluded.contains(name)
+        self.only.as_ref().is_none_or(|only| only.covers(name))
+            && !self.excluded.iter().any(|excluded| excluded.covers(name))
     }
 }
 
@@ -147,7 +148,7 @@ impl Pass<'_> {
         if (mismatch.is_some() || !lacking.is_empty()) && !self.recognizes_source(catalog)? {
             return Err(match mismatch {
                 Some(number) => outcome.failures.remove(number),
-                None => mismatch::nothing_in_common(&lacking[0], self.path),
+                None => mismatch::nothing_in_common(&lacking, catalog, self.path),
             });
         }
         // The backups of logs that were created again are set aside instead.

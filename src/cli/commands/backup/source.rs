@@ -26,10 +26,10 @@ pub(super) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<
     Ok(())
 }
 
-/// Like [`Target::logs`], but fails for a source that would pass for a whole one and isn't.
+/// All logs, or those that `only` covers. Fails for a source that would pass for a whole one and isn't.
 pub(super) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
-    source.root().map_or(Ok(()), log_dir::check_complete)?;
-    let logs = source.logs(only)?;
+    check_complete(source)?;
+    let logs = only.map_or_else(|| source.logs(None), |only| source.logs_covered_by(only))?;
     if logs.is_empty() {
         let message = "the server shows no log to this caller";
         return Err(Failure::new(Exit::Failed, "permission_denied", message)
@@ -38,10 +38,14 @@ pub(super) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEnt
     Ok(logs)
 }
 
+fn check_complete(source: &Target) -> Result<(), Failure> {
+    source.root().map_or(Ok(()), log_dir::check_complete)
+}
+
 /// Whether the log is certainly gone. One that the caller may not see isn't.
 pub(super) fn has_deleted(source: &Target, log: &LogEntry) -> bool {
     !log.name.is_default()
-        && match logs(source, Some(&log.name)) {
+        && match check_complete(source).and_then(|()| source.logs(Some(&log.name))) {
             Ok(found) => found.iter().all(|found| found.id != log.id),
             Err(failure) => failure.code == "no_such_log" && !failure.fields.contains_key("dir"),
         }

@@ -7,7 +7,7 @@ use clap::Args;
 use super::filter_args::FilterArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
-use crate::log::Cursor;
+use crate::log::{Cursor, LogName};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::values::{parse_delimiter, parse_positive};
@@ -28,7 +28,7 @@ A format with a percent sign is a template:
   %k %h          the key; the headers as name:value,...
   %o %s          the offset; the size
   %t %T          the time; the same in microseconds
-  %p             the position in the segment's store
+  %p             the position in the segment's store; with --topic, the partition
   \\n \\t \\r \\0    a line end and other characters; \\\\ and %% stand for themselves
 The delimiter follows each record, unless the template ends in \\n, \\0 or \\c.
 
@@ -37,6 +37,7 @@ Examples:
   proglog read --offset -10 --follow
   proglog read --offset @-1h --format '%o %t %v'
   proglog read --key order-7 --grep refund -i
+  proglog read --topic orders --key order-7 --format '%p %o %v'
   proglog read > lines          gives back the lines that were appended
   proglog read --chomp > lines  the same, if the last line had no end
   proglog read -n 1 --format raw > photo.jpg
@@ -51,6 +52,9 @@ Examples:
 Filters select among the records of --offset, and all of them have to match. --count counts matches, and
 a cursor moves past the other records, too.
 
+With --topic the records of all partitions are merged by time, and JSON has their `partition`. Offsets in
+numbers and cursors belong to one partition: --log orders reads partition 0, --log orders~1 the next.
+
 With --cursor, the start of --offset counts only for a new cursor. After a crash records may come again,
 but none is skipped. A pipe hides the failure of its reader, so let proglog run a COMMAND instead. It
 isn't run if nothing is new, and with --follow it is run each time that there are new records. A COMMAND
@@ -64,6 +68,10 @@ pub(crate) struct ReadArgs {
     #[arg(short, long, env = "PROGLOG_OFFSET", value_name = "OFFSET", default_value = "start")]
     #[arg(allow_hyphen_values = true, value_parser = local_time::offset_spec)]
     pub(super) offset: OffsetSpec,
+
+    /// Read all partitions of this topic, merged by time
+    #[arg(long, env = "PROGLOG_TOPIC", value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(crate) topic: Option<LogName>,
 
     /// Stop after this many records
     #[arg(short = 'n', long, env = "PROGLOG_COUNT", value_name = "N")]

@@ -18,6 +18,9 @@ const RECORDS_PER_STEP: u64 = 64;
 /// The progress bar also advances after each record of at least this size, since such records are slow to print.
 const LONG_RECORD_BYTES: usize = 64 << 10;
 
+/// Why the records of tombstones are missing.
+pub(super) const DISCARDED: &str = "lost to damage and discarded by a repair";
+
 /// Why printing stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
@@ -58,7 +61,7 @@ impl<W: Write> Printer<'_, W> {
         let lost = scan.take_lost();
         self.out.flush()?;
         for offsets in lost {
-            self.note_missing(offsets, "lost to damage and discarded by a repair");
+            self.note_missing(offsets, DISCARDED);
         }
         progress
     }
@@ -134,7 +137,7 @@ impl<W: Write> Printer<'_, W> {
     }
 }
 
-fn missing_note(first: Offset, end: Offset, why: &str) -> Option<String> {
+pub(super) fn missing_note(first: Offset, end: Offset, why: &str) -> Option<String> {
     match end.since(first) {
         0 => None,
         1 => Some(format!("offset {} was {why}", first.0)),

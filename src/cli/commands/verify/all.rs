@@ -6,6 +6,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stderr;
+use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::log_dir;
 use crate::log::{CatalogReader, LogEntry, LogError, LogReader};
 
@@ -40,6 +41,7 @@ pub(super) fn verify<W: Write>(
     for path in reader.unlisted()? {
         context.note(&format!("{} {advice}", path.display()));
     }
+    note_holes(catalog.logs().map(|log| &log.name), context);
     let worst = [Exit::Damaged, Exit::Failed, Exit::NeedsRecovery]
         .into_iter()
         .find(|exit| exits.contains(exit));

@@ -1,0 +1,178 @@
+//! `read --topic`: prints the records of all logs of a topic, merged by time, from a directory or a server.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::ops::Range;
+use std::time::Duration;
+
+use super::args::ReadArgs;
+use super::merge::{Merge, Partition};
+use super::setup::start_time;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::is_reader_gone;
+use crate::cli::system::stop::Stop;
+use crate::cli::target::{Target, entry_of};
+use crate::log::{LogName, LogSummary, Offset, RecordRef, TopicSummary};
+use crate::text::format::RecordFormat;
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::time::now_us;
+
+/// The pause before `--follow` looks for new records and partitions.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Prints the requested records.
+pub(super) fn print(
+    name: &LogName,
+    args: &ReadArgs,
+    format: &RecordFormat,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    if matches!(args.offset, OffsetSpec::From(_) | OffsetSpec::Range { .. }) {
+        let hint =
+            format!("use start, end, -N or @TIME; or read one partition, as with --log {name}");
+        return Err(Failure::usage("each partition of a topic has its own offsets")
+            .hint(hint)
+            .into());
+    }
+    let stop = &if args.follow { Stop::watch()? } else { Stop::default() };
+    let target =
+        &args.server.lasting_target(&context.root, name, args.follow, stop)?.keeping_readers();
+    let delimiter = args.delimiter.unwrap_or(b'\n');
+    let render = |record: &RecordRef<'_>, partition: u32, text: &mut Vec<u8>| {
+        // Writing to a `Vec` never fails.
+        let _ = format.write_of_partition(record, partition, delimiter, text);
+    };
+    let now_us = now_us();
+    let mut merge = Merge {
+        target,
+        context,
+        stop,
+        render: &render,
+        filter: args.filter.to_filter(),
+        start_time_us: start_time(args.offset, now_us),
+        skips_corrupt: args.skip_corrupt,
+        has_skipped: false,
+    };
+    let printed = print_merged(name, args, now_us, &mut merge, out);
+    out.flush()?;
+    // A signal is the usual end of `--follow`.
+    if stop.check().is_ok() {
+        printed?;
+    }
+    Ok(if merge.has_skipped { Exit::Damaged } else { Exit::Done })
+}
+
+fn print_merged(
+    name: &LogName,
+    args: &ReadArgs,
+    now_us: u64,
+    merge: &mut Merge<'_>,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    let topic = merge.target.topic(name)?;
+    if let Some(hole) = topic.hole() {
+        merge.context.note(&format!("{hole}; all logs are read"));
+    }
+    let mut partitions = select(&topic, args.offset, now_us, merge)?;
+    let has_end = matches!(args.offset, OffsetSpec::Times { to: Some(_), .. });
+    let mut remaining = args.count.unwrap_or(u64::MAX);
+    while remaining > 0 {
+        merge.run(&mut partitions, |_, _, text| {
+            out.write_all(text)?;
+            remaining -= 1;
+            Ok(remaining > 0)
+        })?;
+        out.flush()?;
+        if !args.follow || has_end || remaining == 0 || is_reader_gone() {
+            break;
+        }
+        merge.stop.sleep(PAUSE)?;
+        partitions = extend(partitions, &merge.target.topic(name)?, merge.target)?;
+    }
+    Ok(())
+}
+
+/// The offsets that a log keeps. A summary only says that a log can't be read, so the target is asked for the failure.
+fn offsets(log: &LogSummary, target: &Target) -> Result<Range<Offset>, Failure> {
+    if log.n_segments == 0 {
+        return Ok(target.bounds(&entry_of(log), Offset(0))?.offsets);
+    }
+    Ok(log.lowest..log.next)
+}
+
+/// Resolves `--offset` in each partition.
+fn select(
+    topic: &TopicSummary,
+    spec: OffsetSpec,
+    now_us: u64,
+    merge: &Merge<'_>,
+) -> anyhow::Result<Vec<Partition>> {
+    let mut partitions = Vec::new();
+    for log in &topic.logs {
+        let entry = entry_of(log);
+        let Range { start, end } = offsets(log, merge.target)?;
+        let unread = match spec {
+            OffsetSpec::End => end..end,
+            OffsetSpec::Newest(n_records) => {
+                Offset(end.0.saturating_sub(n_records)).max(start)..end
+            }
+            OffsetSpec::Times { .. } => {
+                let range = merge.target.resolve_at(&entry, spec, now_us)?;
+                range.from..range.to.unwrap_or(end).max(range.from)
+            }
+            _ => start..end,
+        };
+        partitions.push(Partition::new(entry, unread));
+    }
+    if let OffsetSpec::Newest(n_records) = spec {
+        return keep_newest(partitions, n_records, merge);
+    }
+    Ok(partitions)
+}
+
+/// Leaves the newest `n_records` of all partitions unread. As for one log, filters select among those.
+fn keep_newest(
+    mut partitions: Vec<Partition>,
+    n_records: u64,
+    merge: &Merge<'_>,
+) -> anyhow::Result<Vec<Partition>> {
+    let mut kept = Vec::from_iter(partitions.iter().map(|partition| partition.unread.clone()));
+    let mut n_kept: u128 = kept.iter().map(|range| u128::from(range.end.since(range.start))).sum();
+    if n_kept > n_records.into() {
+        // Damage is reported only if it is among the records that are printed.
+        let context = &Context { quiet: true, ..merge.context.clone() };
+        let render = &|_: &RecordRef<'_>, _: u32, _: &mut Vec<u8>| {};
+        let mut skipping = Merge { context, render, filter: None, skips_corrupt: true, ..*merge };
+        skipping.run(&mut partitions, |index, offset, _| {
+            n_kept -= u128::from(offset.next().since(kept[index].start));
+            kept[index].start = offset.next();
+            Ok(n_kept > n_records.into())
+        })?;
+    }
+    let logs = partitions.into_iter().map(|partition| partition.log);
+    Ok(logs.zip(kept).map(|(log, unread)| Partition::new(log, unread)).collect())
+}
+
+/// Adds the new records and the new partitions of a topic. Fails if a log that was being read is gone.
+fn extend(
+    partitions: Vec<Partition>,
+    topic: &TopicSummary,
+    target: &Target,
+) -> Result<Vec<Partition>, Failure> {
+    let mut known = BTreeMap::from_iter(partitions.into_iter().map(|it| (it.log.id, it)));
+    let mut extended = Vec::new();
+    for log in &topic.logs {
+        let offsets = offsets(log, target)?;
+        let new = || Partition::new(entry_of(log), offsets.clone());
+        let mut partition = known.remove(&log.id).unwrap_or_else(new);
+        partition.unread.end = partition.unread.end.max(offsets.end);
+        extended.push(partition);
+    }
+    let Some(gone) = known.into_values().next() else { return Ok(extended) };
+    let message = format!("log {} was deleted while it was followed", gone.log.name);
+    Err(Failure::new(Exit::NotInLog, "log_replaced", message)
+        .hint("run it again, for the logs that the topic has now"))
+}

@@ -1,0 +1,82 @@
+//! `proglog topics`: lists, describes, creates, configures and deletes topics, in a directory or on a server.
+
+mod args;
+mod report;
+
+use std::io::Write;
+
+use serde_json::json;
+
+pub(crate) use self::args::TopicsArgs;
+use self::args::{ShapeArgs, TopicsCommand};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{counted, print_result};
+use crate::log::LogName;
+
+/// Does what the subcommand says, and prints the topics that it is about.
+pub(crate) fn run(
+    mut args: TopicsArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    check(&args.command)?;
+    let target = args.server_mut().target(&context.root)?;
+    match &args.command {
+        TopicsCommand::List { .. } => report::print_list(&target.topics()?, context, out)?,
+        TopicsCommand::Describe { name, .. } => {
+            report::describe(&target.topic(name)?, context, out)?
+        }
+        TopicsCommand::Create(ShapeArgs { name, partitions, settings, max_logs, .. }) => {
+            let n_partitions = partitions.unwrap_or(1);
+            let topic = target
+                .create_topic(name, n_partitions, settings.change().settings(), *max_logs)
+                .map_err(|failure| advise(failure, name))?;
+            let partitions = counted(n_partitions.into(), "partition");
+            let sentence = format!("created topic {name} with {partitions}");
+            print_result(out, context.output, &sentence, &report::document(&topic))?;
+        }
+        TopicsCommand::Set(ShapeArgs { name, partitions, settings, max_logs, .. }) => {
+            let topic = target
+                .configure_topic(name, *partitions, settings.change(), *max_logs)
+                .map_err(|failure| advise(failure, name))?;
+            report::print_list(&[topic], context, out)?;
+        }
+        TopicsCommand::Delete { name, .. } => {
+            target.delete_topic(name)?;
+            let document = json!({"name": name.as_str(), "deleted": true});
+            print_result(out, context.output, &format!("deleted topic {name}"), &document)?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+/// Rejects a change that would do nothing, and a deletion without consent.
+fn check(command: &TopicsCommand) -> Result<(), Failure> {
+    match command {
+        TopicsCommand::Set(ShapeArgs { name, partitions: None, settings, .. })
+            if settings.change() == Default::default() =>
+        {
+            let hint = format!("such as `proglog topics set {name} --retain-age 7d`");
+            Err(Failure::usage("neither --partitions nor a setting is given").hint(hint))
+        }
+        TopicsCommand::Delete { name, yes: false, .. } => {
+            let loss = "removes the records and cursors of all its partitions for good";
+            Err(Failure::usage(format!("deleting topic `{name}` {loss}"))
+                .hint("add --yes to do it"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Adds the commands that get a hole out of the way.
+fn advise(failure: Failure, topic: &LogName) -> Failure {
+    let missing = || topic.partition(failure.fields.get("partition")?.as_i64()?.try_into().ok()?);
+    match missing().filter(|_| failure.code == "topic_has_hole") {
+        Some(log) => failure.hint(format!(
+            "`proglog topics describe {topic}` shows them, and `proglog logs create {log}` fills the hole"
+        )),
+        None => failure,
+    }
+}

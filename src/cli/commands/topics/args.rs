@@ -1,0 +1,108 @@
+//! The subcommands, flags and help of `topics`.
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Subcommand};
+
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::parsing::settings_args::SettingsArgs;
+use crate::log::LogName;
+
+const DETAILS: &str = "\
+The topic orders is the logs orders, orders~1, orders~2 and so on: one for each partition. A change
+applies to all of them, or to none. `proglog read --topic NAME` reads them all. While a server has the
+directory, use --server.
+
+Examples:
+  proglog topics create orders --partitions 6 --retain-age 7d
+  proglog topics list --server localhost:8400
+  proglog topics describe orders
+  proglog topics set orders --partitions 12 --retain-bytes 10GiB
+  proglog topics delete orders --yes";
+
+/// List, create, grow, configure and delete topics
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct TopicsArgs {
+    #[command(subcommand)]
+    pub(super) command: TopicsCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+pub(super) enum TopicsCommand {
+    /// Show all topics with their partitions, records, sizes and settings
+    List {
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Show each partition of a topic
+    Describe {
+        /// The name of the topic
+        #[arg(value_parser = LogName::parse_topic)]
+        name: LogName,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Create a topic with empty partitions
+    Create(ShapeArgs),
+    /// Add partitions to a topic, or change settings of all; the other settings stay
+    Set(ShapeArgs),
+    /// Delete all partitions of a topic with their records and cursors
+    Delete {
+        /// The name of the topic
+        #[arg(value_parser = LogName::parse_topic)]
+        name: LogName,
+
+        /// Really delete it
+        #[arg(long)]
+        yes: bool,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+}
+
+/// A topic, with the partitions and the settings that it is to have.
+#[derive(Args, Clone, Debug)]
+pub(super) struct ShapeArgs {
+    /// The name of the topic
+    #[arg(value_parser = LogName::parse_topic)]
+    pub(super) name: LogName,
+
+    /// The number of partitions, up to 10000; it can only grow [default for a new topic: 1]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    pub(super) partitions: Option<u32>,
+
+    #[command(flatten)]
+    pub(super) settings: SettingsArgs,
+
+    /// In a directory: create no more named logs than this; each partition is one
+    #[arg(long, env = "PROGLOG_MAX_LOGS", value_name = "N", default_value = "10000")]
+    pub(super) max_logs: u64,
+
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+impl TopicsArgs {
+    pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
+        let (TopicsCommand::List { server }
+        | TopicsCommand::Describe { server, .. }
+        | TopicsCommand::Create(ShapeArgs { server, .. })
+        | TopicsCommand::Set(ShapeArgs { server, .. })
+        | TopicsCommand::Delete { server, .. }) = &mut self.command;
+        server
+    }
+
+    /// Drops the values to store that come from a configuration file.
+    pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
+        let leaf = matches.subcommand().and_then(|(_, topics)| topics.subcommand());
+        if let TopicsCommand::Create(shape) | TopicsCommand::Set(shape) = &mut self.command
+            && let Some((_, matches)) = leaf
+        {
+            shape.settings.keep_only_given(matches);
+            let source = matches.value_source("partitions");
+            shape.partitions.take_if(|_| source != Some(ValueSource::CommandLine));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The output of `topics`.
+
+use std::io::{self, Write};
+
+use serde_json::{Value, json};
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::log_rows::{log_row, settings_flags};
+use crate::cli::reporting::output::{binary_bytes, counted, print_json, print_table};
+use crate::log::{LogSummary, TopicSummary};
+use crate::text::topic_json::TopicDocument;
+
+/// Prints a table, or one object for each topic.
+pub(super) fn print_list(
+    topics: &[TopicSummary],
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    if context.is_json() {
+        return topics.iter().try_for_each(|topic| print_json(out, &document(topic)));
+    }
+    let row = |topic: &TopicSummary| {
+        [
+            topic.name.to_string(),
+            topic.partitions().len().to_string(),
+            topic.n_records().to_string(),
+            binary_bytes(topic.size_bytes()),
+            settings_flags(topic.settings()),
+        ]
+    };
+    let headings = ["NAME", " PARTITIONS", " RECORDS", " SIZE", "SETTINGS"];
+    print_table(out, headings, topics.iter().map(row))?;
+    topics.iter().for_each(|topic| note_problem(topic, context));
+    Ok(())
+}
+
+/// Prints a topic with a row for each of its logs.
+pub(super) fn describe(
+    topic: &TopicSummary,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    if context.is_json() {
+        return print_json(out, &json!(TopicDocument::whole(topic, None)));
+    }
+    let partitions = counted(topic.partitions().len() as u64, "partition");
+    let records = counted(topic.n_records(), "record");
+    let size = binary_bytes(topic.size_bytes());
+    writeln!(out, "topic {}: {partitions}, {records}, {size}", topic.name)?;
+    let row = |log: &LogSummary| {
+        let [name, lowest, next, size, settings] = log_row(log);
+        [log.name.partition_number().to_string(), name, lowest, next, size, settings]
+    };
+    let headings = [" PARTITION", "LOG", " LOWEST", " NEXT", " SIZE", "SETTINGS"];
+    print_table(out, headings, topic.logs.iter().map(row))?;
+    note_problem(topic, context);
+    Ok(())
+}
+
+fn note_problem(topic: &TopicSummary, context: &Context) {
+    if let Some(problem) = topic.problem() {
+        context.note(&format!("topic {}: {problem}", topic.name));
+    }
+}
+
+/// The fields of `GET /v1/topics`, sorted by name.
+pub(super) fn document(topic: &TopicSummary) -> Value {
+    json!(TopicDocument::listed(topic, None))
+}

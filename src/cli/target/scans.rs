@@ -1,0 +1,127 @@
+//! Reads a part of a target's log, for a caller that takes turns between many. Nothing stays open between two calls.
+
+use std::ops::Range;
+
+use super::Target;
+use crate::cli::reporting::failure::Failure;
+#[cfg(feature = "program")]
+use crate::client::{Client, ClientError, RecordsOptions};
+use crate::log::{LogEntry, LogError, Offset, RecordRef, Scan};
+use crate::text::filter::RecordFilter;
+
+/// The records to read.
+pub(crate) struct ScanRequest<'a> {
+    pub(crate) offsets: Range<Offset>,
+    pub(crate) filter: Option<&'a RecordFilter>,
+    pub(crate) skips_corrupt: bool,
+    /// About how many bytes the caller takes, so that a server sends no more at a time.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server sends ahead"))]
+    pub(crate) max_bytes: u32,
+}
+
+/// How far a scan has come.
+pub(crate) struct Scanned {
+    /// The offset at which to continue.
+    pub(crate) next: Offset,
+    /// May reach beyond `next`.
+    pub(crate) gaps: Vec<Gap>,
+}
+
+/// Records that can't be read any more.
+pub(crate) struct Gap {
+    pub(crate) offsets: Range<Offset>,
+    /// The damage that was skipped; `None` if a repair has discarded the records.
+    pub(crate) damage: Option<String>,
+}
+
+/// Gets a record. Returns `false` to end the scan before it.
+type Take<'a> = &'a mut dyn FnMut(&RecordRef<'_>) -> bool;
+
+impl Target {
+    /// Offers `take` the matching records of a range. A failure behind some records is left to the next call.
+    pub(crate) fn scan(
+        &self,
+        log: &LogEntry,
+        request: &ScanRequest<'_>,
+        take: Take<'_>,
+    ) -> Result<Scanned, Failure> {
+        let mut scanned = Scanned { next: request.offsets.start, gaps: Vec::new() };
+        let ended = match self {
+            Target::Directory(dir) => {
+                let mut scan = dir.reader(log)?.scan(request.offsets.start)?;
+                let ended = scan_files(&mut scan, request, take, &mut scanned);
+                let lost = scan.take_lost().into_iter();
+                scanned.gaps.extend(lost.map(|offsets| Gap { offsets, damage: None }));
+                ended.map_err(Failure::from)
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                server.call(scan_server(server.of(log), request, take, &mut scanned))
+            }
+        };
+        match ended {
+            Ok(next) => Ok(Scanned { next, ..scanned }),
+            Err(failure) if scanned.next == request.offsets.start => Err(failure),
+            Err(_) => Ok(scanned),
+        }
+    }
+}
+
+/// Returns the offset at which to continue. `scanned` has that of the last record that was taken.
+fn scan_files(
+    scan: &mut Scan,
+    request: &ScanRequest<'_>,
+    take: Take<'_>,
+    scanned: &mut Scanned,
+) -> Result<Offset, LogError> {
+    let end = request.offsets.end;
+    while scan.position() < end {
+        match scan.next_record() {
+            None => break,
+            Some(Ok(record)) if record.offset >= end => break,
+            Some(Ok(record)) if request.filter.is_some_and(|filter| !filter.matches(&record)) => {}
+            Some(Ok(record)) if take(&record) => scanned.next = record.offset.next(),
+            Some(Ok(record)) => return Ok(record.offset),
+            Some(Err(LogError::Corrupt(corruption))) if request.skips_corrupt => {
+                let offsets = scan.skip_corrupt()?;
+                if offsets.is_empty() {
+                    return Err(LogError::Corrupt(corruption));
+                }
+                scanned.gaps.push(Gap { offsets, damage: Some(corruption.to_string()) });
+            }
+            Some(Err(error)) => return Err(error),
+        }
+    }
+    Ok(end)
+}
+
+/// Like [`scan_files`].
+#[cfg(feature = "program")]
+async fn scan_server(
+    client: Client,
+    request: &ScanRequest<'_>,
+    take: Take<'_>,
+    scanned: &mut Scanned,
+) -> Result<Offset, ClientError> {
+    let options = RecordsOptions {
+        end: Some(request.offsets.end),
+        max_bytes: request.max_bytes,
+        skip_corrupt: request.skips_corrupt,
+        ..RecordsOptions::default()
+    };
+    let records = client.records(request.offsets.start, options);
+    let mut records = records.matching(request.filter.cloned().unwrap_or_default());
+    while let Some(chunk) = records.next_chunk().await? {
+        scanned.gaps.extend(chunk.missing.into_iter().map(|missing| Gap {
+            offsets: missing.offsets,
+            damage: (!missing.is_lost).then_some(missing.reason),
+        }));
+        for record in &chunk.records {
+            if !take(&record.borrowed()) {
+                return Ok(record.offset);
+            }
+            scanned.next = record.offset.next();
+        }
+    }
+    Ok(request.offsets.end)
+}

@@ -1,0 +1,168 @@
+//! Lists, creates, configures and deletes the topics of a target.
+
+#[cfg(feature = "program")]
+use std::time::Duration;
+
+use super::Target;
+use super::directory::Directory;
+#[cfg(feature = "program")]
+use super::logs::entry_of;
+use crate::cli::reporting::failure::Failure;
+#[cfg(feature = "program")]
+use crate::client::RetryConfig;
+use crate::log::{
+    CatalogError, LogEntry, LogError, LogName, LogSettings, SettingsChange, TopicAction,
+    TopicChange, TopicSummary,
+};
+
+/// The code with which a server, or its leader, rejects topics before version 0.1.2.
+const UPGRADE_NEEDED: &str = "upgrade_needed";
+
+/// How long a server may delay a command for the sake of a note.
+#[cfg(feature = "program")]
+const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
+
+impl Target {
+    /// The topics that the caller may see.
+    pub(crate) fn topics(&self) -> Result<Vec<TopicSummary>, Failure> {
+        #[cfg(feature = "program")]
+        if let Target::Server(server) = self {
+            match server.call(server.client.list_topics()) {
+                Err(failure) if failure.code == UPGRADE_NEEDED => {}
+                listed => return listed,
+            }
+        }
+        Ok(TopicSummary::group(self.summaries()?))
+    }
+
+    /// A topic with the offsets that its logs have now. There is at least one log.
+    pub(crate) fn topic(&self, name: &LogName) -> Result<TopicSummary, Failure> {
+        match self {
+            Target::Directory(dir) => Ok(dir.topic(name)?),
+            #[cfg(feature = "program")]
+            Target::Server(server) => match server.call(server.client.describe_topic(name)) {
+                Err(failure) if failure.code == UPGRADE_NEEDED => {
+                    let mut topics = TopicSummary::group(self.summaries()?).into_iter();
+                    let missing = CatalogError::NoSuchTopic { name: name.to_string() };
+                    Ok(topics.find(|topic| topic.name == *name).ok_or(LogError::from(missing))?)
+                }
+                described => described,
+            },
+        }
+    }
+
+    /// The logs that a name [covers](LogName::covers), by partition; or `no_such_log`. No log is opened for this.
+    pub(crate) fn logs_covered_by(&self, name: &LogName) -> Result<Vec<LogEntry>, Failure> {
+        if name.is_default() || name.partition_number() > 0 {
+            return self.logs(Some(name));
+        }
+        let logs = match self {
+            Target::Directory(dir) => dir.logs_of_topic(name).map_err(Failure::from),
+            #[cfg(feature = "program")]
+            Target::Server(_) => self.topic(name).map(|it| it.logs.iter().map(entry_of).collect()),
+        };
+        match logs {
+            Err(failure) if failure.code == "no_such_topic" => self.logs(Some(name)),
+            logs => logs,
+        }
+    }
+
+    /// The names of a topic's logs, for a note. There are none after a failure, which the command itself will report.
+    pub(crate) fn names_in_topic(&self, name: &LogName) -> Vec<LogName> {
+        match self {
+            Target::Directory(dir) => {
+                dir.logs_of_topic(name).into_iter().flatten().map(|log| log.name).collect()
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.block_on(async {
+                let retry = RetryConfig { total: Duration::ZERO, ..RetryConfig::default() };
+                let client = server.client.with_retry(retry);
+                let topic = tokio::time::timeout(NOTE_TIMEOUT, client.describe_topic(name)).await;
+                let logs = topic.into_iter().flatten().flat_map(|topic| topic.logs);
+                logs.map(|log| log.name).collect()
+            }),
+        }
+    }
+
+    /// Creates a topic. A server has its own `max_logs`.
+    pub(crate) fn create_topic(
+        &self,
+        name: &LogName,
+        n_partitions: u32,
+        settings: LogSettings,
+        max_logs: u64,
+    ) -> Result<TopicSummary, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                dir.change_topic(name, TopicAction::Create { n_partitions, settings }, max_logs)?;
+                Ok(dir.topic(name)?)
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                server.call(server.client.create_topic(name, n_partitions, settings))
+            }
+        }
+    }
+
+    /// Changes the settings of all logs of a topic, and adds partitions. An older server changes log after log.
+    pub(crate) fn configure_topic(
+        &self,
+        name: &LogName,
+        n_partitions: Option<u32>,
+        settings: SettingsChange,
+        max_logs: u64,
+    ) -> Result<TopicSummary, Failure> {
+        let configured = match self {
+            Target::Directory(dir) => dir
+                .change_topic(name, TopicAction::Configure { n_partitions, settings }, max_logs)
+                .and_then(|()| Ok(dir.topic(name)?)),
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                server.call(server.client.change_topic(name, n_partitions, settings))
+            }
+        };
+        match configured {
+            Err(failure) if failure.code == UPGRADE_NEEDED && n_partitions.is_none() => {
+                let mut topic = self.topic(name)?;
+                for log in &mut topic.logs {
+                    *log = self.configure_log(&log.name, settings)?;
+                }
+                Ok(topic)
+            }
+            configured => configured,
+        }
+    }
+
+    pub(crate) fn delete_topic(&self, name: &LogName) -> Result<(), Failure> {
+        match self {
+            Target::Directory(dir) => dir.change_topic(name, TopicAction::Delete, 0),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.delete_topic(name)),
+        }
+    }
+}
+
+impl Directory {
+    fn logs_of_topic(&self, name: &LogName) -> Result<Vec<LogEntry>, LogError> {
+        Ok(self.catalog()?.load()?.topic(name)?.into_iter().cloned().collect())
+    }
+
+    fn topic(&self, name: &LogName) -> Result<TopicSummary, LogError> {
+        let logs = self.logs_of_topic(name)?.iter().map(|log| self.summary(log)).collect();
+        Ok(TopicSummary { name: name.clone(), logs })
+    }
+
+    fn change_topic(
+        &self,
+        name: &LogName,
+        action: TopicAction,
+        max_logs: u64,
+    ) -> Result<(), Failure> {
+        if !matches!(action, TopicAction::Create { .. }) {
+            // Locking would create a directory that doesn't exist.
+            self.logs_of_topic(name)?;
+        }
+        let change = TopicChange::new(name, action);
+        self.change(None, |logs| logs.with_max_logs(max_logs).change_topic(&change))
+    }
+}

@@ -1,0 +1,226 @@
+//! Topics, and what the commands for logs do with their partitions; in a directory and on a server.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::logs::{assert_fails, in_both_modes};
+use crate::support::{Place, RunOutput, wait};
+
+fn append(place: &Place, to: &str, log: &str, lines: &str) {
+    place.run_with(&format!("--log {log} append{to}"), lines.as_bytes()).success();
+}
+
+/// Creates the topic `t` with three partitions. The values are in the order of their times.
+fn fill(place: &Place, to: &str) {
+    place.run(&format!("topics create t --partitions 3 --retain-age 7d{to}")).success();
+    for (log, lines) in [("t~2", "a\nb\n"), ("t", "c\n"), ("t~1", "d\n"), ("t~2", "e\n")] {
+        append(place, to, log, lines);
+    }
+}
+
+fn objects(output: RunOutput) -> Vec<Value> {
+    output.success().lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+}
+
+/// A field of each named log, by name.
+fn of_logs(place: &Place, flags: &str, pointer: &str) -> Value {
+    let logs = objects(place.run_bare(&format!("logs list --output json {flags}")));
+    logs[1..].iter().map(|log| log.pointer(pointer).expect(pointer).clone()).collect()
+}
+
+fn target(to: &str) -> &str {
+    if to.is_empty() { "--dir log" } else { to.trim() }
+}
+
+#[track_caller]
+fn assert_notes(output: RunOutput, words: &str) -> String {
+    assert!(output.stderr.contains(words), "{}", output.stderr);
+    output.success()
+}
+
+#[test]
+fn a_topic_is_created_grown_and_deleted() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        fill(place, to);
+        assert_fails(run("topics create t"), 5, "exists already");
+        assert_fails(run("topics create u~1"), 2, "names one partition");
+        assert_fails(run("topics create u --partitions 10001"), 2, "1 to 10000 partitions");
+        assert_fails(run("topics set t --partitions 2"), 2, "never removed");
+        assert_fails(run("topics set u --partitions 2"), 5, "no topic `u`");
+        assert_fails(run("topics delete t"), 2, "--yes");
+        run("topics set t --partitions 4").success();
+        let [topic] = &objects(run("topics list --output json"))[..] else { panic!("one topic") };
+        assert_eq!(
+            json!([topic["name"], topic["partitions"], topic["records"]]),
+            json!(["t", 4, 5])
+        );
+        let described = &objects(run("topics describe t --output json"))[0];
+        assert_eq!(described["logs"][2]["next_offset"], 3);
+        assert_eq!(described["logs"][3]["settings"]["retain_age"], "7d");
+        run("topics delete t --yes").success();
+        assert_eq!(of_logs(place, target(to), "/name"), json!([]));
+    });
+}
+
+#[test]
+fn settings_and_backups_cover_all_partitions_unless_one_is_named() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        fill(place, to);
+        run("logs create t2").success();
+        assert_eq!(objects(run("logs set t --retain-age 8d --output json")).len(), 1);
+        run("logs set t~1 --retain-age 9d").success();
+        let ages = of_logs(place, target(to), "/settings/retain_age");
+        assert_eq!(ages, json!(["8d", null, "9d", "8d"]));
+        assert_notes(run("topics list"), "the settings of t~1 differ");
+        for (copy, flags, names) in [
+            ("all", "--log t", json!(["t", "t~1", "t~2"])),
+            ("one", "--log t~2", json!(["t~2"])),
+            ("most", "--log t --exclude t~1", json!(["t", "t~2"])),
+            ("others", "--exclude t", json!(["t2"])),
+        ] {
+            run(&format!("backup {copy} {flags}")).success();
+            assert_eq!(of_logs(place, &format!("--dir {copy}"), "/name"), names, "{flags}");
+        }
+        assert_eq!(place.run_bare("--dir all read --topic t").success(), "a\nb\nc\nd\ne\n");
+        run("topics delete t --yes").success();
+        assert_fails(run("backup all"), 5, "`proglog -d all topics delete t --yes`");
+    });
+}
+
+#[test]
+fn a_command_for_one_log_says_that_the_topic_has_more() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        fill(place, to);
+        for command in ["read --key k", "info", "append", "cursors list", "truncate --before 0"] {
+            assert_notes(run(&format!("--log t {command}")), "`proglog read --topic t`");
+        }
+        run("topics create single").success();
+        for words in ["--log t~1 read", "--log single read", "--log t read --quiet"] {
+            assert_eq!(run(words).stderr, "", "{words}");
+        }
+    });
+}
+
+#[test]
+fn a_hole_is_reported_and_can_be_filled() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        fill(place, to);
+        let hole = "partition 1 is missing, which hides t~2";
+        for words in [
+            "logs delete t~1 --yes",
+            "logs list",
+            "topics list",
+            "topics describe t",
+            "backup copy",
+        ] {
+            assert_notes(run(words), hole);
+        }
+        assert_eq!(assert_notes(run("read --topic t"), hole), "a\nb\nc\ne\n");
+        assert_fails(run("topics set t --partitions 4"), 5, "`proglog logs create t~1`");
+        assert_notes(run("logs set t --retain-age 8d"), hole);
+        assert_eq!(run("logs create t~1").stderr, "");
+        assert_eq!(of_logs(place, target(to), "/settings/retain_age"), json!(["8d", "8d", "8d"]));
+    });
+}
+
+#[test]
+fn partitions_are_merged_by_time() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("read --topic t {words}{to}"));
+        fill(place, to);
+        assert_eq!(run("--format %p:%o:%v").success(), "2:0:a\n2:1:b\n0:0:c\n1:0:d\n2:2:e\n");
+        let records = objects(run("--format json"));
+        assert_eq!(records[3]["partition"], 1);
+        let time = |index: usize| records[index]["timestamp"].as_str().expect("a time");
+        for (flags, values) in [
+            ("--offset -3".to_owned(), "c\nd\ne\n"),
+            ("--offset -9 -n 3".to_owned(), "a\nb\nc\n"),
+            ("--offset end".to_owned(), ""),
+            ("--grep [bd]".to_owned(), "b\nd\n"),
+            (format!("--offset @{}", time(3)), "d\ne\n"),
+            (format!("--offset @{}:@{}", time(2), time(4)), "c\nd\n"),
+        ] {
+            assert_eq!(run(&flags).success(), values, "{flags}");
+        }
+        assert_fails(run("--offset 1"), 2, "its own offsets");
+        assert_fails(run("--cursor c"), 2, "belongs to one log");
+        assert_fails(run("--log t"), 2, "leave one out");
+    });
+}
+
+/// Each partition takes several buffers, and some records exceed one.
+#[test]
+fn a_long_merge_has_each_record_once_and_in_order() {
+    in_both_modes(|place, to| {
+        place.run(&format!("topics create t --partitions 2{to}")).success();
+        let mut all = String::new();
+        for (turn, log) in ["t~1", "t", "t~1", "t"].into_iter().enumerate() {
+            let length = |number: usize| if number == 70 { 1_200_000 } else { number * 7 };
+            let line = |number| format!("{turn} {number} {}\n", "x".repeat(length(number)));
+            let lines = String::from_iter((0..500).map(line));
+            append(place, to, log, &lines);
+            all.push_str(&lines);
+        }
+        assert!(place.run(&format!("read --topic t{to}")).success() == all);
+    });
+}
+
+#[test]
+fn a_tailing_reader_gets_new_partitions_and_ends_with_the_topic() {
+    in_both_modes(|place, to| {
+        fill(place, to);
+        let mut reader = place.start(&format!("read --topic t --offset -1 --follow{to}"));
+        let mut lines = BufReader::new(reader.stdout.take().expect("a pipe")).lines();
+        let mut next = || lines.next().expect("a line").expect("text");
+        assert_eq!(next(), "e");
+        append(place, to, "t~1", "f\n");
+        assert_eq!(next(), "f");
+        place.run(&format!("topics set t --partitions 4{to}")).success();
+        append(place, to, "t~3", "g\n");
+        assert_eq!(next(), "g");
+        place.run(&format!("topics delete t --yes{to}")).success();
+        assert!(!wait(&mut reader).success());
+    });
+}
+
+#[test]
+fn damage_names_its_partition_and_can_be_skipped() {
+    let place = Place::new();
+    fill(&place, "");
+    append(&place, "", "t~1", "broken\nf\n");
+    let logs = fs::read_dir(place.log().join("logs")).expect("a folder").flatten();
+    let mut logs = logs.filter(|log| log.file_name().to_string_lossy().starts_with("t~1@"));
+    let path = logs.next().expect("a log").path().join("0.store");
+    let mut store = fs::read(&path).expect("a store");
+    let at = store.windows(6).position(|bytes| bytes == b"broken").expect("the record");
+    store[at] ^= 1;
+    fs::write(&path, store).expect("written");
+    let server = place.serve();
+    for to in [String::new(), format!(" --server {}", server.grpc)] {
+        assert_fails(place.run(&format!("read --topic t{to}")), 3, "t~1: ");
+        let skipping = place.run(&format!("read --topic t --skip-corrupt{to}"));
+        assert_eq!(skipping.stdout, "a\nb\nc\nd\ne\nf\n");
+        assert_fails(skipping, 3, "t~1: offset 1 was skipped");
+    }
+}
+
+#[test]
+fn more_partitions_than_open_files_are_read() {
+    let place = Place::new();
+    let run = |words: &str| {
+        let mut command = Command::new("sh");
+        command.args(["-c", r#"ulimit -n 100 && exec "$@""#, "sh", env!("CARGO_BIN_EXE_proglog")]);
+        let output = command.arg("--dir").arg(place.log()).args(words.split(' ')).output();
+        RunOutput::of(output.expect("sh runs")).success()
+    };
+    run("topics create t --partitions 120");
+    append(&place, "", "t~119", "a\n");
+    assert_eq!(run("read --topic t"), "a\n");
+}
