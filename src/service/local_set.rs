@@ -8,6 +8,8 @@ mod direct;
 mod directory;
 mod served_catalog;
 mod slots;
+#[cfg(test)]
+mod tests;
 
 use std::io;
 use std::sync::Arc;

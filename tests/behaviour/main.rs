@@ -1,5 +1,5 @@
-//! One list of rules for logs, cursors, groups, holds and producers. Each rule is checked through every interface that
-//! can express it, standalone and in a cluster. A failure names its rule and its interface.
+//! One list of rules for logs, topics, cursors, groups, holds and producers. Each rule is checked through every
+//! interface that can express it, standalone and in a cluster. A failure names its rule and its interface.
 //!
 //! - `rules`: the list, and the features that each rule needs
 //! - `interfaces`: the library, HTTP, gRPC, the Rust client and Kafka's protocol, and the features that each lacks

@@ -15,6 +15,7 @@
 //! - `stale_reads`, `streams`: linearizable offsets and streams without holes, through each interface
 //! - `status`: what the status says, and what it advises
 //! - `snapshots`: catching up while logs come and go
+//! - `topics`: a failover while a topic is created
 //! - `slow_links`: slow transfers, long round trips and short pauses
 //!
 //! `nodes` starts and stops nodes within the test's process, `servers` as processes.
@@ -42,3 +43,4 @@ mod snapshots;
 mod stale_reads;
 mod status;
 mod streams;
+mod topics;

@@ -7,8 +7,8 @@ use proglog::log::{CursorUpdate, LogSettings, Offset};
 
 use super::library::{batch, log_name};
 use super::{
-    Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Summary, Tail, Target, block_on,
-    lacking,
+    Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Summary, Tail, Target, Topics,
+    block_on, lacking,
 };
 
 pub(crate) struct RustClient(pub(super) Client);
@@ -95,6 +95,10 @@ impl Interface for RustClient {
         call(self.0.delete_log(&log_name(&log.name)?))
     }
 
+    fn topics(&self) -> &dyn Topics {
+        self
+    }
+
     fn cursors(&self, log: &Target, only: Option<&str>) -> Coded<Vec<Cursor>> {
         let client = self.of(log)?;
         let cursors = match only {
@@ -111,5 +115,28 @@ impl Interface for RustClient {
 
     fn delete_cursor(&self, log: &Target, name: &str, expected: Option<u64>) -> Coded<()> {
         call(self.of(log)?.delete_cursor(name, expected.map(Offset)))
+    }
+}
+
+impl Topics for RustClient {
+    fn create_topic(&self, name: &str, n_partitions: u32, settings: LogSettings) -> Coded<()> {
+        call(self.0.create_topic(&log_name(name)?, n_partitions, settings)).map(drop)
+    }
+
+    fn grow_topic(&self, name: &str, n_partitions: u32) -> Coded<()> {
+        call(self.0.grow_topic(&log_name(name)?, n_partitions)).map(drop)
+    }
+
+    fn delete_topic(&self, name: &str) -> Coded<()> {
+        call(self.0.delete_topic(&log_name(name)?))
+    }
+
+    fn n_partitions(&self, name: &str) -> Coded<u32> {
+        Ok(call(self.0.describe_topic(&log_name(name)?))?.partitions().len() as u32)
+    }
+
+    fn topic_names(&self) -> Vec<String> {
+        let topics = call(self.0.list_topics()).expect("topics");
+        topics.iter().map(|topic| topic.name.to_string()).collect()
     }
 }

@@ -12,7 +12,7 @@ use tonic_types::StatusExt;
 
 use super::{
     Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Sender, Setting, Summary, Tail,
-    Target, block_on,
+    Target, Topics, block_on,
 };
 
 /// Messages of proto/log/v1/log.proto that `wire::v1` lacks, or has without their newer fields.
@@ -84,6 +84,18 @@ fn summary(log: v1::LogSummary) -> Summary {
         settings: log.settings.unwrap_or_default().into(),
         bounds: (log.lowest_offset, log.next_offset),
     }
+}
+
+fn set_and_unset(Setting(name, value): Setting) -> (Option<v1::LogSettings>, Vec<String>) {
+    let of = |field: &str| value.filter(|_| field == name);
+    let settings = Some(v1::LogSettings {
+        retain_age_ms: None,
+        retain_bytes: of("retain_bytes"),
+        segment_bytes: of("segment_bytes"),
+        max_record_bytes: of("max_record_bytes"),
+    });
+    let unset = Vec::from_iter(value.is_none().then(|| name.to_owned()));
+    (settings, unset)
 }
 
 fn cursors(cursors: Vec<v1::Cursor>) -> Vec<Cursor> {
@@ -223,16 +235,9 @@ impl Interface for Grpc {
         (names, Some(page.next_after).filter(|name| !name.is_empty()))
     }
 
-    fn configure(&self, log: &Target, Setting(name, value): Setting) -> Coded<Summary> {
+    fn configure(&self, log: &Target, setting: Setting) -> Coded<Summary> {
         let (log, log_id) = name_and_id(log);
-        let of = |field: &str| value.filter(|_| field == name);
-        let settings = Some(v1::LogSettings {
-            retain_age_ms: None,
-            retain_bytes: of("retain_bytes"),
-            segment_bytes: of("segment_bytes"),
-            max_record_bytes: of("max_record_bytes"),
-        });
-        let unset = Vec::from_iter(value.is_none().then(|| name.to_owned()));
+        let (settings, unset) = set_and_unset(setting);
         let request = v1::ConfigureLogRequest { log, log_id, settings, unset };
         call(self.client().configure_log(request)).map(summary)
     }
@@ -240,6 +245,10 @@ impl Interface for Grpc {
     fn delete(&self, log: &Target) -> Coded<()> {
         let (log, log_id) = name_and_id(log);
         call(self.client().delete_log(v1::DeleteLogRequest { log, log_id })).map(drop)
+    }
+
+    fn topics(&self) -> &dyn Topics {
+        self
     }
 
     fn cursors(&self, log: &Target, only: Option<&str>) -> Coded<Vec<Cursor>> {
@@ -258,5 +267,46 @@ impl Interface for Grpc {
         let (log, log_id) = name_and_id(log);
         let request = v1::DeleteCursorRequest { log, log_id, cursor: name.into(), expected_offset };
         call(self.client().delete_cursor(request)).map(drop)
+    }
+}
+
+impl Topics for Grpc {
+    fn create_topic(&self, name: &str, n_partitions: u32, settings: LogSettings) -> Coded<()> {
+        let request = v1::CreateTopicRequest {
+            topic: name.to_owned(),
+            settings: Some(settings.into()),
+            partitions: Some(n_partitions),
+        };
+        self.unary::<_, v1::Topic>("CreateTopic", Request::new(request)).map(drop)
+    }
+
+    fn grow_topic(&self, name: &str, n_partitions: u32) -> Coded<()> {
+        let partitions = Some(n_partitions);
+        let request =
+            v1::ConfigureTopicRequest { topic: name.to_owned(), partitions, ..Default::default() };
+        self.unary::<_, v1::Topic>("ConfigureTopic", Request::new(request)).map(drop)
+    }
+
+    fn configure_topic(&self, name: &str, setting: Setting) -> Coded<()> {
+        let topic = name.to_owned();
+        let (settings, unset) = set_and_unset(setting);
+        let request = v1::ConfigureTopicRequest { topic, settings, unset, ..Default::default() };
+        self.unary::<_, v1::Topic>("ConfigureTopic", Request::new(request)).map(drop)
+    }
+
+    fn delete_topic(&self, name: &str) -> Coded<()> {
+        let request = v1::DeleteTopicRequest { topic: name.to_owned(), log_id: String::new() };
+        self.unary::<_, v1::DeleteTopicResponse>("DeleteTopic", Request::new(request)).map(drop)
+    }
+
+    fn n_partitions(&self, name: &str) -> Coded<u32> {
+        let request = Request::new(v1::GetTopicRequest { topic: name.to_owned() });
+        Ok(self.unary::<_, v1::Topic>("GetTopic", request)?.partitions)
+    }
+
+    fn topic_names(&self) -> Vec<String> {
+        let request = Request::new(v1::ListTopicsRequest::default());
+        let page: v1::ListTopicsResponse = self.unary("ListTopics", request).expect("topics");
+        page.topics.into_iter().map(|topic| topic.name).collect()
     }
 }

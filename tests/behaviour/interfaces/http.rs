@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 
 use super::{
     Ack, Coded, Conditions, Cursor, Feature, Groups, Interface, Sender, Setting, Summary, Tail,
-    Target, block_on, from_numbers, lacking, to_numbers,
+    Target, Topics, block_on, from_numbers, lacking, to_numbers,
 };
 
 pub(crate) struct Http {
@@ -88,6 +88,20 @@ fn summary(log: Value) -> Summary {
         settings: from_numbers([age_ms, retain, segment, record]),
         bounds: (number(&log["lowest_offset"]), number(&log["next_offset"])),
     }
+}
+
+fn settings_document(settings: LogSettings) -> Value {
+    let [age_ms, retain_bytes, segment_bytes, max_record_bytes] = to_numbers(settings);
+    json!({
+        "retain_age": age_ms.map(|ms| format!("{ms}ms")),
+        "retain_bytes": retain_bytes,
+        "segment_bytes": segment_bytes,
+        "max_record_bytes": max_record_bytes,
+    })
+}
+
+fn about_topic(method: &str, name: &str) -> Builder {
+    request(method, &format!("/v1/topics/{}", escape(name)), &[])
 }
 
 fn cursor(cursor: &Value) -> Cursor {
@@ -228,13 +242,7 @@ impl Interface for Http {
     }
 
     fn create(&self, name: &str, settings: LogSettings) -> Coded<Summary> {
-        let [age_ms, retain_bytes, segment_bytes, max_record_bytes] = to_numbers(settings);
-        let document = json!({
-            "retain_age": age_ms.map(|ms| format!("{ms}ms")),
-            "retain_bytes": retain_bytes,
-            "segment_bytes": segment_bytes,
-            "max_record_bytes": max_record_bytes,
-        });
+        let document = settings_document(settings);
         self.submit(about("PUT", &Target::named(name), "", &[]), &document).map(summary)
     }
 
@@ -255,6 +263,10 @@ impl Interface for Http {
 
     fn delete(&self, log: &Target) -> Coded<()> {
         self.send(about("DELETE", log, "", &[]), String::new()).map(drop)
+    }
+
+    fn topics(&self) -> &dyn Topics {
+        self
     }
 
     fn cursors(&self, log: &Target, only: Option<&str>) -> Coded<Vec<Cursor>> {
@@ -283,5 +295,45 @@ impl Interface for Http {
         let rest = format!("/cursors/{}", escape(name));
         let request = about("DELETE", log, &rest, &[("expect_offset", text(expected))]);
         self.send(request, String::new()).map(drop)
+    }
+}
+
+impl Topics for Http {
+    fn create_topic(&self, name: &str, n_partitions: u32, settings: LogSettings) -> Coded<()> {
+        let mut document = settings_document(settings);
+        document["partitions"] = n_partitions.into();
+        self.submit(about_topic("PUT", name), &document).map(drop)
+    }
+
+    fn grow_topic(&self, name: &str, n_partitions: u32) -> Coded<()> {
+        self.submit(about_topic("PATCH", name), &json!({"partitions": n_partitions})).map(drop)
+    }
+
+    fn configure_topic(&self, name: &str, Setting(setting, value): Setting) -> Coded<()> {
+        self.submit(about_topic("PATCH", name), &json!({setting: value})).map(drop)
+    }
+
+    fn delete_topic(&self, name: &str) -> Coded<()> {
+        self.send(about_topic("DELETE", name), String::new()).map(drop)
+    }
+
+    fn n_partitions(&self, name: &str) -> Coded<u32> {
+        Ok(number(&self.get(about_topic("GET", name))?["partitions"]) as u32)
+    }
+
+    /// In short pages.
+    fn topic_names(&self) -> Vec<String> {
+        let mut names = Vec::new();
+        let mut after = None;
+        loop {
+            let parameters = [("after", after), ("limit", text(Some(20)))];
+            let page = self.get(request("GET", "/v1/topics", &parameters)).expect("topics");
+            let topics = page["topics"].as_array().expect("a list");
+            names.extend(topics.iter().map(|topic| string(&topic["name"])));
+            after = page["next_after"].as_str().map(escape);
+            if after.is_none() {
+                return names;
+            }
+        }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Instant;
 use proglog::log::{CursorUpdate, LogSettings};
 
 use super::{
-    Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Summary, Tail, Target,
+    Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Summary, Tail, Target, Topics,
     from_numbers, lacking, to_numbers,
 };
 use crate::kafka::{Batch, Commit, Connection, EARLIEST, LATEST, Member, Outcome, Record, code};
@@ -76,11 +76,12 @@ impl Interface for Kafka {
             "offset_out_of_range" => code::OFFSET_OUT_OF_RANGE,
             "empty_batch" | "bad_producer" => code::INVALID_RECORD,
             "record_too_large" => code::MESSAGE_TOO_LARGE,
-            "no_such_log" => code::UNKNOWN_TOPIC_OR_PARTITION,
-            "log_exists" => code::TOPIC_ALREADY_EXISTS,
-            "bad_log_name" => code::INVALID_TOPIC_EXCEPTION,
+            "no_such_log" | "no_such_topic" => code::UNKNOWN_TOPIC_OR_PARTITION,
+            "log_exists" | "topic_exists" => code::TOPIC_ALREADY_EXISTS,
+            "bad_log_name" | "bad_topic_name" => code::INVALID_TOPIC_EXCEPTION,
             "bad_log_settings" => code::INVALID_CONFIG,
-            "too_many_logs" => code::POLICY_VIOLATION,
+            "bad_partitions" | "topic_has_hole" => code::INVALID_PARTITIONS,
+            "too_many_logs" | "too_many_partitions" => code::POLICY_VIOLATION,
             "bad_cursor" => code::INVALID_GROUP_ID,
             "sequence_reused" | "sequence_out_of_order" => code::OUT_OF_ORDER_SEQUENCE_NUMBER,
             "producer_fenced" => code::INVALID_PRODUCER_EPOCH,
@@ -157,9 +158,7 @@ impl Interface for Kafka {
     }
 
     fn create(&self, name: &str, settings: LogSettings) -> Coded<Summary> {
-        let configs = CONFIGS.into_iter().zip(to_numbers(settings));
-        let configs = configs.filter_map(|(config, value)| Some((config, value?.to_string())));
-        coded(self.broker().create_topic(name, 1, &Vec::from_iter(configs)))?;
+        self.create_topic(name, 1, settings)?;
         self.describe(name)
     }
 
@@ -177,6 +176,10 @@ impl Interface for Kafka {
 
     fn delete(&self, log: &Target) -> Coded<()> {
         coded(self.broker().delete_topic(&log.name))
+    }
+
+    fn topics(&self) -> &dyn Topics {
+        self
     }
 
     /// Finds the offsets and computes the lag, as Kafka's own tools do.
@@ -216,5 +219,33 @@ impl Interface for Kafka {
 
     fn delete_cursor(&self, log: &Target, name: &str, _expected: Option<u64>) -> Coded<()> {
         self.commit(log, name, -1, String::new())
+    }
+}
+
+impl Topics for Kafka {
+    fn create_topic(&self, name: &str, n_partitions: u32, settings: LogSettings) -> Coded<()> {
+        let configs = CONFIGS.into_iter().zip(to_numbers(settings));
+        let configs = configs.filter_map(|(config, value)| Some((config, value?.to_string())));
+        coded(self.broker().create_topic(
+            name,
+            n_partitions.cast_signed(),
+            &Vec::from_iter(configs),
+        ))
+    }
+
+    fn grow_topic(&self, name: &str, n_partitions: u32) -> Coded<()> {
+        coded(self.broker().grow_topic(name, n_partitions.cast_signed()))
+    }
+
+    fn delete_topic(&self, name: &str) -> Coded<()> {
+        coded(self.broker().delete_topic(name))
+    }
+
+    fn n_partitions(&self, name: &str) -> Coded<u32> {
+        coded(self.broker().n_partitions(name))
+    }
+
+    fn topic_names(&self) -> Vec<String> {
+        self.broker().topics()
     }
 }

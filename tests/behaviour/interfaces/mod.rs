@@ -33,6 +33,7 @@ pub(crate) type Tail<'a> = Box<dyn FnMut() -> Coded<Vec<u8>> + 'a>;
 pub(crate) enum Feature {
     /// Named logs and cursors.
     Catalog,
+    Topics,
     ExpectedOffsets,
     /// Reading exactly one record, so that the next offset is out of range.
     SingleReads,
@@ -209,6 +210,10 @@ pub(crate) trait Interface: Sync {
         lacking(Feature::Catalog)
     }
 
+    fn topics(&self) -> &dyn Topics {
+        lacking(Feature::Topics)
+    }
+
     /// Returns all cursors of a log, or only one.
     fn cursors(&self, _log: &Target, _only: Option<&str>) -> Coded<Vec<Cursor>> {
         lacking(Feature::Catalog)
@@ -225,6 +230,23 @@ pub(crate) trait Interface: Sync {
     fn groups(&self) -> &dyn Groups {
         lacking(Feature::Groups)
     }
+}
+
+/// The calls of an interface about all logs of a topic.
+pub(crate) trait Topics {
+    fn create_topic(&self, name: &str, n_partitions: u32, settings: LogSettings) -> Coded<()>;
+
+    fn grow_topic(&self, name: &str, n_partitions: u32) -> Coded<()>;
+
+    fn configure_topic(&self, _name: &str, _setting: Setting) -> Coded<()> {
+        lacking(Feature::ChangingSettings)
+    }
+
+    fn delete_topic(&self, name: &str) -> Coded<()>;
+
+    fn n_partitions(&self, name: &str) -> Coded<u32>;
+
+    fn topic_names(&self) -> Vec<String>;
 }
 
 fn lacking(feature: Feature) -> ! {

@@ -9,6 +9,7 @@ mod limits;
 mod logs;
 mod producers;
 mod records;
+mod topics;
 
 use crate::case::Case;
 use crate::interfaces::Feature;
@@ -71,6 +72,15 @@ rules! {
         logs::an_old_id_changes_no_setting: LogIds, ChangingSettings;
         logs::a_tailing_reader_learns_of_a_deletion;
         logs::a_tailing_reader_gets_nothing_of_a_new_log: LogIds;
+
+        topics::each_partition_is_a_log_with_the_settings: Topics;
+        topics::of_concurrent_creations_one_wins_entirely: Topics;
+        topics::a_rejected_creation_leaves_no_log: Topics;
+        topics::a_topic_grows_with_its_settings_and_never_shrinks: Topics;
+        topics::a_setting_changes_in_all_partitions_at_once: Topics, ChangingSettings;
+        topics::a_setting_of_one_log_leaves_the_others: Topics, ChangingSettings;
+        topics::a_deletion_takes_all_records_and_cursors_and_no_other_topic: Topics;
+        topics::a_hole_hides_the_logs_behind_it_and_loses_none: Topics;
 
         cursors::cursors_of_several_logs_move_all_or_none: AtomicCursors;
 
@@ -138,5 +148,7 @@ rules! {
         limits::a_retry_of_removed_records_is_not_appended_again: Producers, RetryExtensions;
         limits::the_default_log_is_neither_created_nor_deleted;
         limits::the_default_log_has_its_own_id: LogIds;
+
+        topics::partitions_count_towards_the_limit_of_logs: Topics;
     }
 }

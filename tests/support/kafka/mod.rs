@@ -44,6 +44,7 @@ pub(crate) mod api {
     pub(crate) const DELETE_RECORDS: i16 = 21;
     pub(crate) const DESCRIBE_CONFIGS: i16 = 32;
     pub(crate) const SASL_AUTHENTICATE: i16 = 36;
+    pub(crate) const CREATE_PARTITIONS: i16 = 37;
     pub(crate) const DELETE_GROUPS: i16 = 42;
 }
 
@@ -66,6 +67,7 @@ pub(crate) mod code {
     pub(crate) const REBALANCE_IN_PROGRESS: i16 = 27;
     pub(crate) const GROUP_AUTHORIZATION_FAILED: i16 = 30;
     pub(crate) const TOPIC_ALREADY_EXISTS: i16 = 36;
+    pub(crate) const INVALID_PARTITIONS: i16 = 37;
     pub(crate) const INVALID_CONFIG: i16 = 40;
     pub(crate) const UNSUPPORTED_FOR_MESSAGE_FORMAT: i16 = 43;
     pub(crate) const POLICY_VIOLATION: i16 = 44;

@@ -74,6 +74,13 @@ impl Connection {
         response.outcome()
     }
 
+    pub(crate) fn grow_topic(&mut self, topic: &str, n_partitions: i32) -> Outcome<()> {
+        let topics = Fields::default().i32(1).string(topic).i32(n_partitions).i32(-1);
+        let mut response = self.call(api::CREATE_PARTITIONS, 1, &topics.i32(TIMEOUT_MS).i8(0));
+        assert_eq!(response.skip_throttle_time().skip(4).string(), topic);
+        response.outcome()
+    }
+
     pub(crate) fn delete_topic(&mut self, topic: &str) -> Outcome<()> {
         let body = Fields::default().i32(1).string(topic).i32(TIMEOUT_MS);
         let mut response = self.call(api::DELETE_TOPICS, 3, &body);
@@ -101,22 +108,32 @@ impl Connection {
 
     /// Returns the names of all topics.
     pub(crate) fn topics(&mut self) -> Vec<String> {
-        let mut response = self.call(api::METADATA, 8, &Fields::default().i32(-1).raw(&[0; 3]));
+        let topics = self.metadata(Fields::default().i32(-1)).into_iter();
+        topics.map(|topic| topic.expect("a topic").0).collect()
+    }
+
+    pub(crate) fn n_partitions(&mut self, topic: &str) -> Outcome<u32> {
+        Ok(self.metadata(Fields::default().i32(1).string(topic)).remove(0)?.1)
+    }
+
+    /// Returns the name and the number of partitions of each topic, and creates none.
+    fn metadata(&mut self, topics: Fields) -> Vec<Outcome<(String, u32)>> {
+        let mut response = self.call(api::METADATA, 8, &topics.raw(&[0; 3]));
         let _brokers = response
             .skip_throttle_time()
             .array(|broker| (broker.i32(), broker.string(), broker.i32(), broker.string()));
         let _cluster = response.string();
         let _controller = response.i32();
         response.array(|topic| {
-            topic.outcome().expect("a topic");
+            let outcome = topic.outcome();
             let name = topic.string();
-            topic.skip(1).array(|partition| {
+            let partitions = topic.skip(1).array(|partition| {
                 // An error code, the index, the leader and its epoch; then three lists of replicas.
                 partition.skip(2 + 3 * 4);
                 [(); 3].map(|()| partition.array(|replica| replica.i32()))
             });
             let _operations = topic.i32();
-            name
+            outcome.map(|()| (name, partitions.len() as u32))
         })
     }
 }

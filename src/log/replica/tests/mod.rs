@@ -3,6 +3,7 @@
 //! - `crashes`: the applier, checkpoints and the start
 //! - `snapshots`, `migration`: the other ways to a node's state
 //! - `producers`: the producer tables
+//! - `topics`: rounds that change all logs of a topic
 //! - `golden`: the bytes
 //!
 //! Helpers: a seeded `history` with its model, and a `node` that follows it.
@@ -22,3 +23,4 @@ mod producers;
 #[path = "../../../../tests/support/random.rs"]
 mod random;
 mod snapshots;
+mod topics;

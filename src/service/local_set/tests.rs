@@ -1,0 +1,117 @@
+//! Changes of a topic on a simulated disk, where the process ends or the power fails before each call in turn.
+
+#![allow(clippy::duplicate_mod, reason = "the disk is shared with the tests of a node")]
+
+#[path = "../../../tests/support/disk_call.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod disk_call;
+#[path = "../../../tests/support/memory_disk.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod memory_disk;
+#[path = "../../../tests/support/random.rs"]
+#[allow(dead_code, reason = "shared with other tests")]
+mod random;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use self::memory_disk::{End, MemoryDisk};
+use self::random::Random;
+use super::{LocalLogSet, LocalLogSetConfig};
+use crate::log::fs::FileSystem;
+use crate::log::{
+    Log, LogConfig, LogName, LogSet, LogSettings, SettingsChange, TopicAction, TopicChange,
+};
+
+const DIR: &str = "/data";
+
+/// The number of a topic's logs, and the `retain_bytes` of each.
+type Shape = (usize, u64);
+
+/// The topic before each of the [`changes`], and after the last one.
+const SHAPES: [Shape; 6] = [(0, 0), (2, 1), (4, 2), (4, 3), (0, 0), (2, 4)];
+
+fn retaining(n_bytes: u64) -> LogSettings {
+    LogSettings { retain_bytes: Some(n_bytes), ..LogSettings::default() }
+}
+
+fn changes() -> [TopicChange; 5] {
+    let to = |n_bytes| SettingsChange::to(retaining(n_bytes));
+    let actions = [
+        TopicAction::Create { n_partitions: 2, settings: retaining(1) },
+        TopicAction::Configure { n_partitions: Some(4), settings: to(2) },
+        TopicAction::Configure { n_partitions: None, settings: to(3) },
+        TopicAction::Delete,
+        TopicAction::Create { n_partitions: 2, settings: retaining(4) },
+    ];
+    actions.map(|action| TopicChange::new(&LogName::new("t").unwrap(), action))
+}
+
+fn config() -> LogConfig {
+    LogConfig { segment_bytes: 1024, ..LogConfig::default() }
+}
+
+fn open(disk: &MemoryDisk) -> LogSet {
+    LogSet::open_on(Arc::new(disk.clone()), Path::new(DIR), config()).unwrap()
+}
+
+/// Checks that a start finds one of the `allowed` shapes, with a usable directory for each log and no other one.
+fn assert_whole(disk: &MemoryDisk, allowed: &[Shape], what: &str) {
+    let logs = open(disk);
+    let catalog = logs.list().unwrap();
+    let named = Vec::from_iter(catalog.logs().filter(|log| !log.name.is_default()));
+    let found = Vec::from_iter(named.iter().map(|log| (log.name.partition_number(), log.settings)));
+    let has_shape = |&(n_logs, n_bytes): &Shape| {
+        found == Vec::from_iter((0..n_logs as u32).map(|number| (number, retaining(n_bytes))))
+    };
+    assert!(allowed.iter().any(has_shape), "HALF A TOPIC {what}: {found:?}");
+    for log in &named {
+        logs.get(&log.name).and_then(|log| log.close()).expect(what);
+    }
+    let entries = disk.list(&Path::new(DIR).join("logs")).unwrap_or_default();
+    let n_directories = entries.iter().filter(|entry| entry.is_dir).count();
+    assert_eq!(n_directories, named.len(), "LEFT OVER {what}: {entries:?}");
+}
+
+/// `work` makes the changes on a disk that ends after so many calls, and returns the number that were acknowledged.
+fn assert_whole_after_each_call(work: impl Fn(&MemoryDisk, u64) -> usize) {
+    let random = &mut Random::new(1);
+    for n_calls in 0.. {
+        let disk = MemoryDisk::new(true);
+        let n_done = work(&disk, n_calls);
+        let is_complete = !disk.has_ended();
+        let allowed = &SHAPES[n_done..SHAPES.len().min(n_done + 2)];
+        for end in [End::Killed, End::PowerCut, End::PowerCut] {
+            assert_whole(&disk.after(end, random), allowed, &format!("{end:?} at call {n_calls}"));
+        }
+        if is_complete {
+            return assert_eq!(n_done, changes().len());
+        }
+    }
+}
+
+#[test]
+fn a_crash_of_a_command_leaves_a_topic_whole_or_absent() {
+    assert_whole_after_each_call(|disk, n_calls| {
+        let logs = open(disk);
+        disk.end_after(n_calls);
+        changes().iter().take_while(|change| logs.change_topic(change).is_ok()).count()
+    });
+}
+
+#[test]
+fn a_crash_of_a_server_leaves_a_topic_whole_or_absent() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    assert_whole_after_each_call(|disk, n_calls| {
+        let log = Log::open_on(Arc::new(disk.clone()), Path::new(DIR), config()).unwrap();
+        let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None).unwrap();
+        disk.end_after(n_calls);
+        let service = logs.service();
+        let succeeds = |change: &&TopicChange| {
+            runtime.block_on(service.change_topic((*change).clone())).is_ok()
+        };
+        let n_done = changes().iter().take_while(succeeds).count();
+        assert!(runtime.block_on(logs.close()).is_ok() || disk.has_ended());
+        n_done
+    });
+}
