@@ -1,12 +1,13 @@
 """A page of the console in Chromium, and the steps that checks share."""
 
 import contextlib
+import functools
 import json
 import os
 import shutil
 from collections.abc import Iterator
 
-from playwright.sync_api import Locator, Page, expect, sync_playwright
+from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
 from programs import GRPC, HTTP, run
 
 CONSOLE = f"http://{HTTP}/console"
@@ -19,14 +20,20 @@ def append(log: str, *records: dict[str, object]) -> None:
     run(f"proglog --log {log} append --format json {TO}", "\n".join(map(json.dumps, records)))
 
 
+@functools.cache
+def chromium() -> Browser:
+    """One browser for all checks, which ends with this process. It outlives the directory of the first check."""
+    with contextlib.chdir("/"):
+        return sync_playwright().start().chromium.launch(executable_path=shutil.which("chromium"))
+
+
 @contextlib.contextmanager
 def visit(url: str, **options: object) -> Iterator[Page]:
     """Fails after an uncaught error, a violation of the content security policy, or a request to another server."""
     faults: list[object] = []
     origin = "/".join(url.split("/")[:3])
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        page = browser.new_context(**{"viewport": {"width": 1200, "height": 760}, **options}).new_page()
+    with chromium().new_context(**{"viewport": {"width": 1200, "height": 760}, **options}) as context:
+        page = context.new_page()
         page.on("pageerror", faults.append)
         page.on("dialog", faults.append)
         page.on("console", lambda message: "Content Security" in message.text and faults.append(message.text))
