@@ -5,6 +5,7 @@ import functools
 import json
 import os
 import shutil
+import urllib.request
 from collections.abc import Iterator
 
 from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
@@ -12,12 +13,30 @@ from programs import GRPC, HTTP, run
 
 CONSOLE = f"http://{HTTP}/console"
 TO = f"--server {GRPC}"
+PHONE = {"viewport": {"width": 375, "height": 740}, "is_mobile": True, "color_scheme": "dark"}
 
 expect.set_options(timeout=30_000)
 
 
 def append(log: str, *records: dict[str, object]) -> None:
     run(f"proglog --log {log} append --format json {TO}", "\n".join(map(json.dumps, records)))
+
+
+def call(method: str, path: str, body: object = None) -> dict:
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(f"http://{HTTP}/v1/{path}", data, {"Content-Type": "application/json"})
+    request.method = method
+    with urllib.request.urlopen(request, timeout=300) as response:
+        return json.load(response)
+
+
+def create_topic(name: str, n_partitions: int) -> None:
+    call("PUT", f"topics/{name}", {"partitions": n_partitions})
+
+
+def produce(topic: str, partition: int, records: list[dict[str, object]]) -> None:
+    log = f"{topic}~{partition}" if partition else topic
+    call("POST", f"logs/{log}/records", {"records": records})
 
 
 @functools.cache

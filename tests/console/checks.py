@@ -5,13 +5,12 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from browser import CONSOLE, TO, append, look, press, search, values, visit
+from browser import CONSOLE, PHONE, TO, append, create_topic, look, press, produce, search, values, visit
 from nodes import Nodes, cluster, wait_until
 from playwright.sync_api import expect
 from programs import HTTP, background, listens, run, server
 
 MARKUP = '<img src=x onerror="alert(1)"><b>bold</b>'
-PHONE = {"viewport": {"width": 375, "height": 740}, "is_mobile": True, "color_scheme": "dark"}
 
 
 def orders() -> None:
@@ -32,20 +31,20 @@ def check_search_and_shared_links() -> None:
         orders()
         page.get_by_role("link", name="orders").click()
         expect(values(page)).to_have_count(50)
-        expect(values(page).nth(48)).to_contain_text('"order": 9007199254740993,\n  "status": "paid",\n  "total": 1.50')
-        expect(values(page).last).to_contain_text("000000  89 50 4e 47")
+        expect(values(page).nth(1)).to_contain_text('"order": 9007199254740993,\n  "status": "paid",\n  "total": 1.50')
+        expect(values(page).first).to_contain_text("000000  89 50 4e 47")
         page.get_by_label("Regex").check()
         page.get_by_role("heading").click()
         page.keyboard.press("/")
         page.keyboard.type("order 1+7$\n")
-        expect(values(page)).to_have_text(["order 17", "order 117"])
+        expect(values(page)).to_have_text(["order 117", "order 17"])
         page.reload()
-        expect(values(page)).to_have_text(["order 17", "order 117"])
+        expect(values(page)).to_have_text(["order 117", "order 17"])
         search(page, key="order-7", header="source=shop")
         expect(values(page)).to_have_text([re.compile("paid")])
         search(page, value="order")
-        page.get_by_role("link", name="Search on").click()
-        expect(values(page).first).to_have_text("order 50")
+        page.get_by_role("link", name="Older").click()
+        expect(values(page).first).to_have_text("order 150")
         search(page, offset="1h")
         expect(values(page).first).to_have_text("order 0")
         search(page, offset="197")
@@ -61,13 +60,13 @@ def check_live_tail_across_a_restart() -> None:
     with server() as process, visit(f"{CONSOLE}#/logs/@default?live=true") as page:
         expect(values(page)).to_have_text(["one"])
         append("@default", {"text": "two"})
-        expect(values(page)).to_have_text(["one", "two"])
+        expect(values(page)).to_have_text(["two", "one"])
         process.kill()
         expect(page.get_by_text("Reconnecting")).to_be_visible()
         run("echo three | proglog -d data append")
         with server():
             append("@default", {"text": "four"})
-            expect(values(page)).to_have_text(["one", "two", "three", "four"])
+            expect(values(page)).to_have_text(["four", "three", "two", "one"])
         run("rm -r data; seq 9 | proglog -d data append")
         with server():
             expect(page.get_by_text("Stopped")).to_be_visible()
@@ -79,7 +78,7 @@ def check_markup_stays_text() -> None:
         append("@default", {"text": MARKUP, "key": MARKUP, "headers": [{"name": MARKUP, "text": MARKUP}]})
         append("@default", {"text": json.dumps({MARKUP: "\u202e"}, ensure_ascii=False)})
         run(f"proglog cursors set '{MARKUP}' 1 --note '{MARKUP}' {TO}")
-        with visit(f"{CONSOLE}#/logs/@default") as page:
+        with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
             expect(values(page)).to_have_text([MARKUP, re.compile(r"bold</b>\": \"\\u202e")])
             expect(page.locator(".chip")).to_have_text([f"key {MARKUP}", f"{MARKUP}={MARKUP}"])
             expect(page.locator("main img, main b")).to_have_count(0)
@@ -88,7 +87,7 @@ def check_markup_stays_text() -> None:
             expect(page.locator("main img, main b")).to_have_count(0)
             look(page, "cursors")
             page.goto(f"{CONSOLE}#/logs/<img src=x>?appended=<b>")
-            expect(page.get_by_role("heading")).to_have_text("Logs / <img src=x>")
+            expect(page.get_by_role("heading")).to_have_text("Topics / <img src=x> / partition 0")
             assert "TrustedHTML" in page.evaluate("try { document.body.innerHTML = '<b>' } catch (e) { e.message }")
 
 
@@ -101,27 +100,35 @@ def check_changes_behind_a_prefix() -> None:
     with server(), background(f"/usr/sbin/nginx -p {Path.cwd()} -e errors -c nginx.conf"):
         wait_until("nginx listens", lambda: listens(proxy))
         with visit(f"http://{proxy}/tools/log/console/") as page:
-            press(page, "Create log")
+            press(page, "Create topic")
             page.get_by_label("Name").fill("jobs")
+            page.get_by_label("Partitions").fill("2")
             page.get_by_label("Keep records for").fill("soon")
             press(page, "Create")
             expect(page.get_by_role("alert")).to_contain_text("soon")
             look(page, "dialog")
             page.get_by_label("Keep records for").fill("7d")
             press(page, "Create")
-            expect(page.get_by_text("This log has no records.")).to_be_visible()
+            expect(page.get_by_text("No records yet.")).to_be_visible()
             press(page, "Append")
             page.get_by_label("Value", exact=True).fill("héllo")
             page.get_by_label("Headers").fill("a=b=c\n")
+            page.get_by_role("dialog").get_by_label("Partition").select_option("1")
             press(page, "Append")
             expect(values(page)).to_have_text(["héllo"])
-            assert run(f"proglog --log jobs read --header a=b=c {TO}") == "héllo\n"
+            assert run(f"proglog --log jobs~1 read --header a=b=c {TO}") == "héllo\n"
+            run(f"proglog logs set jobs~1 --retain-age 9d {TO}")
             page.get_by_role("link", name="Settings").click()
+            expect(page.get_by_role("table")).to_be_visible()
+            expect(page.get_by_role("alert")).to_contain_text("differ")
             press(page, "Configure")
             page.get_by_label("Keep at most").fill("1GiB")
+            page.get_by_label("Partitions").fill("3")
             press(page, "Save")
             expect(page.get_by_role("table")).to_contain_text(re.compile("7d.*1.0 GiB"))
-            press(page, "Delete log")
+            expect(page.get_by_text("3 partitions · 1 record")).to_be_visible()
+            expect(page.get_by_role("alert")).to_have_count(0)
+            press(page, "Delete topic")
             press(page, "Delete")
             assert "jobs" in run(f"proglog logs list {TO}")
             page.get_by_label("Type its name").fill("jobs")
@@ -144,17 +151,19 @@ def check_login_by_token() -> None:
         page.keyboard.press("Enter")
         expect(page.get_by_role("cell").get_by_role("link")).to_have_text(["inbox", "orders"])
         expect(page.locator(".tile")).to_have_count(0)
-        page.goto(f"{CONSOLE}#/logs/orders?live=true")
+        page.goto(f"{CONSOLE}#/topics/orders?live=true")
         expect(values(page)).to_have_text(["one"])
         expect(page.get_by_role("button", name="Append")).to_have_count(0)
-        page.goto(f"{CONSOLE}#/logs/secrets")
+        page.goto(f"{CONSOLE}#/topics/secrets")
         expect(page.get_by_role("alert")).to_contain_text("denied")
         look(page, "forbidden")
-        page.goto(f"{CONSOLE}#/logs/inbox")
-        press(page, "Append")
-        page.get_by_label("Value", exact=True).fill("hi")
-        press(page, "Append")
-        expect(page.get_by_text("Appended at offset 0.")).to_be_visible()
+        for offset, view in enumerate(["topics", "logs"]):
+            page.goto(f"{CONSOLE}#/{view}/inbox")
+            expect(page.get_by_role("heading")).to_contain_text(["inbox", "partition 0"][offset])
+            press(page, "Append")
+            page.get_by_label("Value", exact=True).fill("hi")
+            press(page, "Append")
+            expect(page.get_by_text(f"Appended at offset {offset}.")).to_be_visible()
         press(page, "Sign out")
         expect(page.get_by_label("Token")).to_be_visible()
 
@@ -174,9 +183,9 @@ def check_damage_is_shown() -> None:
     run("proglog -d data logs create orders; seq -f 'order %.0f' 5 | proglog -d data --log orders append")
     (store,) = Path("data/logs").rglob("*.store")
     store.write_bytes(store.read_bytes().replace(b"order 3", b"order X"))
-    with server(), visit(f"{CONSOLE}#/logs/orders") as page:
-        expect(values(page)).to_have_text(["order 1", "order 2", "order 4", "order 5"])
-        expect(page.get_by_text("Offset 2 is missing")).to_be_visible()
+    with server(), visit(f"{CONSOLE}#/topics/orders") as page:
+        expect(values(page)).to_have_text(["order 5", "order 4", "order 2", "order 1"])
+        expect(page.get_by_text("Offset 2 of orders is missing")).to_be_visible()
         look(page, "damaged")
 
 
@@ -227,13 +236,18 @@ def check_it_can_be_turned_off() -> None:
 
 
 def check_many_logs() -> None:
-    with server("--max-logs 10000"), ThreadPoolExecutor(32) as pool:
-        create = lambda number: Nodes(Path()).call("a", "PUT", f"/v1/logs/tenant-{number:04}")[0]  # noqa: E731
-        assert set(pool.map(create, range(10_000))) == {201}
+    with server("--max-logs 10000"), ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda number: create_topic(f"tenant-{number:04}", 9), range(1000)))
+        create_topic("wide", 1000)
+        for partition in range(1000):
+            produce("wide", partition, [{"text": f"in {partition}"}])
         with visit(CONSOLE) as page:
             page.get_by_role("link", name="Next page").click()
-            expect(page.get_by_role("link", name="tenant-0049")).to_be_visible()
-            look(page, "many-logs")
-            page.get_by_label("Find a log").fill("9999")
+            expect(page.get_by_role("link", name="tenant-0050")).to_be_visible()
+            look(page, "many-topics")
+            page.get_by_label("Find a topic").fill("wid")
             page.keyboard.press("Enter")
-            expect(page.get_by_role("cell").get_by_role("link")).to_have_text(["tenant-9999"])
+            expect(page.get_by_role("cell").get_by_role("link")).to_have_text(["wide"])
+            page.get_by_role("link", name="wide").click()
+            expect(values(page)).to_have_text([f"in {partition}" for partition in range(999, 949, -1)], timeout=120_000)
+            look(page, "many-partitions")

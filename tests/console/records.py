@@ -12,9 +12,9 @@ def check_paging_passes_over_no_large_record() -> None:
     with server():
         append("@default", *[{"text": "x" * 200_000}] * 75)
         with visit(f"{CONSOLE}#/logs/@default") as page:
-            expect(offsets(page)).to_have_text([str(offset) for offset in range(25, 75)])
+            expect(offsets(page)).to_have_text([str(offset) for offset in range(74, 24, -1)])
             page.get_by_role("link", name="Older").click()
-            expect(offsets(page)).to_have_text([str(offset) for offset in range(50)])
+            expect(offsets(page)).to_have_text([str(offset) for offset in range(24, -1, -1)])
 
 
 def check_show_all_keeps_the_tab_responsive() -> None:

@@ -30,14 +30,23 @@ pub(super) fn resources() -> Vec<Resource> {
         "dialogs.js",
         "dom.js",
         "format.js",
+        "group.js",
+        "groups.js",
         "icon.svg",
         "input.js",
         "links.js",
         "log.js",
         "main.js",
+        "merge.js",
         "overview.js",
+        "parts.js",
         "record.js",
-        "records.js"
+        "records.js",
+        "scan.js",
+        "search.js",
+        "tail.js",
+        "topic.js",
+        "value.js"
     ];
     // Relative, like all addresses in the files, so that a proxy's prefix is kept.
     let redirect =

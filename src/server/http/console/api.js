@@ -4,15 +4,20 @@ import { problem } from "./dom.js";
 
 /** @typedef {Record<string, string | number | null>} Settings */
 /** @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, bytes: number, segments: number}} Extent */
-/** @typedef {Extent & {problem: string | null}} ListedLog */
+/** @typedef {Extent & {log_id: string, partition?: number}} Partition */
+/** @typedef {Partition & {settings: Settings, problem: string | null}} ListedLog */
+/** @typedef {{name: string, partitions: number, records: number | bigint, bytes: number, problem: string | null}} ListedTopic */
+/** @typedef {ListedTopic & {settings: Settings, permissions: string[], logs: ListedLog[]}} Topic */
+/** @typedef {{name: string, lag: bigint, behind_retention: boolean}} Lag */
+/** @typedef {Lag & {state: string, members: number, problem: string | null, topics: Lag[]}} ListedGroup */
 /**
- * @typedef {Extent & {log_id: string, settings: Settings, damaged: number, permissions: string[],
+ * @typedef {Partition & {settings: Settings, damaged: number, permissions: string[],
  *   refusal: {detail: string, hint: string} | null}} Log
  */
 /** @typedef {{text?: string, value?: string | null}} Bytes */
 /**
- * @typedef {Bytes & {offset: bigint, timestamp?: string, tag: string, key?: string | Bytes,
- *   headers?: (Bytes & {name: string})[]}} LogRecord
+ * @typedef {Bytes & {offset: bigint, timestamp?: string, created_ms?: number, tag: string,
+ *   key?: string | Bytes, headers?: (Bytes & {name: string})[]}} LogRecord
  */
 /** @typedef {{first_offset: bigint, end_offset: bigint, reason: string}} Missing */
 /**
@@ -22,34 +27,53 @@ import { problem } from "./dom.js";
 
 const TOKEN = "proglog-token";
 const POLL_MS = 2000;
+const MAX_POLL_MS = 10_000;
 
-/** Longer than a long poll. */
+/** A view pauses this many times as long as its refresh took, so that a large one doesn't keep the server busy. */
+const PAUSE_FACTOR = 4;
+
 const TIMEOUT_MS = 40_000;
 
 /** A problem document, or status 0 if there was no response. */
 export class ApiError extends Error {
   /**
    * @param {number} status
-   * @param {{detail: string, hint?: string, code?: string}} document
+   * @param {{detail: string, hint?: string, code?: string, lowest?: bigint}} document
    */
-  constructor(status, { detail, hint, code }) {
+  constructor(status, { detail, hint, code, lowest }) {
     super(detail);
     this.status = status;
     this.hint = hint;
     this.code = code;
+    this.lowest = lowest;
   }
 }
 
 /** @param {unknown} error */
 export const statusOf = (error) => (error instanceof ApiError ? error.status : undefined);
 
-/** @param {unknown} error */
-export function errorView(error) {
-  const sentence = (/** @type {string} */ text) => text.replace(/^[a-z]/, (letter) => letter.toUpperCase());
+/**
+ * Whether the same request may succeed after a restart or a failover.
+ * @param {unknown} error
+ */
+export const isTransient = (error) => [0, 429, 502, 503, 504].includes(statusOf(error) ?? -1);
+
+/** @param {string} text */
+export const sentence = (text) => text.replace(/^[a-z]+\b(?![-~.:])/, (word) => word[0].toUpperCase() + word.slice(1));
+
+/**
+ * @param {unknown} error
+ * @param {string} [consequence]
+ */
+export function errorView(error, consequence) {
+  if (!(error instanceof ApiError)) return problem(`${error}`);
   // The user has filled in a form, and knows of no JSON.
-  const ofField = error instanceof ApiError && error.message.match(/^the body is malformed: (.*?)( at line \d+ .*)?$/);
+  const ofField = error.message.match(/^the body is malformed: (.*?)( at line \d+ .*)?$/);
   if (ofField) return problem(sentence(ofField[1]));
-  return error instanceof ApiError ? problem(sentence(error.message), sentence(error.hint ?? "")) : problem(`${error}`);
+  return problem(
+    consequence ? `${consequence}: ${error.message}` : sentence(error.message),
+    sentence(error.hint ?? ""),
+  );
 }
 
 export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
@@ -75,6 +99,12 @@ export function queryText(query) {
 /** @param {string} name */
 export const logPath = (name) => `logs/${encodeURIComponent(name)}`;
 
+/** @param {string} name */
+export const topicPath = (name) => `topics/${encodeURIComponent(name)}`;
+
+/** @param {string} name */
+export const groupPath = (name) => `groups/${encodeURIComponent(name)}`;
+
 /**
  * Offsets and lags have 64 bits, which a number would round, so they become bigints.
  * @param {string} json
@@ -82,7 +112,7 @@ export const logPath = (name) => `logs/${encodeURIComponent(name)}`;
 function parse(json) {
   /** @type {(name: string, value: unknown, context?: {source: string}) => unknown} */
   const revive = (name, value, context) =>
-    typeof value === "number" && /offset$|^lag$/.test(name) ? BigInt(context?.source ?? value) : value;
+    typeof value === "number" && /offset$|^(lag|lowest)$/.test(name) ? BigInt(context?.source ?? value) : value;
   return JSON.parse(json, revive);
 }
 
@@ -113,8 +143,29 @@ export async function request(path, { method = "GET", query = {}, body, signal }
   throw error;
 }
 
+/**
+ * Yields the groups by name, and fetches a page of them at a time.
+ * @param {AbortSignal} signal
+ * @param {Query} query
+ * @returns {AsyncGenerator<ListedGroup>}
+ */
+export async function* eachGroup(signal, { after, limit } = {}) {
+  do {
+    const page = await request("v1/groups", { query: { after, limit }, signal });
+    yield* page.groups;
+    after = page.next_after;
+  } while (after);
+}
+
 /** @param {number} ms */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/**
+ * The pause between two refreshes.
+ * @param {number} tookMs
+ * @param {number} leastMs
+ */
+export const pause = (tookMs, leastMs) => sleep(Math.min(Math.max(PAUSE_FACTOR * tookMs, leastMs), MAX_POLL_MS));
 
 /**
  * Refreshes while the tab is visible, until the signal ends the view.
@@ -124,7 +175,8 @@ export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
  */
 export async function poll(signal, refresh, fail) {
   for (let isFirst = true; !signal.aborted; isFirst = false) {
+    const began = performance.now();
     if (isFirst || !document.hidden) await refresh().catch((error) => signal.aborted || fail(error));
-    await sleep(POLL_MS);
+    await pause(performance.now() - began, POLL_MS);
   }
 }

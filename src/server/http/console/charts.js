@@ -71,7 +71,8 @@ const tile = (title, figure, picture) =>
 
 /** @param {Sample} sample */
 function diskTile(sample) {
-  const [free, used] = [sample.get("proglog_disk_free_bytes"), sample.get("proglog_disk_used_ratio")];
+  const free = sample.get("proglog_disk_free_bytes");
+  const used = sample.get("proglog_disk_used_ratio");
   if (free === undefined || used === undefined) return false;
   const bar = element("progress", { value: `${used}`, "aria-label": "Disk in use" });
   return tile(`Disk, ${Math.ceil(used * 100)} % in use`, `${size(free)} free`, bar);

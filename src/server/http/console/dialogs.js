@@ -1,11 +1,12 @@
 // Every change is made in a dialog, which asks for confirmation.
 
-import { errorView, logPath, request } from "./api.js";
-import { button, element, field, show, valuesOf } from "./dom.js";
+import { errorView, logPath, request, topicPath } from "./api.js";
+import { button, choice, element, field, show, valuesOf } from "./dom.js";
+import { counted } from "./format.js";
 import { headerOf } from "./input.js";
-import { go, logLink, overviewLink } from "./links.js";
+import { go, overviewLink, topicLink } from "./links.js";
 
-/** @typedef {import("./api.js").Log} Log */
+/** @typedef {import("./api.js").Topic} Topic */
 
 /** Each setting with its label and an example. */
 export const SETTINGS = [
@@ -16,14 +17,15 @@ export const SETTINGS = [
 ];
 
 /**
- * Stays open after an error, with all that was typed.
+ * Stays open after an error, with all that was typed. Returns its form.
  * @param {string} title
  * @param {HTMLElement[]} content
  * @param {[text: string, style: string]} action
  * @param {(values: Record<string, string>) => Promise<string>} submit returns the link to go to
  */
-function ask(title, content, [text, style], submit) {
-  const [outcome, confirm] = [element("div", { class: "stack" }), element("button", { class: style }, text)];
+export function ask(title, content, [text, style], submit) {
+  const outcome = element("div", { class: "stack" });
+  const confirm = element("button", { class: style }, text);
   const buttons = element(
     "div",
     { class: "row end" },
@@ -47,6 +49,16 @@ function ask(title, content, [text, style], submit) {
   });
   document.body.append(dialog);
   dialog.showModal();
+  return form;
+}
+
+/**
+ * A field that accepts only this name.
+ * @param {string} name
+ */
+export function nameCheck(name) {
+  const pattern = name.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&");
+  return field("Type its name to confirm", { name: "name", required: true, pattern, title: name });
 }
 
 /** @param {import("./api.js").Settings} settings */
@@ -60,58 +72,72 @@ function settingFields(settings) {
 /** @param {Record<string, string>} values */
 const settingsOf = (values) => Object.fromEntries(SETTINGS.map(([name]) => [name, values[name].trim() || null]));
 
-export function createLog() {
-  const name = field("Name", { name: "name", required: true, pattern: "(?!\\.\\.?$).*" });
-  ask("Create a log", [name, ...settingFields({})], ["Create", "primary"], async (values) => {
-    await request(`v1/${logPath(values.name.trim())}`, { method: "PUT", body: settingsOf(values) });
-    return logLink(values.name.trim());
+/** @param {number} least */
+const partitionsField = (least) =>
+  field("Partitions", { name: "partitions", type: "number", required: true, min: `${least}`, value: `${least}` });
+
+export function createTopic() {
+  const name = field("Name", { name: "name", required: true, pattern: "(?!\\s*\\.{0,2}\\s*$).*" });
+  ask("Create a topic", [name, partitionsField(1), ...settingFields({})], ["Create", "primary"], async (values) => {
+    const body = { partitions: Number(values.partitions), ...settingsOf(values) };
+    await request(`v1/${topicPath(values.name.trim())}`, { method: "PUT", body });
+    return topicLink(values.name.trim());
   });
 }
 
-/** @param {Log} log */
-export function configureLog({ name, log_id, settings }) {
-  const warning = element("p", {}, "A shorter retention removes old records at once, and for good.");
-  ask(`Configure ${name}`, [...settingFields(settings), warning], ["Save", "primary"], async (values) => {
+/** @param {Topic} topic */
+export function configureTopic({ name, partitions, settings, logs }) {
+  const warnings = [
+    "All partitions get these settings.",
+    "A shorter retention removes old records at once, and for good.",
+    "Partitions can't be removed, and new ones change where a key goes.",
+  ];
+  const content = [partitionsField(partitions), ...settingFields(settings), element("p", {}, warnings.join(" "))];
+  ask(`Configure ${name}`, content, ["Save", "primary"], async (values) => {
     // Somebody else may have changed the others meanwhile.
-    const changed = Object.entries(settingsOf(values)).filter(([key]) => values[key] !== `${settings[key] ?? ""}`);
-    await request(`v1/${logPath(name)}`, { method: "PATCH", query: { log_id }, body: Object.fromEntries(changed) });
-    return logLink(name, { tab: "settings" });
+    const changed = Object.entries(settingsOf(values)).filter(([key]) =>
+      logs.some((log) => values[key] !== `${log.settings[key] ?? ""}`),
+    );
+    const grown = Number(values.partitions) === partitions ? undefined : Number(values.partitions);
+    await request(`v1/${topicPath(name)}`, {
+      method: "PATCH",
+      body: { partitions: grown, ...Object.fromEntries(changed) },
+    });
+    return topicLink(name, { tab: "settings" });
   });
 }
 
-/** @param {Log} log */
-export function deleteLog({ name, log_id }) {
-  const warning = element("p", {}, "Its records and cursors can't be restored.");
-  const check = field("Type its name to confirm", {
-    name: "name",
-    required: true,
-    pattern: name.replaceAll(".", "\\."),
-    title: name,
-  });
-  ask(`Delete ${name}`, [warning, check], ["Delete", "danger"], async () => {
-    await request(`v1/${logPath(name)}`, { method: "DELETE", query: { log_id } });
+/** @param {Topic} topic */
+export function deleteTopic({ name, logs }) {
+  const warning = element(
+    "p",
+    {},
+    `The records and cursors of its ${counted(logs.length, "partition")} can't be restored.`,
+  );
+  ask(`Delete ${name}`, [warning, nameCheck(name)], ["Delete", "danger"], async () => {
+    await request(`v1/${topicPath(name)}`, { method: "DELETE" });
     return overviewLink();
   });
 }
 
 /**
- * @param {string} name
- * @param {string} [log_id]
+ * @param {string} name of the topic or the log
+ * @param {{name: string, log_id?: string, partition?: number}[]} logs
+ * @param {(query: import("./api.js").Query) => string} linkTo
  */
-export function appendRecord(name, log_id) {
+export function appendRecord(name, logs, linkTo) {
+  const numbers = logs.map(({ partition }, index) => [`${index}`, `${partition}`]);
   const content = [
     field("Value", { name: "text", rows: "6" }, "textarea"),
     field("Key (optional)", { name: "key" }),
     field("Headers (optional), one NAME=VALUE a line", { name: "headers", rows: "2" }, "textarea"),
+    ...(logs.length > 1 ? [choice("Partition (the key doesn't choose it)", { name: "index" }, numbers)] : []),
   ];
-  ask(`Append to ${name}`, content, ["Append", "primary"], async ({ text, key, headers }) => {
+  ask(`Append to ${name}`, content, ["Append", "primary"], async ({ text, key, headers, index = "0" }) => {
+    const { name, log_id } = logs[Number(index)];
     const lines = headers.split("\n").filter((line) => line.trim());
-    const record = { text, key: key || undefined, headers: lines.map(headerOf) };
-    const appended = await request(`v1/${logPath(name)}/records`, {
-      method: "POST",
-      query: { log_id },
-      body: { records: [record] },
-    });
-    return logLink(name, { appended: appended.first_offset });
+    const body = { records: [{ text, key: key || undefined, headers: lines.map(headerOf) }] };
+    const appended = await request(`v1/${logPath(name)}/records`, { method: "POST", query: { log_id }, body });
+    return linkTo({ appended: appended.first_offset });
   });
 }

@@ -78,6 +78,17 @@ export const checkbox = (label, attributes) =>
   element("label", { class: "option" }, element("input", { type: "checkbox", ...attributes }), label);
 
 /**
+ * @param {string} label
+ * @param {Attributes} attributes
+ * @param {string[][]} options each a value and its text
+ * @param {string} [chosen]
+ */
+export function choice(label, attributes, options, chosen) {
+  const items = options.map(([value, text]) => element("option", { value, selected: value === chosen }, text));
+  return element("label", {}, element("span", {}, label), element("select", attributes, ...items));
+}
+
+/**
  * @param {HTMLFormElement} form
  * @returns {Record<string, string>}
  */

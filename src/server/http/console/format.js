@@ -17,6 +17,16 @@ export const count = (number) => NUMBERS.format(number);
  */
 export const counted = (number, noun) => `${count(number)} ${noun}${Number(number) === 1 ? "" : "s"}`;
 
+/**
+ * Writes sorted numbers as `0–3, 7`.
+ * @param {number[]} numbers
+ */
+export function numberRanges(numbers) {
+  const firsts = numbers.filter((number, index) => numbers[index - 1] !== number - 1);
+  const lasts = numbers.filter((number, index) => numbers[index + 1] !== number + 1);
+  return firsts.map((first, index) => (first === lasts[index] ? first : `${first}–${lasts[index]}`)).join(", ");
+}
+
 /** @param {number} perSecond */
 export const rate = (perSecond) => `${perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : count(perSecond)}/s`;
 

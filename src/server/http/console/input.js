@@ -14,7 +14,7 @@ const badInput = (detail) => new ApiError(400, { detail });
  * around JSON's punctuation, with an escape for a control character, or as hex.
  * @param {string} typed
  */
-export function patternOf(typed) {
+function patternOf(typed) {
   const text = typed.trim() || typed;
   const tokens = /\s*([{}[\],:])\s*|(\s+)|\\u([0-9a-f]{4})|[\\.+*?()|^$]/g;
   const literal = text.replace(tokens, (token, punctuation, spaces, code) => {
@@ -53,4 +53,26 @@ export function withZone(typed) {
     const local = new Date(`${day}T${clock.padEnd(5, ":00")}`).getTime();
     return Number.isNaN(local) ? whole : `${day} ${clock} ${time(local).slice(-6)}`;
   });
+}
+
+/**
+ * The parameters of a read for those of a view; `undefined` without a condition.
+ * @param {import("./links.js").Parameters} parameters
+ */
+export function filterOf({ text, grep, key, header }) {
+  if (!(text || grep || key || header)) return undefined;
+  const wanted = header && headerOf(header);
+  return { grep: grep || (text && patternOf(text)), key, header: wanted && `${wanted.name}=${wanted.text}` };
+}
+
+/**
+ * The parameter `offset` of a read. A time needs no `@` here.
+ * @param {string} typed
+ * @param {number} nPartitions
+ */
+export function offsetOf(typed, nPartitions) {
+  const text = typed.trim();
+  const isOffset = /^(\d+|\d*:\d*)$/.test(text);
+  if (isOffset && nPartitions > 1) throw badInput("each partition has offsets of its own: choose one, or type a time");
+  return isOffset || /^(start|end|-\d+|:?@.*)$/.test(text) ? text : `@${text}`;
 }

@@ -1,23 +1,37 @@
 // The whole state of a view is in the fragment of its address, so every link can be shared.
 
-import { logPath, queryText } from "./api.js";
+import { groupPath, logPath, queryText, topicPath } from "./api.js";
 
 /** @typedef {Record<string, string>} Parameters */
+/** @typedef {(name: string, query?: import("./api.js").Query) => string} NamedLink */
+
+export const DEFAULT_LOG = "@default";
 
 /** @param {import("./api.js").Query} query */
 export const overviewLink = (query = {}) => `#/${queryText(query)}`;
 
-/**
- * @param {string} name
- * @param {import("./api.js").Query} query
- */
+/** @param {import("./api.js").Query} query */
+export const groupsLink = (query = {}) => `#/groups${queryText(query)}`;
+
+/** @type {NamedLink} */
 export const logLink = (name, query = {}) => `#/${logPath(name)}${queryText(query)}`;
 
-/** @returns {{log: string | undefined, parameters: Parameters}} */
+/**
+ * The default log is a topic for Kafka's clients, but has only the routes of a log.
+ * @type {NamedLink}
+ */
+export const topicLink = (name, query = {}) =>
+  name === DEFAULT_LOG ? logLink(name, query) : `#/${topicPath(name)}${queryText(query)}`;
+
+/** @param {string} name */
+export const groupLink = (name) => `#/${groupPath(name)}`;
+
+/** @returns {{kind: string, name: string, parameters: Parameters}} */
 export function currentLink() {
-  const url = new URL(location.hash.replace(/^#\/*/, "/"), location.origin);
-  const log = new URLSearchParams(`log=${url.pathname.match(/^\/logs\/([^/]+)/)?.[1] ?? ""}`).get("log");
-  return { log: log || undefined, parameters: Object.fromEntries(url.searchParams) };
+  const [, kind = "", encoded = "", query] = location.hash.match(/^#\/*([^/?]*)\/?([^/?]*)[^?]*(.*)/) ?? [];
+  // Unlike `decodeURIComponent`, this accepts any text.
+  const name = new URLSearchParams(`name=${encoded}`).get("name") ?? "";
+  return { kind, name, parameters: Object.fromEntries(new URLSearchParams(query)) };
 }
 
 /**

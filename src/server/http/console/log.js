@@ -1,16 +1,17 @@
-// The view of one log: its records, cursors and settings.
+// The view of one log, which is a partition of a topic or the default log: its records, cursors and settings.
 
-import { errorView, logPath, poll, request, statusOf } from "./api.js";
-import { appendRecord, configureLog, deleteLog, SETTINGS } from "./dialogs.js";
-import { button, card, element, empty, muted, problem, row, show, table } from "./dom.js";
+import { errorView, logPath, request, statusOf } from "./api.js";
+import { appendRecord, SETTINGS } from "./dialogs.js";
+import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
 import { count, counted, size, time, visible } from "./format.js";
-import { logLink, overviewLink } from "./links.js";
+import { DEFAULT_LOG, groupLink, logLink, overviewLink, topicLink } from "./links.js";
+import { link, polled, tabs, trail } from "./parts.js";
 import { RecordsView } from "./records.js";
 
 /** @typedef {import("./api.js").Log} Log */
-/** @typedef {{name: string, offset: bigint, lag: bigint, note: string, hold: boolean, updated: string}} Cursor */
-
-const TABS = ["Records", "Cursors", "Settings"];
+/**
+ * @typedef {{name: string, offset: bigint, lag: bigint, note: string, hold: boolean, group: boolean, updated: string}} Cursor
+ */
 
 /**
  * @param {string} name
@@ -18,47 +19,47 @@ const TABS = ["Records", "Cursors", "Settings"];
  * @param {AbortSignal} signal
  */
 export async function logView(name, parameters, signal) {
+  /** @returns {Promise<Log>} */
   const read = () => request(`v1/${logPath(name)}`, { query: { allow_unconfirmed: true }, signal });
-  const title = element("h1", {}, element("a", { href: overviewLink() }, "Logs"), muted(" / "), visible(name));
-  const appended =
-    /^\d+$/.test(parameters.appended) &&
-    element("p", { class: "good", role: "status" }, `Appended at offset ${parameters.appended}.`);
-  /** @type {Log} */
+  const linkTo = (/** @type {import("./api.js").Query} */ query) => logLink(name, query);
+  const [topic, partition = "0"] = visible(name).split("~");
+  const steps = name === DEFAULT_LOG ? [name] : [link(topicLink(topic), topic), `partition ${partition}`];
+  const title = trail(link(overviewLink(), "Topics"), ...steps);
   let log;
   try {
     log = await read();
   } catch (error) {
     // A producer may append to a log that it can't read.
     const mayAppend = statusOf(error) === 403 && (await permissionsOn(name, signal)).includes("produce");
-    return [row(title, mayAppend && button("Append", () => appendRecord(name), "primary")), appended, errorView(error)];
+    const append = mayAppend && button("Append", () => appendRecord(name, [{ name }], linkTo), "primary");
+    return [row(title, append), appendedView(parameters), errorView(error)];
   }
-  const summary = element("div", { class: "stack" });
-  poll(
-    signal,
-    async () => show(summary, ...summaryOf(await read())),
-    (error) => show(summary, errorView(error)),
-  );
-  show(summary, ...summaryOf(log));
-  const tab = TABS.find((each) => each.toLowerCase() === parameters.tab) ?? TABS[0];
-  const tabs = TABS.map((each, index) => {
-    const href = logLink(name, { tab: index > 0 && each.toLowerCase() });
-    return element("a", { id: `tab-${index}`, href, "aria-current": each === tab && "page" }, each);
-  });
-  const views = [
-    () => new RecordsView(log, parameters, signal).element,
-    () => cursorsView(log, signal),
-    () => settingsView(log),
-  ];
+  const source = { partitions: [log], refresh: async () => [await read()], link: linkTo };
+  const settings = () =>
+    name === DEFAULT_LOG
+      ? card(empty("The default log has the settings of the server's flags."))
+      : card(
+          settingsTable(log.settings),
+          row(link(topicLink(topic, { tab: "settings" }), "Change them for the topic")),
+        );
+  const views = {
+    Records: () => new RecordsView(source, parameters, signal).element,
+    Cursors: () => cursorsView(log, signal),
+    Settings: settings,
+  };
   const append =
-    log.permissions.includes("produce") && button("Append", () => appendRecord(name, log.log_id), "primary");
+    log.permissions.includes("produce") && button("Append", () => appendRecord(name, [log], linkTo), "primary");
   return [
     row(title, append),
-    summary,
-    appended,
-    element("nav", { class: "tabs" }, ...tabs),
-    views[TABS.indexOf(tab)](),
+    polled(element("div", { class: "stack" }, ...summaryOf(log)), signal, async () => summaryOf(await read())),
+    appendedView(parameters),
+    ...tabs(views, parameters.tab, linkTo),
   ];
 }
+
+/** @param {import("./links.js").Parameters} parameters */
+export const appendedView = ({ appended }) =>
+  /^\d+$/.test(appended) && element("p", { class: "good", role: "status" }, `Appended at offset ${appended}.`);
 
 /**
  * @param {string} name
@@ -83,45 +84,42 @@ function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, 
 }
 
 /**
- * @param {Log} log
+ * @param {import("./api.js").Partition} log
  * @param {AbortSignal} signal
  */
-function cursorsView({ name: log, log_id }, signal) {
-  const view = card(empty("Loading…"));
-  const cells = (/** @type {Cursor} */ { name, offset, lag, note, hold, updated }) => [
-    element("span", {}, visible(name), hold && muted(" (holds its records)")),
-    element("a", { href: logLink(log, { offset }) }, `${offset}`),
+export function cursorsView({ name: log, log_id }, signal) {
+  const cells = (/** @type {Cursor} */ { name, offset, lag, note, hold, group, updated }) => [
+    element(
+      "span",
+      {},
+      group ? link(groupLink(name), visible(name)) : visible(name),
+      hold && muted(" (holds its records)"),
+    ),
+    link(logLink(log, { offset }), `${offset}`),
     count(lag),
     time(updated),
     visible(note),
   ];
-  const refresh = async () => {
+  return polled(card(empty("Loading…")), signal, async () => {
     /** @type {{cursors: Cursor[]}} */
     const { cursors } = await request(`v1/${logPath(log)}/cursors`, { query: { log_id }, signal });
-    const none = empty(
-      "No cursors. A Kafka group or ",
-      element("code", {}, "proglog read --cursor NAME"),
-      " creates one.",
-    );
-    const list = table(
-      [["Cursor"], ["Offset", "number"], ["Lag", "number"], ["Updated", "short wide"], ["Note"]],
-      cursors.map(cells),
-    );
-    show(view, cursors.length ? list : none);
-  };
-  poll(signal, refresh, (error) => show(view, errorView(error)));
-  return view;
+    const command = element("code", {}, "proglog read --cursor NAME");
+    if (!cursors.length) return [empty("No cursors. A Kafka group or ", command, " creates one.")];
+    return [
+      table(
+        [["Cursor"], ["Offset", "number"], ["Lag", "number"], ["Updated", "short wide"], ["Note"]],
+        cursors.map(cells),
+      ),
+    ];
+  });
 }
 
-/** @param {Log} log */
-function settingsView(log) {
-  if (log.name === "@default") return card(empty("The default log has the settings of the server's flags."));
+/** @param {import("./api.js").Settings} settings */
+export function settingsTable(settings) {
   const shown = (/** @type {string | number | null} */ value) =>
     typeof value === "number" ? size(value) : (value ?? muted("as the server"));
-  const rows = SETTINGS.map(([name, label]) => [label, shown(log.settings[name])]);
-  const actions = row(
-    button("Configure", () => configureLog(log)),
-    button("Delete log", () => deleteLog(log), "danger"),
+  return table(
+    [["Setting"], ["Value"]],
+    SETTINGS.map(([name, label]) => [label, shown(settings[name])]),
   );
-  return card(table([["Setting"], ["Value"]], rows), log.permissions.includes("admin") && actions);
 }

@@ -2,9 +2,14 @@
 
 import { errorView, hasToken, setToken } from "./api.js";
 import { card, element, field, problem, valuesOf } from "./dom.js";
+import { groupView } from "./group.js";
+import { groupsPage } from "./groups.js";
 import { currentLink } from "./links.js";
 import { logView } from "./log.js";
 import { overview } from "./overview.js";
+import { topicView } from "./topic.js";
+
+const NAMED_VIEWS = new Map(Object.entries({ logs: logView, topics: topicView, groups: groupView }));
 
 const main = /** @type {HTMLElement} */ (document.querySelector("main"));
 const signOut = /** @type {HTMLElement} */ (document.getElementById("sign-out"));
@@ -33,11 +38,16 @@ function replace(content, focused = document.activeElement?.id) {
 }
 
 async function navigate() {
-  const { log, parameters } = currentLink();
-  const signal = begin(log ?? "Overview");
-  const content = log
-    ? await logView(log, parameters, signal).catch((error) => [errorView(error)])
-    : overview(parameters, signal);
+  const { kind, name, parameters } = currentLink();
+  const namedView = name && NAMED_VIEWS.get(kind);
+  const isGroups = kind === "groups";
+  const signal = begin(namedView ? name : isGroups ? "Groups" : "Overview");
+  document.querySelectorAll("header nav a").forEach((link) => {
+    link.ariaCurrent = (link.id === "groups") === isGroups ? "true" : null;
+  });
+  const content = namedView
+    ? await namedView(name, parameters, signal).catch((error) => [errorView(error)])
+    : (isGroups ? groupsPage : overview)(parameters, signal);
   if (!signal.aborted) replace(content);
 }
 
@@ -71,7 +81,7 @@ function signIn() {
 addEventListener("hashchange", navigate);
 addEventListener("unauthenticated", signIn);
 addEventListener("keydown", (event) => {
-  const isTyping = event.target instanceof HTMLElement && event.target.matches("input, textarea");
+  const isTyping = event.target instanceof HTMLElement && event.target.matches("input, textarea, select");
   if (event.key !== "/" || isTyping) return;
   event.preventDefault();
   document.getElementById("search")?.focus();

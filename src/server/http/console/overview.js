@@ -1,19 +1,21 @@
-// The first view: what is wrong, charts, the nodes and the logs.
+// The first view: what is wrong, charts, the nodes, the groups that lag, and the topics.
 
-import { errorView, poll, request } from "./api.js";
+import { eachGroup, errorView, poll, request } from "./api.js";
 import { chartsView } from "./charts.js";
-import { createLog } from "./dialogs.js";
+import { createTopic } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, show, table } from "./dom.js";
 import { count, rate, size } from "./format.js";
-import { go, logLink, overviewLink } from "./links.js";
+import { mostLagging } from "./groups.js";
+import { DEFAULT_LOG, overviewLink, topicLink } from "./links.js";
+import { link, PAGE_ROWS, pagedList } from "./parts.js";
 
-/** @typedef {import("./api.js").ListedLog} ListedLog */
+/** @typedef {import("./api.js").ListedTopic} ListedTopic */
 /**
  * @typedef {{id: string, status: {role: string, version: string, lag_records: number | null,
  *   disk_percent: number | null, problem: string | null}}} Node
  */
 
-const PAGE_LOGS = 50;
+const MAX_LAGGING = 5;
 
 /**
  * @param {import("./links.js").Parameters} parameters
@@ -23,7 +25,7 @@ export function overview(parameters, signal) {
   const readiness = element("div", { class: "stack" });
   const check = async () => (await request("readyz", { signal }), show(readiness));
   poll(signal, check, (error) => show(readiness, errorView(error)));
-  return [readiness, chartsView(signal), nodesView(signal), logsView(parameters, signal)];
+  return [readiness, chartsView(signal), nodesView(signal), laggingView(signal), topicsView(parameters, signal)];
 }
 
 /** @param {AbortSignal} signal */
@@ -58,70 +60,78 @@ function nodesView(signal) {
   return view;
 }
 
+/** @param {AbortSignal} signal */
+function laggingView(signal) {
+  const view = element("div", { class: "stack" });
+  async function* lagging() {
+    for await (const group of eachGroup(signal)) if (group.lag || group.behind_retention || group.problem) yield group;
+  }
+  const refresh = async () => {
+    const content = await mostLagging(lagging(), MAX_LAGGING);
+    show(view, content && card(row(element("h2", {}, "Groups that lag")), ...content));
+  };
+  // The list of topics shows the same error.
+  poll(signal, refresh, () => show(view));
+  return view;
+}
+
+/**
+ * The default log as a topic, if the caller may see it.
+ * @param {AbortSignal} signal
+ * @returns {Promise<ListedTopic[]>}
+ */
+async function defaultTopic(signal) {
+  /** @type {{logs: import("./api.js").ListedLog[]}} */
+  const { logs } = await request("v1/logs", { query: { contains: DEFAULT_LOG }, signal });
+  return logs.map((log) => ({ ...log, partitions: 1, records: log.next_offset - log.lowest_offset }));
+}
+
 /**
  * @param {import("./links.js").Parameters} parameters
  * @param {AbortSignal} signal
  */
-function logsView({ contains = "", after }, signal) {
-  const list = element("div", { class: "parts" }, empty("Loading…"));
-  const welcome = empty("Nothing is stored yet. Create a log, or open @default and append a record.");
-  const paging = element("div", { class: "row end", hidden: true });
-  const name = element("input", {
-    id: "search",
-    type: "search",
-    value: contains,
-    placeholder: "Find a log",
-    "aria-label": "Find a log",
-  });
-  const submit = (/** @type {Event} */ event) => (
-    event.preventDefault(),
-    go(overviewLink({ contains: name.value.trim() }))
-  );
-  const link = (/** @type {string} */ text, /** @type {string} */ after) =>
-    element("a", { class: "button", href: overviewLink({ contains, after }) }, text);
-  /** @type {{at: number, ends: Map<string, bigint>}} */
-  let last = { at: 0, ends: new Map() };
-  const refresh = async () => {
-    /** @type {{logs: ListedLog[], next_after: string | null}} */
-    const { logs, next_after } = await request("v1/logs", { query: { contains, after, limit: PAGE_LOGS }, signal });
+function topicsView(parameters, signal) {
+  const { contains = "", after } = parameters;
+  const hasDefault = !after && DEFAULT_LOG.includes(contains.toLowerCase());
+  /** @type {{at: number, records: Map<string, number>}} */
+  let last = { at: 0, records: new Map() };
+  const read = async () => {
+    const page = await request("v1/topics", { query: { contains, after, limit: PAGE_ROWS }, signal });
+    /** @type {ListedTopic[]} */
+    const topics = [...(hasDefault ? await defaultTopic(signal) : []), ...page.topics];
     const at = performance.now() / 1000;
-    const rows = logs.map((log) =>
-      cellsOf(log, Number(log.next_offset - (last.ends.get(log.name) ?? log.next_offset)) / (at - last.at)),
-    );
-    last = { at, ends: new Map(logs.map((log) => [log.name, log.next_offset])) };
-    const none = empty(contains ? "No log has such a name." : "There is no log that you may see.");
-    show(
-      list,
-      logs.length
-        ? table([["Name"], ["Records", "number"], ["Size", "number"], ["Appends", "number wide"]], rows)
+    const rows = topics.map((topic) => {
+      return cellsOf(topic, (Number(topic.records) - (last.records.get(topic.name) ?? NaN)) / (at - last.at));
+    });
+    last = { at, records: new Map(topics.map((topic) => [topic.name, Number(topic.records)])) };
+    const none = empty(contains ? "No topic has such a name." : "There is no topic that you may see.");
+    const isNew = !contains && !page.topics.length && topics.length === 1 && !topics[0].records;
+    const content = [
+      topics.length
+        ? table(
+            [
+              ["Name"],
+              ["Partitions", "number wide"],
+              ["Records", "number"],
+              ["Size", "number"],
+              ["Growth", "number wide"],
+            ],
+            rows,
+          )
         : none,
-      !contains && logs.length === 1 && logs[0].name === "@default" && !logs[0].next_offset && welcome.cloneNode(true),
-    );
-    show(paging, after && link("First page", ""), next_after && link("Next page", next_after));
-    paging.hidden = !paging.hasChildNodes();
+      isNew && empty("Nothing is stored yet. Create a topic, or open @default and append a record."),
+    ];
+    return { content, next_after: page.next_after };
   };
-  poll(signal, refresh, (error) => show(list, errorView(error)));
-  const form = element(
-    "form",
-    { class: "row", role: "search", submit },
-    element("h1", {}, "Logs"),
-    name,
-    button("Create log", createLog),
-  );
-  return card(form, list, paging);
+  const list = { title: "Topics", noun: "topic", action: button("Create topic", createTopic), linkTo: overviewLink };
+  return pagedList(list, parameters, signal, read);
 }
 
 /**
- * @param {ListedLog} log
+ * @param {ListedTopic} topic
  * @param {number} perSecond
  */
-function cellsOf({ name, lowest_offset, next_offset, bytes, segments, problem }, perSecond) {
-  const title = element(
-    "div",
-    {},
-    element("a", { href: logLink(name) }, name),
-    problem && element("p", { class: "bad" }, problem),
-  );
-  const figures = segments ? [count(next_offset - lowest_offset), size(bytes)] : ["–", "–"];
-  return [title, ...figures, perSecond > 0 ? rate(perSecond) : muted("–")];
+function cellsOf({ name, partitions, records, bytes, problem }, perSecond) {
+  const title = element("div", {}, link(topicLink(name), name), problem && element("p", { class: "bad" }, problem));
+  return [title, count(partitions), count(records), size(bytes), perSecond > 0 ? rate(perSecond) : muted("–")];
 }

@@ -1,208 +1,224 @@
-// The records of a log: a page of them, a search, or a live tail.
+// The records of a topic or of one log: a page of them, a search, or a live tail.
 
-import { errorView, logPath, request, sleep, statusOf } from "./api.js";
-import { button, card, checkbox, element, empty, field, row, show, valuesOf } from "./dom.js";
+import { ApiError, errorView, isTransient, pause, sleep } from "./api.js";
+import { card, element, empty, row, show } from "./dom.js";
 import { count, counted } from "./format.js";
-import { headerOf, patternOf, withZone } from "./input.js";
-import { go, logLink } from "./links.js";
-import { pageItems } from "./record.js";
+import { filterOf, offsetOf } from "./input.js";
+import { drain, failureViews, firstBatch, merge } from "./merge.js";
+import { max, min, rangeOf, Scan } from "./scan.js";
+import { searchForm } from "./search.js";
+import { LIVE_RECORDS, Tail } from "./tail.js";
 
-/** @typedef {import("./api.js").Page} Page */
+/** @typedef {import("./api.js").Partition} Partition */
+/** @typedef {import("./api.js").Query} Query */
+/** @typedef {import("./scan.js").Entry} Entry */
+/** @typedef {import("./scan.js").Range} Range */
+/**
+ * @typedef {object} Source
+ * @property {Partition[]} partitions
+ * @property {() => Promise<Partition[]>} refresh
+ * @property {(query: Query) => string} link
+ */
 
 const PAGE_RECORDS = 50;
-const LIVE_RECORDS = 200;
-const LIVE_PAUSE_MS = 250;
+const PROGRESS_MS = 250;
+const LIVE_PAUSE_MS = 500;
 const RETRY_MS = 1000;
 
-/**
- * A time needs no `@` here.
- * @param {string} text
- */
-const offsetOf = (text) => (/^(start|end|-?\d+|\d*:\d*|@.*)$/.test(text) ? text : `@${text}`);
+/** @param {bigint[]} numbers */
+const sum = (numbers) => numbers.reduce((total, number) => total + number, 0n);
 
+/**
+ * The newest record comes first, unless the parameter `offset` names a start. `before` or `after` has an offset for each
+ * partition, and names the page that ends or begins there.
+ */
 export class RecordsView {
-  #list = element("ol", { class: "records" });
-  #notice = element("div", { hidden: true });
+  #list = element("ol");
+  #notice = element("div", { class: "parts", hidden: true });
   #status = element("p", { class: "muted", role: "status" }, "Loading…");
   #paging = row();
+  /** @type {Query | undefined} */
+  #filter;
+  #source;
+  #parameters;
+  #signal;
 
   /**
-   * @param {import("./api.js").Log} log
+   * @param {Source} source
    * @param {import("./links.js").Parameters} parameters
    * @param {AbortSignal} signal
    */
-  constructor(log, { text = "", grep = "", key = "", header = "", offset = "", live }, signal) {
-    this.log = log;
-    this.signal = signal;
-    this.filter = { text, grep, key, header };
-    this.isSearch = Boolean(text || grep || key || header);
-    this.element = card(this.#form(offset, Boolean(live)), this.#list, this.#notice, row(this.#status, this.#paging));
-    (live ? this.#tail() : this.#browse(offset)).catch((error) => {
+  constructor(source, parameters, signal) {
+    this.#source = source;
+    this.#parameters = parameters;
+    this.#signal = signal;
+    const titles = ["Partition", "Offset", "Time", "Value"].map((title) => element("span", {}, title));
+    const style = `records${parameters.live ? " live" : ""}${source.partitions.length > 1 ? " partitioned" : ""}`;
+    const records = element("div", { class: style }, element("div", { class: "titles" }, ...titles), this.#list);
+    this.element = card(searchForm(source, parameters), records, this.#notice, row(this.#status, this.#paging));
+    this.#run().catch((error) => {
       this.#notify(errorView(error));
-      show(this.#status, live ? "Stopped" : "Not complete");
-      show(this.#paging, this.#link("Oldest", "start"), this.#link("Newest", ""));
+      show(this.#status, parameters.live ? "Stopped" : "Not complete");
+      show(this.#paging, this.#link("Newest", { offset: "" }), this.#link("Oldest", { offset: "start" }));
     });
   }
 
-  /**
-   * @param {string} offset
-   * @param {boolean} isLive
-   */
-  #form(offset, isLive) {
-    const { text, grep, key, header } = this.filter;
-    const apply = (/** @type {object} */ more) => {
-      const { value, regex, offset, ...others } = valuesOf(form);
-      go(logLink(this.log.name, { [regex ? "grep" : "text"]: value, ...others, offset: withZone(offset), ...more }));
-    };
-    const live = button("Live tail", () => apply({ offset: "", live: !isLive }));
-    Object.assign(live, { id: "live", ariaPressed: `${isLive}` });
-    /** @type {HTMLFormElement} */
-    const form = element(
-      "form",
-      { class: "search", role: "search", submit: (event) => (event.preventDefault(), apply({})) },
-      element(
-        "div",
-        { class: "with-option" },
-        field("Value contains", { id: "search", name: "value", value: grep || text }),
-        checkbox("Regex", { name: "regex", checked: Boolean(grep) }),
-      ),
-      field("Key", { id: "key", name: "key", value: key }),
-      field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
-      field("From offset or time", { id: "offset", name: "offset", value: offset, placeholder: "120, 1h, today" }),
-      element("button", { id: "find" }, "Search"),
-      live,
-    );
-    return form;
+  async #run() {
+    this.#filter = filterOf(this.#parameters);
+    await (this.#parameters.live ? this.#tail() : this.#browse());
   }
 
-  /** @param {HTMLElement} [notice] */
-  #notify(notice) {
-    this.#notice.hidden = !notice;
-    show(this.#notice, notice);
+  /** @param {(HTMLElement | false)[]} notices */
+  #notify(...notices) {
+    show(this.#notice, ...notices);
+    this.#notice.hidden = !this.#notice.hasChildNodes();
+  }
+
+  /** @param {Query} place */
+  #href(place) {
+    const { text, grep, key, header, partition, offset } = this.#parameters;
+    return this.#source.link({ text, grep, key, header, partition, offset, ...place });
   }
 
   /**
    * @param {string} text
-   * @param {string | bigint} offset
+   * @param {Query} place
    */
-  #link(text, offset) {
-    return element("a", { class: "button", href: logLink(this.log.name, { ...this.filter, offset }) }, text);
+  #link(text, place) {
+    return element("a", { class: "button", href: this.#href(place) }, text);
+  }
+
+  /** @param {Partition[]} partitions */
+  #chosen(partitions) {
+    const { partition } = this.#parameters;
+    const chosen = partitions.filter((each) => !partition || `${each.partition}` === partition);
+    if (!chosen.length) throw new ApiError(404, { detail: `there is no partition ${partition}` });
+    return chosen;
   }
 
   /**
-   * @param {import("./api.js").Query} query
-   * @returns {Promise<Page>}
+   * The range of each partition that the parameters leave for this page and those after it.
+   * @param {Partition[]} partitions
    */
-  #read(query) {
-    const { name, log_id } = this.log;
-    const { text, grep, key, header } = this.filter;
-    const wanted = header && headerOf(header);
-    // Only the response to a filter says whether its range has more.
-    query = {
-      grep: grep || patternOf(text) || "^",
-      key,
-      header: wanted && `${wanted.name}=${wanted.text}`,
-      log_id,
-      skip_corrupt: true,
-      tags: true,
-      ...query,
-    };
-    return request(`v1/${logPath(name)}/records`, { query, signal: this.signal });
-  }
-
-  /**
-   * A request scans only a part of the log, and returns only so many bytes, so a page may take several.
-   * @param {string} start
-   */
-  async #browse(start) {
-    const { lowest_offset: lowest, next_offset: end } = this.log;
-    let offset = start.trim() ? offsetOf(start.trim()) : this.isSearch ? "start" : `-${PAGE_RECORDS}`;
-    /** @type {bigint[]} */
-    const offsets = [];
-    let page;
-    do {
-      page = await this.#read({ offset, limit: PAGE_RECORDS - offsets.length, max_bytes: 4 << 20 });
-      this.#list.append(...pageItems(this.log.name, page));
-      offsets.push(...page.records.map((record) => record.offset));
-      offset = `${page.next_offset}:${page.end_offset ?? ""}`;
-      show(this.#status, `Searching: at offset ${page.next_offset} of ${end}…`);
-    } while (page.more && page.next_offset < end && offsets.length < PAGE_RECORDS);
-    const hasMore = page.next_offset < end;
-    if (!this.#list.hasChildNodes()) {
-      const nothing = lowest === end ? "This log has no records." : "There is no record from here on.";
-      this.#notify(empty(this.isSearch ? "No record matches." : nothing));
+  async #ranges(partitions) {
+    const { offset = "", before, after } = this.#parameters;
+    const ranges = partitions.map((each) => ({ from: each.lowest_offset, end: each.next_offset }));
+    const positions = (before ?? after)?.split(".");
+    if (positions?.some((position) => !/^\d+$/.test(position)))
+      throw new ApiError(400, { detail: "the link is broken" });
+    // Further pages need only the end of a range, and its start may have been removed by then.
+    if (offset && offset !== "start" && (!positions || offset.includes(":"))) {
+      const spec = offsetOf(offset, partitions.length);
+      const resolve = async (/** @type {[number, Partition]} */ [index, partition]) => {
+        // The summary reports a log that can't be read.
+        if (partition.segments) ranges[index] = await rangeOf(partition, spec, this.#signal);
+      };
+      await drain([...partitions.entries()], resolve);
     }
-    const scope = hasMore ? `before offset ${page.next_offset}` : "up to the end of the log";
-    show(
-      this.#status,
-      this.isSearch
-        ? `${counted(offsets.length, "record")} found ${scope}`
-        : `${count(offsets.length)} of ${counted((hasMore ? end : page.next_offset) - lowest, "record")}`,
-    );
-    const first = offsets[0] ?? page.next_offset;
-    const hasOlder = !this.isSearch && first > lowest;
-    show(
-      this.#paging,
-      hasOlder && this.#link("Oldest", "start"),
-      hasOlder && this.#link("Older", first - lowest > PAGE_RECORDS ? first - BigInt(PAGE_RECORDS) : lowest),
-      hasMore && this.#link(this.isSearch ? "Search on" : "Newer", page.more ? offset : page.next_offset),
-      hasMore && !this.isSearch && this.#link("Newest", ""),
-    );
+    if (!positions) return ranges;
+    return ranges.map(({ end }, index) => {
+      const lowest = partitions[index].lowest_offset;
+      const position = BigInt(positions[index] ?? 0);
+      return before ? { from: lowest, end: min(position, end) } : { from: max(position, lowest), end };
+    });
   }
 
-  /** Long polling, since an event stream can't send a token. It continues through restarts. */
+  async #browse() {
+    const { offset, before, after } = this.#parameters;
+    const partitions = this.#chosen(this.#source.partitions);
+    const ranges = await this.#ranges(partitions);
+    const isBackward = Boolean(before || (!after && !offset));
+    const batch = firstBatch(PAGE_RECORDS, partitions.length);
+    const options = { filter: this.#filter, isBackward, firstBatch: batch, signal: this.#signal };
+    const scans = partitions.map((partition, index) => new Scan(partition, ranges[index], options));
+    const showAll = (/** @type {Entry[]} */ entries) => {
+      const items = entries.map((entry) => entry.item);
+      this.#place(isBackward === !offset ? items : items.reverse());
+    };
+    const { entries, failures } = await merge(scans, PAGE_RECORDS, this.#progress(scans, showAll));
+    showAll(entries);
+    const nRecords = sum(partitions.map((each) => each.next_offset - each.lowest_offset));
+    const nothing = this.#filter ? "No record matches." : nRecords ? "There is no record here." : "No records yet.";
+    this.#notify(...failureViews(failures), !entries.length && empty(nothing));
+    const hasMore = scans.some((scan) => scan.nLeft > 0 && !failures.has(scan));
+    const nShown = entries.filter((entry) => entry.tag).length;
+    const found = `${counted(nShown, "record")} found${hasMore ? " so far" : ""}`;
+    const shown = `${count(nShown)} of ${counted(max(nRecords, BigInt(nShown)), "record")}`;
+    show(this.#status, `${this.#filter ? found : shown}, ${offset ? "oldest" : "newest"} first`);
+    this.#showPaging(scans, ranges, hasMore);
+  }
+
+  /**
+   * Items that are shown already aren't moved, so they keep their selection and how far they are scrolled.
+   * @param {HTMLElement[]} items
+   */
+  #place(items) {
+    const kept = new Set(/** @type {Element[]} */ (items));
+    [...this.#list.children].forEach((item) => kept.has(item) || item.remove());
+    items.forEach((item, index) => item.parentNode || this.#list.insertBefore(item, this.#list.children[index]));
+  }
+
+  /**
+   * Shows how far a slow page is, and what a search has found so far.
+   * @param {Scan[]} scans
+   * @param {(entries: Entry[]) => void} showAll
+   */
+  #progress(scans, showAll) {
+    const nUnread = () => sum(scans.map((scan) => scan.nUnread));
+    const total = nUnread();
+    let shownAt = performance.now();
+    return (/** @type {Entry[]} */ entries) => {
+      if (!this.#filter || performance.now() - shownAt < PROGRESS_MS) return;
+      shownAt = performance.now();
+      showAll(entries);
+      show(this.#status, `Searching: ${count(total - nUnread())} of ${counted(total, "record")}…`);
+    };
+  }
+
+  /**
+   * @param {Scan[]} scans
+   * @param {Range[]} ranges as they were before the page was read
+   * @param {boolean} hasMore in the direction in which it was read
+   */
+  #showPaging(scans, ranges, hasMore) {
+    const { isBackward } = scans[0];
+    const positions = scans.map((scan) => scan.position);
+    const starts = isBackward ? positions : ranges.map((range) => range.from);
+    const ends = isBackward ? ranges.map((range) => range.end) : positions;
+    const hasOlder = isBackward ? hasMore : scans.some((scan, index) => starts[index] > scan.partition.lowest_offset);
+    const hasNewer = isBackward ? scans.some((scan, index) => ends[index] < scan.partition.next_offset) : hasMore;
+    const links = [
+      hasNewer && this.#link("Newest", { offset: "" }),
+      hasNewer && this.#link("Newer", { after: ends.join(".") }),
+      hasOlder && this.#link("Older", { before: starts.join(".") }),
+      hasOlder && this.#link("Oldest", { offset: "start" }),
+    ];
+    show(this.#paging, ...(this.#parameters.offset ? links.reverse() : links));
+  }
+
+  /** Continues through restarts. */
   async #tail() {
-    const list = this.#list;
-    list.classList.add("live");
-    /** @type {import("./api.js").Query} */
-    let position = { offset: `-${PAGE_RECORDS}` };
-    // After a failure the next request returns at once, to show that the server is back.
-    let wait = "";
-    while (!this.signal.aborted) {
+    const tail = new Tail(this.#filter, this.#signal);
+    while (!this.#signal.aborted) {
       try {
-        const page = await this.#read({ ...position, wait, limit: LIVE_RECORDS });
-        const isAtEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 40;
-        list.append(...pageItems(this.log.name, page));
-        while (list.childElementCount > LIVE_RECORDS) list.firstElementChild?.remove();
-        if (isAtEnd) list.scrollTop = list.scrollHeight;
-        const last = page.records.at(-1);
-        if (page.next_offset !== position.offset) {
-          position = { offset: page.next_offset, previous: last?.offset === page.next_offset - 1n && last.tag };
+        const began = performance.now();
+        const partitions = this.#chosen(await this.#source.refresh());
+        const refreshMs = performance.now() - began;
+        const { entries, failures, nSkipped, positions } = await tail.next(partitions);
+        if (nSkipped) {
+          const link = element("a", { href: this.#href({ before: positions.join(".") }) }, counted(nSkipped, "offset"));
+          this.#list.prepend(element("li", { class: "empty" }, link, " skipped, to keep up"));
         }
-        // A page may also be full by its bytes. A search that finds little keeps up anyway.
-        if (page.records.length >= (this.isSearch ? LIVE_RECORDS : 1)) {
-          const offset = await this.#skipTo(page.next_offset);
-          if (offset !== page.next_offset) position = { offset };
-        }
-        this.#notify(list.hasChildNodes() ? undefined : empty("Waiting for records…"));
-        show(this.#status, `Live, at offset ${position.offset}`);
-        wait = "25s";
-        await sleep(page.more ? 0 : LIVE_PAUSE_MS);
+        this.#list.prepend(...entries.map((entry) => entry.item));
+        [...this.#list.children].slice(LIVE_RECORDS + 1).forEach((item) => item.remove());
+        this.#notify(...failureViews(failures), !this.#list.hasChildNodes() && empty("Waiting for records…"));
+        show(this.#status, "Live, newest first");
+        await pause(refreshMs, LIVE_PAUSE_MS);
       } catch (error) {
-        if (![0, 429, 502, 503, 504].includes(statusOf(error) ?? -1)) throw error;
+        if (!isTransient(error)) throw error;
         show(this.#status, element("span", { class: "bad" }, "Reconnecting…"));
-        wait = "";
         await sleep(RETRY_MS);
       }
     }
-  }
-
-  /**
-   * Where a tail continues that has fallen behind. What it leaves out is marked.
-   * @param {bigint} offset
-   */
-  async #skipTo(offset) {
-    /** @type {import("./api.js").Log} */
-    const { next_offset } = await request(`v1/${logPath(this.log.name)}`, { signal: this.signal });
-    const target = next_offset - BigInt(PAGE_RECORDS);
-    if (target - offset < LIVE_RECORDS) return offset;
-    const link = element(
-      "a",
-      { href: logLink(this.log.name, { ...this.filter, offset }) },
-      counted(target - offset, "offset"),
-    );
-    this.#list.append(element("li", { class: "empty" }, link, " skipped, to keep up"));
-    this.#list.scrollTop = this.#list.scrollHeight;
-    return target;
   }
 }

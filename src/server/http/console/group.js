@@ -1,0 +1,206 @@
+// The view of a consumer group: its lag in each partition and its members, and the dialogs that reset and delete it.
+
+import { errorView, groupPath, request, sentence } from "./api.js";
+import { ask, nameCheck } from "./dialogs.js";
+import {
+  button,
+  card,
+  checkbox,
+  choice,
+  element,
+  empty,
+  field,
+  muted,
+  problem,
+  row,
+  show,
+  table,
+  valuesOf,
+} from "./dom.js";
+import { count, counted, numberRanges, time, visible } from "./format.js";
+import { BEHIND_RETENTION } from "./groups.js";
+import { withZone } from "./input.js";
+import { groupLink, groupsLink, logLink, topicLink } from "./links.js";
+import { link, polled, trail } from "./parts.js";
+import { max } from "./scan.js";
+
+/**
+ * @typedef {{member: string, instance: string | null, client_id: string, host: string,
+ *   topics: {name: string, partitions: number[]}[]}} Member
+ */
+/**
+ * @typedef {{topic: string, partition: number, offset: bigint | null, lowest_offset: bigint, next_offset: bigint,
+ *   lag: bigint, behind_retention: boolean, member: string | null, updated: string | null,
+ *   problem: string | null}} Position
+ */
+/** @typedef {import("./api.js").ListedGroup & {assignments: Member[], partitions: Position[]}} Group */
+/** @typedef {{partition: number, previous_offset: bigint | null, offset: bigint, lag: bigint}} Move */
+
+/**
+ * @param {string} name
+ * @param {import("./links.js").Parameters} _parameters
+ * @param {AbortSignal} signal
+ */
+export async function groupView(name, _parameters, signal) {
+  const read = () => request(`v1/${groupPath(name)}`, { signal });
+  const title = trail(link(groupsLink(), "Groups"), visible(name));
+  /** @type {Group} */
+  let group;
+  try {
+    group = await read();
+  } catch (error) {
+    return [row(title), errorView(error)];
+  }
+  const details = element("div", { class: "stack" }, ...detailsOf(group));
+  return [
+    row(
+      title,
+      group.topics.length > 0 && button("Reset offsets", () => resetGroup(group)),
+      button("Delete group", () => deleteGroup(group), "danger"),
+    ),
+    polled(details, signal, async () => detailsOf((group = await read()))),
+  ];
+}
+
+/** @param {Group} group */
+function detailsOf(group) {
+  const facts = [sentence(group.state), counted(group.members, "member"), `lag ${count(group.lag)}`];
+  const members = group.assignments.length ? membersTable(group.assignments) : empty("No consumer is connected.");
+  return [
+    muted(facts.join(" · ")),
+    group.behind_retention && problem(sentence(BEHIND_RETENTION), "The partitions that lost them are marked below"),
+    group.problem && problem(`The lag is incomplete: ${group.problem}`),
+    card(row(element("h2", {}, "Members")), members),
+    ...group.topics.map(({ name, lag }) => {
+      const positions = group.partitions.filter((position) => position.topic === name);
+      const heading = row(element("h2", {}, link(topicLink(name), name)), muted(`lag ${count(lag)}`));
+      return card(heading, positionsTable(positions, group.assignments));
+    }),
+  ];
+}
+
+/** @param {Member[]} members */
+function membersTable(members) {
+  const rows = members.map(({ member, instance, client_id, host, topics }) => [
+    visible(instance ?? client_id),
+    muted(visible(member)),
+    visible(host),
+    element(
+      "div",
+      {},
+      ...topics.map(({ name, partitions }) => element("p", {}, `${name}: ${numberRanges(partitions)}`)),
+    ),
+  ]);
+  return table([["Client"], ["Member id", "wide"], ["Host", "wide"], ["Partitions"]], rows);
+}
+
+/**
+ * @param {Position[]} positions
+ * @param {Member[]} members
+ */
+function positionsTable(positions, members) {
+  const clients = new Map(members.map(({ member, instance, client_id }) => [member, instance ?? client_id]));
+  const most = Number(positions.reduce((most, { lag }) => max(most, lag), 1n));
+  const rows = positions.map((position) => {
+    const { topic, partition, offset, lowest_offset, next_offset, lag, member, updated } = position;
+    const href = logLink(partition ? `${topic}~${partition}` : topic, { offset: max(offset ?? 0n, lowest_offset) });
+    const lost = position.behind_retention && `${counted(lowest_offset - (offset ?? 0n), "unread record")} removed`;
+    const trouble = position.problem ?? lost;
+    return [
+      element("div", {}, `${partition}`, trouble && element("p", { class: "bad" }, trouble)),
+      offset === null ? muted("none") : link(href, `${offset}`),
+      position.problem ? "–" : `${next_offset}`,
+      position.problem ? "–" : count(lag),
+      element("progress", { value: `${Number(lag) / most}`, "aria-hidden": "true" }),
+      member ? visible(clients.get(member) ?? member) : muted("–"),
+      updated ? time(updated) : muted("–"),
+    ];
+  });
+  return table(
+    [
+      ["Partition"],
+      ["Offset", "number"],
+      ["End", "number"],
+      ["Lag", "number"],
+      ["", "bar wide"],
+      ["Client", "wide"],
+      ["Committed", "short wide"],
+    ],
+    rows,
+  );
+}
+
+/**
+ * Members outlive a listener that was stopped, so they may have to be removed.
+ * @param {Group} group
+ */
+function forceOption({ members }) {
+  if (!members) return [];
+  return [
+    problem(`The group has ${counted(members, "member")}`, "Stop its consumers first, or they would undo the change"),
+    checkbox("Force: its consumers are gone for good", { name: "force" }),
+  ];
+}
+
+/** @param {Group} group */
+function resetGroup(group) {
+  /** @type {(values: Record<string, string>, dry_run: boolean) => Promise<{partitions: Move[]}>} */
+  const reset = ({ topic, to, time, force }, dry_run) => {
+    const target = to === "time" ? `@${withZone(time).replace(/^@/, "")}` : to;
+    const body = { topic, to: target, dry_run, force: Boolean(force) };
+    return request(`v1/${groupPath(group.name)}/reset`, { method: "POST", body });
+  };
+  const when = field("Time", { name: "time", value: "1h", placeholder: "1h, yesterday, 2026-12-19 10:00" });
+  const preview = element("div", { class: "stack preview" });
+  const content = [
+    choice(
+      "Topic",
+      { name: "topic" },
+      group.topics.map(({ name }) => [name, name]),
+    ),
+    choice("Continue at", { name: "to" }, [
+      ["start", "the oldest record"],
+      ["end", "the end, and skip all records"],
+      ["time", "a time"],
+    ]),
+    when,
+    preview,
+    ...forceOption(group),
+  ];
+  const form = ask(`Reset ${visible(group.name)}`, content, ["Reset", "danger"], async (values) => {
+    await reset(values, false);
+    return groupLink(group.name);
+  });
+  let nPreviews = 0;
+  const showPreview = async () => {
+    const values = valuesOf(form);
+    const number = ++nPreviews;
+    when.hidden = values.to !== "time";
+    const views = await reset(values, true).then(movesView, (error) => [errorView(error)]);
+    if (number === nPreviews) show(preview, ...views);
+  };
+  form.addEventListener("input", showPreview);
+  showPreview();
+}
+
+/** @param {{partitions: Move[]}} plan */
+function movesView({ partitions }) {
+  const total = partitions.reduce((sum, { lag }) => sum + lag, 0n);
+  const rows = partitions.map(({ partition, previous_offset, offset, lag }) => {
+    return [`${partition}`, `${previous_offset ?? "none"}`, `${offset}`, count(lag)];
+  });
+  return [
+    element("p", { role: "status" }, `The group will have ${counted(total, "record")} to read.`),
+    table([["Partition"], ["Offset now", "number"], ["New offset", "number"], ["Lag", "number"]], rows),
+  ];
+}
+
+/** @param {Group} group */
+function deleteGroup(group) {
+  const warning = element("p", {}, "Its offsets in all topics can't be restored. The records stay.");
+  const content = [warning, ...forceOption(group), nameCheck(group.name)];
+  ask(`Delete ${visible(group.name)}`, content, ["Delete", "danger"], async ({ force }) => {
+    await request(`v1/${groupPath(group.name)}`, { method: "DELETE", query: { force: Boolean(force) } });
+    return groupsLink();
+  });
+}

@@ -1,0 +1,45 @@
+// The form above a list of records. It changes only the address, which has the whole state of the view.
+
+import { button, checkbox, choice, element, field, valuesOf } from "./dom.js";
+import { withZone } from "./input.js";
+import { go } from "./links.js";
+
+/**
+ * @param {import("./records.js").Source} source
+ * @param {import("./links.js").Parameters} parameters
+ */
+export function searchForm({ partitions, link }, { text, grep, key, header, partition, offset, live }) {
+  const apply = (/** @type {import("./api.js").Query} */ more) => {
+    const { value, regex, offset, ...others } = valuesOf(form);
+    go(link({ [regex ? "grep" : "text"]: value, ...others, offset: withZone(offset), ...more }));
+  };
+  const tail = button("Live tail", () => apply({ offset: "", live: !live }));
+  Object.assign(tail, { id: "live", ariaPressed: `${Boolean(live)}` });
+  const isOne = partitions.length === 1 || partition;
+  const numbers = partitions.map((each) => [`${each.partition}`, `${each.partition}`]);
+  const change = () => apply({ live });
+  /** @type {HTMLFormElement} */
+  const form = element(
+    "form",
+    { class: "search", role: "search", submit: (event) => (event.preventDefault(), apply({})) },
+    element(
+      "div",
+      { class: "with-option" },
+      field("Value contains", { id: "search", name: "value", value: grep || text }),
+      checkbox("Regex", { name: "regex", checked: Boolean(grep) }),
+    ),
+    field("Key", { id: "key", name: "key", value: key }),
+    field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
+    partitions.length > 1 &&
+      choice("Partition", { id: "partition", name: "partition", change }, [["", "All"], ...numbers], partition),
+    field(isOne ? "From offset or time" : "From time", {
+      id: "offset",
+      name: "offset",
+      value: offset,
+      placeholder: isOne ? "120, 1h, today" : "1h, today, start",
+    }),
+    element("button", { id: "find" }, "Search"),
+    tail,
+  );
+  return form;
+}

@@ -1,0 +1,118 @@
+"""Consumer groups: their members and lag, and resetting and deleting them."""
+
+import contextlib
+import json
+import time
+from urllib.parse import quote
+
+from browser import CONSOLE, PHONE, call, create_topic, look, press, produce, values, visit
+from confluent_kafka import Consumer, TopicPartition
+from nodes import wait_until
+from playwright.sync_api import Locator, Page, expect
+from programs import KAFKA, server
+
+N_PARTITIONS = 12
+N_RECORDS = 300
+
+
+def shop() -> None:
+    """Twelve partitions of orders, the newest of which is from now."""
+    create_topic("orders", N_PARTITIONS)
+    now_ms = int(time.time() * 1000)
+    for partition in range(N_PARTITIONS):
+        records = []
+        for number in range(partition, N_PARTITIONS * N_RECORDS, N_PARTITIONS):
+            value = {"order": number, "status": ["open", "paid"][number % 2]}
+            at = now_ms - (N_PARTITIONS * N_RECORDS - number) * 731
+            headers = [{"name": "source", "text": "shop"}]
+            records.append({"key": f"order-{number}", "headers": headers, "text": json.dumps(value), "timestamp": at})
+        produce("orders", partition, records)
+
+
+def billing() -> None:
+    """A group that lags by ten times the partition's number. Its member is static, so it stays after a close."""
+    settings = {"bootstrap.servers": KAFKA, "group.id": "billing", "enable.auto.commit": False}
+    static = {"group.instance.id": "billing-1", "session.timeout.ms": 300_000}
+    with contextlib.closing(Consumer(settings | static)) as consumer:
+        consumer.subscribe(["orders"])
+        wait_until("it has joined", lambda: (consumer.poll(0.05), consumer.assignment())[1])
+        offsets = [TopicPartition("orders", number, N_RECORDS - 10 * number) for number in range(N_PARTITIONS)]
+        consumer.commit(offsets=offsets, asynchronous=False)
+
+
+def cells(page: Page, row: str) -> Locator:
+    return page.get_by_role("row", name=row).get_by_role("cell")
+
+
+def check_a_group_shows_its_lag_and_is_reset_and_deleted() -> None:
+    with server(f"--kafka-addr {KAFKA}"), visit(f"{CONSOLE}#/groups") as page:
+        expect(page.get_by_text("There is no group")).to_be_visible()
+        shop()
+        billing()
+        page.get_by_role("link", name="Overview").click()
+        expect(cells(page, "billing")).to_have_text(["billing", "orders", "stable", "1", "660"])
+        look(page, "group-lags")
+        page.get_by_role("link", name="orders").last.click()
+        expect(values(page).first).to_contain_text('"order": 3599')
+        look(page, "topic")
+        page.get_by_role("main").get_by_role("link", name="Groups").click()
+        page.get_by_role("link", name="billing").click()
+        expect(cells(page, "orders: 0–11").first).to_have_text("billing-1")
+        expect(page.get_by_role("row").last.get_by_role("cell")).to_contain_text(["11", "190", "300", "110"])
+        look(page, "group")
+        press(page, "Reset offsets")
+        expect(page.get_by_text("will have 3,600 records to read")).to_be_visible()
+        look(page, "reset")
+        press(page, "Reset")
+        expect(page.get_by_role("alert")).to_have_count(2)
+        assert call("GET", "groups/billing")["lag"] == 660
+        page.get_by_label("Force").check()
+        press(page, "Reset")
+        expect(page.get_by_text("0 members · lag 3,600")).to_be_visible()
+        press(page, "Reset offsets")
+        page.get_by_label("Continue at").select_option("time")
+        third_newest = call("GET", "logs/orders~9/records/299")["timestamp"]
+        page.get_by_label("Time", exact=True).fill(third_newest)
+        expect(page.get_by_text("will have 3 records to read")).to_be_visible()
+        press(page, "Reset")
+        expect(page.get_by_text("Empty · 0 members · lag 3", exact=True)).to_be_visible()
+        press(page, "Delete group")
+        page.get_by_label("Type its name").fill("billing")
+        press(page, "Delete")
+        expect(page.get_by_text("There is no group")).to_be_visible()
+
+
+def check_groups_that_retention_has_passed_come_first() -> None:
+    odd = "z/<b>é</b> 100%+?"
+    with server():
+        shop()
+        create_topic("audit", 1)
+        call("POST", f"groups/{quote(odd, safe='')}/reset", {"topic": "audit", "to": "start"})
+        produce("audit", 0, [{"text": "login"}] * 7)
+        call("POST", "logs/audit/truncate", {"before": 7})
+        for number in range(52):
+            reset = {"topic": "audit", "to": "end"} if number else {"topic": "orders", "to": "start"}
+            call("POST", f"groups/team-{number:02}/reset", reset)
+        with visit(CONSOLE, **PHONE) as page:
+            lagging = page.locator(".card", has_text="Groups that lag").locator("td:first-child a")
+            expect(lagging).to_have_text([odd, "team-00"])
+            look(page, "phone-overview")
+            lagging.last.click()
+            expect(page.get_by_text("0 members · lag 3,600")).to_be_visible()
+            look(page, "phone-group")
+            page.get_by_role("link", name="orders").click()
+            expect(values(page)).to_have_count(50)
+            look(page, "phone-topic")
+            page.get_by_role("banner").get_by_role("link", name="Groups").click()
+            page.get_by_role("link", name="Next page").click()
+            expect(page.locator("td:first-child a")).to_have_text(["team-50", "team-51", odd])
+            page.get_by_label("Find a group").fill("É")
+            page.keyboard.press("Enter")
+            expect(page.locator("td:first-child a")).to_have_text([odd])
+            page.get_by_role("link", name=odd).click()
+            expect(page.get_by_text("7 unread records removed")).to_be_visible()
+            press(page, "Delete group")
+            page.get_by_label("Type its name").fill(odd)
+            press(page, "Delete")
+            expect(page.get_by_role("link", name="team-00")).to_be_visible()
+            assert len(call("GET", "groups")["groups"]) == 52

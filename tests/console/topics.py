@@ -1,0 +1,116 @@
+"""A topic's records across its partitions."""
+
+import base64
+import re
+from pathlib import Path
+
+from browser import CONSOLE, TO, call, create_topic, look, press, produce, search, values, visit
+from nodes import wait_until
+from playwright.sync_api import Page, expect
+from programs import run, server
+
+NOON = 1_750_000_000
+
+
+def walk(page: Page, link: str, pages: list[list[str]]) -> None:
+    """Follows a link from page to page. The last one doesn't have it."""
+    for number, texts in enumerate(pages):
+        if number:
+            page.get_by_role("link", name=link).click()
+        expect(values(page)).to_have_text(texts)
+    expect(page.get_by_role("link", name=link)).to_have_count(0)
+
+
+def in_pages(texts: list[str]) -> list[list[str]]:
+    return [texts[start : start + 50] for start in range(0, len(texts), 50)]
+
+
+def check_partitions_are_merged_by_time() -> None:
+    # Seconds of each partition's records: a burst in one second, a partition that is idle since long, an empty one.
+    seconds = [range(0, 80, 2), [40] * 60, range(5), [], range(0, 90, 3)]
+    places = [(at, partition, offset) for partition, all in enumerate(seconds) for offset, at in enumerate(all)]
+    oldest_first = [f"{partition}/{offset}" for _, partition, offset in sorted(places)]
+    with server():
+        create_topic("orders", len(seconds))
+        for partition in 0, 1, 2, 4:
+            records = [
+                {"text": f"{partition}/{offset}", "key": f"k{offset}", "timestamp": NOON + at}
+                for offset, at in enumerate(seconds[partition])
+            ]
+            produce("orders", partition, records)
+        with visit(CONSOLE) as page:
+            expect(page.get_by_role("row").last.get_by_role("cell")).to_contain_text(["orders", "5", "135"])
+            page.get_by_role("link", name="orders").click()
+            walk(page, "Older", in_pages(oldest_first[::-1]))
+            walk(page, "Newer", in_pages(oldest_first[::-1])[::-1])
+            page.get_by_role("link", name="Oldest").click()
+            walk(page, "Newer", in_pages(oldest_first))
+            search(page, key="k4")
+            expect(values(page)).to_have_text(["1/4", "4/4", "0/4", "2/4"])
+            search(page, offset=f"@{NOON + 78}")
+            expect(values(page)).to_have_text(["0/39", "4/26", "4/27", "4/28", "4/29"])
+            search(page, offset="3")
+            expect(page.get_by_role("alert")).to_contain_text("choose one")
+            page.get_by_label("Partition").select_option("2")
+            expect(values(page)).to_have_text(["2/3", "2/4"])
+            run(f"proglog logs delete orders~3 --yes {TO}")
+            page.goto(f"{CONSOLE}#/topics/orders")
+            expect(page.get_by_role("alert")).to_contain_text("Partition 3 is missing")
+            expect(values(page).first).to_have_text("4/29")
+            page.get_by_role("link", name="Partitions").click()
+            expect(page.get_by_role("row").last).to_contain_text("hidden from Kafka's clients")
+            look(page, "hole")
+
+
+def check_a_search_finds_the_newest_matches_of_all_partitions() -> None:
+    # Matches that are dense but far from the end, that are spread, and one at the very start.
+    matches = [range(100, 170), range(0, 6000, 400), [0]]
+    found = sorted((offset, partition) for partition, offsets in enumerate(matches) for offset in offsets)
+    with server():
+        create_topic("orders", len(matches))
+        for partition, offsets in enumerate(matches):
+            texts = [f"hit {partition}/{offset}" if offset in offsets else "other" for offset in range(6000)]
+            produce("orders", partition, [{"text": text, "timestamp": NOON + at} for at, text in enumerate(texts)])
+        with visit(f"{CONSOLE}#/topics/orders?text=hit") as page:
+            walk(page, "Older", in_pages([f"hit {partition}/{offset}" for offset, partition in reversed(found)]))
+
+
+def check_a_live_tail_follows_all_partitions() -> None:
+    with server():
+        create_topic("orders", 12)
+        produce("orders", 0, [{"text": "hit 0"}])
+        with visit(f"{CONSOLE}#/topics/orders?text=hit&live=true") as page:
+            expect(values(page)).to_have_text(["hit 0"])
+            call("PATCH", "topics/orders", {"partitions": 13})
+            for partition in range(1, 13):
+                produce("orders", partition, [{"text": f"hit {partition}"}, {"text": "other"}])
+            expect(values(page)).to_have_count(13)
+            assert set(values(page).all_inner_texts()) == {f"hit {partition}" for partition in range(13)}
+            produce("orders", 7, [{"text": f"hit {number}"} for number in range(250)])
+            expect(values(page).first).to_have_text("hit 249")
+            page.get_by_role("link", name="50 offsets").click()
+            expect(values(page).first).to_have_text("hit 49")
+
+
+def check_a_value_is_copied_and_downloaded_as_stored() -> None:
+    text = '{"order":9007199254740993,"note":"' + "é" * 9000 + '"}'
+    binary = base64.b64encode(bytes(range(256))).decode()
+    with server():
+        create_topic("orders", 2)
+        produce("orders", 0, [{"value": binary}])
+        produce("orders", 1, [{"text": text, "created_ms": NOON * 1000}])
+        options = {"permissions": ["clipboard-read", "clipboard-write"], "timezone_id": "UTC"}
+        with visit(f"{CONSOLE}#/topics/orders", **options) as page:
+            expect(page.locator(".created")).to_have_text(re.compile(r"Producer.*2025-06-15 15:06:40.000 \+00:00"))
+            files = {"orders~1-0.txt": text.encode(), "orders-0.bin": bytes(range(256))}
+            for index, (name, content) in enumerate(files.items()):
+                with page.expect_download() as started:
+                    page.get_by_role("button", name="Download").nth(index).click()
+                assert started.value.suggested_filename.replace("_", "~") == name
+                assert Path(started.value.path()).read_bytes() == content
+            page.evaluate("window.clipboard = navigator.clipboard")
+            for label, copied in ("Copy", text), ("Copy base64", binary):
+                press(page, label)
+                wait_until("it is copied", lambda copied=copied: page.evaluate("clipboard.readText()") == copied)
+                # As for a server without TLS on another machine.
+                page.evaluate("delete Navigator.prototype.clipboard")
