@@ -6,16 +6,16 @@ use super::status::{invalid, status};
 use super::{access, target};
 use crate::log::{LogName, ResetOptions, ResetTo};
 use crate::server::admission::{Action, Admission, Caller};
-use crate::service::Logs;
+use crate::service::{LogRegistry, Logs};
 use crate::wire::v1::{self, reset_group_request::To};
 
 pub(super) async fn list(
-    logs: &Logs,
+    logs: &LogRegistry,
     request: Request<v1::ListGroupsRequest>,
 ) -> Result<v1::ListGroupsResponse, Status> {
     let caller = target::caller(&request);
     let v1::ListGroupsRequest { after, limit } = request.into_inner();
-    let page = logs.list_groups(after, (limit > 0).then_some(limit.into()), caller).await;
+    let page = set(logs)?.list_groups(after, (limit > 0).then_some(limit.into()), caller).await;
     let (groups, next_after) = page.map_err(|error| status(&error))?;
     Ok(v1::ListGroupsResponse {
         groups: groups.into_iter().map(Into::into).collect(),
@@ -24,17 +24,17 @@ pub(super) async fn list(
 }
 
 pub(super) async fn get(
-    logs: &Logs,
+    logs: &LogRegistry,
     request: Request<v1::GetGroupRequest>,
 ) -> Result<v1::Group, Status> {
     let caller = target::caller(&request);
     let group = request.into_inner().group;
     require(&caller, &group)?;
-    Ok(logs.describe_group(group, caller).await.map_err(|error| status(&error))?.into())
+    Ok(set(logs)?.describe_group(group, caller).await.map_err(|error| status(&error))?.into())
 }
 
 pub(super) async fn reset(
-    logs: &Logs,
+    logs: &LogRegistry,
     admission: &Admission,
     request: Request<v1::ResetGroupRequest>,
 ) -> Result<v1::ResetGroupResponse, Status> {
@@ -52,17 +52,18 @@ pub(super) async fn reset(
             return Err(invalid("bad_group", "the reset has no target", hint));
         }
     };
-    let reset = logs.reset_group(&group, &topic, ResetOptions { to, dry_run, force }).await;
+    let reset = set(logs)?.reset_group(&group, &topic, ResetOptions { to, dry_run, force }).await;
     Ok(reset.map_err(|error| status(&error))?.into())
 }
 
 pub(super) async fn delete(
-    logs: &Logs,
+    logs: &LogRegistry,
     request: Request<v1::DeleteGroupRequest>,
 ) -> Result<v1::DeleteGroupResponse, Status> {
     let caller = target::caller(&request);
     let v1::DeleteGroupRequest { group, force } = request.into_inner();
     require(&caller, &group)?;
+    let logs = set(logs)?;
     let found = logs.logs_of_group(&group).await.map_err(|error| status(&error))?;
     for (log, _) in &found {
         caller.require(log, Action::Consume).map_err(|refusal| access::status(&refusal))?;
@@ -83,4 +84,9 @@ pub(super) async fn require_for_cursors(
 
 fn require(caller: &Caller, group: &str) -> Result<(), Status> {
     caller.require_group(group).map_err(|refusal| access::status(&refusal))
+}
+
+/// Callers check permissions first, so that a server without a catalog denies what any other would.
+fn set(logs: &LogRegistry) -> Result<&Logs, Status> {
+    logs.set().map_err(|error| status(&error))
 }

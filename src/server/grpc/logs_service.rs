@@ -289,25 +289,25 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::ListGroupsRequest>,
     ) -> Responded<v1::ListGroupsResponse> {
-        groups::list(self.set()?, request).await.map(Response::new)
+        groups::list(&self.logs, request).await.map(Response::new)
     }
 
     async fn get_group(&self, request: Request<v1::GetGroupRequest>) -> Responded<v1::Group> {
-        groups::get(self.set()?, request).await.map(Response::new)
+        groups::get(&self.logs, request).await.map(Response::new)
     }
 
     async fn reset_group(
         &self,
         request: Request<v1::ResetGroupRequest>,
     ) -> Responded<v1::ResetGroupResponse> {
-        groups::reset(self.set()?, &self.admission, request).await.map(Response::new)
+        groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
     }
 
     async fn delete_group(
         &self,
         request: Request<v1::DeleteGroupRequest>,
     ) -> Responded<v1::DeleteGroupResponse> {
-        groups::delete(self.set()?, request).await.map(Response::new)
+        groups::delete(&self.logs, request).await.map(Response::new)
     }
 }
 
