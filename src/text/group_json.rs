@@ -18,7 +18,7 @@ pub(crate) struct ListedGroup {
     lag: u64,
     /// Whether records were removed that the group hadn't read.
     behind_retention: bool,
-    /// Why a partition can't be read, so that its lag is missing; `null` if all is well.
+    /// Describes a partition that is missing or can't be read, and so has no lag; `null` if all is well.
     problem: Option<String>,
     /// The topics in which it has offsets, or to which its members subscribe, sorted by name.
     topics: Vec<TopicLagDocument>,

@@ -64,6 +64,16 @@ fn a_directory_shows_what_its_server_does_and_members_outlive_that() {
 }
 
 #[test]
+fn a_group_names_a_hole_in_its_topic() {
+    let broker = Broker::start();
+    let server = format!("--server {}", broker.0.grpc[0]);
+    run(&format!("groups reset g --topic t --to end --yes {server}")).expect("reset");
+    run(&format!("logs delete t~1 --yes {server}")).expect("deleted");
+    let listed = run(&format!("groups list {server}")).expect("a list");
+    assert!(listed.contains("partition 1 of t is missing"), "{listed}");
+}
+
+#[test]
 fn a_commit_does_not_undo_a_reset_that_another_process_has_forced() {
     let broker = Broker::start();
     let mut consumer = broker.connect();

@@ -8,6 +8,7 @@ use std::ops::Range;
 use super::entry::LogEntry;
 use super::group_status::{GroupMember, GroupPartition, GroupStatus, GroupSummary, TopicLag};
 use super::state::Catalog;
+use super::topic::count_partitions;
 use crate::log::types::{CatalogError, LogError, LogName, Offset};
 
 /// Describes the groups of a catalog.
@@ -111,7 +112,7 @@ impl<'a> GroupReader<'a> {
     fn topic(&mut self, name: &LogName) -> Option<&Topic<'a>> {
         let read = || {
             let is_visible = (self.is_visible)(name);
-            is_visible.then(|| Topic::read(self.catalog.logs_of_topic(name), self.offsets_of))
+            is_visible.then(|| Topic::read(self.catalog, name, self.offsets_of))
         };
         self.topics.entry(name.clone()).or_insert_with(read).as_ref()
     }
@@ -119,11 +120,12 @@ impl<'a> GroupReader<'a> {
 
 impl<'a> Topic<'a> {
     fn read(
-        logs: impl Iterator<Item = &'a LogEntry>,
+        catalog: &'a Catalog,
+        name: &LogName,
         offsets_of: &dyn Fn(&LogEntry) -> Result<Range<Offset>, LogError>,
     ) -> Topic<'a> {
         let mut topic = Topic { partitions: BTreeMap::new(), n_records: 0, problem: None };
-        for log in logs {
+        for log in catalog.logs_of_topic(name) {
             let offsets = offsets_of(log);
             let problem = offsets.as_ref().err().map(LogError::to_string);
             let Range { start: lowest, end: next } = offsets.unwrap_or_default();
@@ -133,6 +135,12 @@ impl<'a> Topic<'a> {
                 GroupPartition { partition, lowest, next, problem, ..GroupPartition::default() };
             topic.n_records = topic.n_records.saturating_add(unread.lag());
             topic.partitions.insert(partition, (log, unread));
+        }
+        let n_seen = count_partitions(topic.partitions.values().map(|(log, _)| &log.name));
+        if (n_seen as usize) < topic.partitions.len() {
+            topic.problem.get_or_insert(format!(
+                "partition {n_seen} of {name} is missing, which hides later ones from consumers"
+            ));
         }
         topic
     }

@@ -16,7 +16,7 @@ pub struct GroupSummary {
     pub is_rebalancing: bool,
     /// The topics in which the group has offsets, or that its members consume, sorted by name.
     pub topics: Vec<TopicLag>,
-    /// Why a partition can't be read, so that its lag is missing, for people.
+    /// Describes a partition that is missing or can't be read, and so has no lag; for people.
     pub problem: Option<String>,
 }
 
