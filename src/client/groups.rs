@@ -88,11 +88,11 @@ fn explain(status: Status) -> Status {
     if status.code() != Code::Unimplemented {
         return status;
     }
-    let hint = "upgrade it to 0.1.2 or later, or use an admin client of Kafka";
+    let hint = "upgrade it, or use an admin client of Kafka";
     with_code(
         Code::FailedPrecondition,
         UPGRADE_NEEDED,
-        "the server has no methods for groups",
+        "the server is older than 0.1.2, and has no methods for groups",
         hint,
     )
 }

@@ -13,6 +13,7 @@ use crate::log::{LogSettings, MAX_PARTITIONS};
 use crate::server::kafka::{Endpoint, KafkaConfig, TopicDefaults};
 use crate::service::KafkaAddresses;
 use crate::text::settings::parse_retain_age;
+use crate::text::time::parse_duration;
 
 /// The listeners for Kafka's clients, and their topics.
 #[derive(Args, Clone, Debug)]
@@ -53,8 +54,16 @@ pub(super) struct KafkaArgs {
     ///
     /// Holding cursors stay, and so do cursors that are no group's.
     #[arg(long, env = "PROGLOG_GROUP_RETENTION", value_name = "DURATION")]
-    #[arg(allow_negative_numbers = true, value_parser = parse_retain_age, requires = "kafka_addr")]
+    #[arg(allow_negative_numbers = true, value_parser = parse_group_retention, requires = "kafka_addr")]
     group_retention: Option<Duration>,
+}
+
+/// Parses an age as `--retain-age` does, whose error for zero speaks of records.
+fn parse_group_retention(text: &str) -> Result<Duration, String> {
+    if text == "0" || parse_duration(text) == Ok(Duration::ZERO) {
+        return Err("offsets would expire at once: to keep them, leave it out".to_owned());
+    }
+    parse_retain_age(text)
 }
 
 /// The addresses that were looked up and may be listened on, with those to advertise.
