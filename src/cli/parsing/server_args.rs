@@ -29,7 +29,7 @@ pub(crate) struct ServerArgs {
     pub(crate) server: Option<String>,
 
     /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
-    /// forever; 3s for `logs`, `topics`, `cursors`, `truncate` and `cluster`]
+    /// forever; 3s for `logs`, `topics`, `cursors`, `groups`, `truncate` and `cluster`]
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
     retry_for: Option<Duration>,
 
