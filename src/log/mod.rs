@@ -64,8 +64,8 @@ pub(crate) mod fuzzing_catalog;
 
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
-    Change, GroupChange, GroupReader, MAX_PARTITIONS, ResetPlan, SettingsChange, TopicAction,
-    TopicChange, describe_hole, held_before,
+    Change, GroupChange, GroupReader, ResetPlan, SettingsChange, TopicAction, TopicChange,
+    describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;
@@ -74,7 +74,7 @@ pub(crate) use format::reserved_headers::Reserved;
 #[cfg(feature = "program")]
 pub(crate) use {
     catalog::members::{GENERATION_FLOOR, StoredGroup},
-    catalog::{CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit},
+    catalog::{CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit, MAX_PARTITIONS},
     format::producer::ProducerStamp,
     writing::batch::check_batch,
     writing::writer::WriteBuffer,

@@ -1,7 +1,7 @@
 //! The directory or the server that a command works on. Commands call a [`Target`], and so are written once for both.
 //!
-//! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors` their
-//! cursors, and `groups` consumer groups. `records` has offsets and frames, `scans` reads records in parts, and
+//! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors`
+//! their cursors, and `groups` consumer groups. `records` has offsets and frames, `scans` reads records in parts, and
 //! `truncation` removes segments. `directory` keeps a directory's files open between calls.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.

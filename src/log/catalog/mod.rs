@@ -72,7 +72,9 @@ pub(crate) use settings::SettingsChange;
 pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;
 pub use status::{CursorStatus, LogSummary};
+#[cfg(feature = "program")]
+pub(crate) use topic::MAX_PARTITIONS;
 #[cfg(feature = "directory")]
-pub(crate) use topic::{MAX_PARTITIONS, TopicAction, TopicChange, describe_hole};
+pub(crate) use topic::{TopicAction, TopicChange, describe_hole};
 #[cfg(feature = "directory")]
 pub use topic_summary::TopicSummary;
