@@ -214,7 +214,10 @@ mod tests {
                 // its batches mustn't split the input of a command.
                 let has_none = command.get_name() == "read"
                     && ["key", "header", "grep", "batch-records"].contains(&long);
+                // The offsets that a reset overwrites are always named on the command line.
+                let is_reset = command.get_name() == "reset" && ["topic", "to"].contains(&long);
                 if has_none
+                    || is_reset
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)
                 {
                     assert_eq!(arg.get_env(), None, "{} --{long}", command.get_name());
