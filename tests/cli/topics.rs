@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Command;
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::logs::{assert_fails, in_both_modes};
@@ -188,6 +189,30 @@ fn a_tailing_reader_gets_new_partitions_and_ends_with_the_topic() {
         place.run(&format!("topics delete t --yes{to}")).success();
         assert!(!wait(&mut reader).success());
     });
+}
+
+#[test]
+fn a_tailing_reader_ends_if_a_restored_partition_is_shorter_or_has_regrown() {
+    for regrown in ["", "x\ny\n"] {
+        let place = Place::new();
+        let restored = Place::new();
+        fill(&place, "");
+        restored.run(&format!("restore {}", place.log().display())).success();
+        append(&restored, "", "t~1", regrown);
+        append(&place, "", "t~1", "f\n");
+        let server = place.serve();
+        let address = server.grpc;
+        let mut reader =
+            place.start(&format!("read --topic t --offset -1 --follow --server {address}"));
+        let mut lines = BufReader::new(reader.stdout.take().expect("a pipe")).lines();
+        assert_eq!(lines.next().expect("a line").expect("text"), "f");
+        server.stop(Signal::KILL);
+        let _server = restored.serve_with(&format!("--grpc-addr {address}"));
+        wait(&mut reader);
+        let ended = RunOutput::of(reader.wait_with_output().expect("it has ended"));
+        assert_fails(ended, 4, "t~1 has lost record 1");
+        assert!(lines.next().is_none(), "it went on in the middle");
+    }
 }
 
 #[test]

@@ -36,6 +36,8 @@ pub(super) struct Partition {
     pub(super) log: LogEntry,
     /// The offsets behind the buffer that are still to be read.
     pub(super) unread: Range<Offset>,
+    /// For `--follow`: the tag of the record before the end of `unread`, if that is known.
+    pub(super) last_tag: Option<u64>,
     /// The offsets that the next scan asks for. A server sends all that it is asked for, so they should fit the buffer.
     step: u64,
     /// The gaps before this offset were reported.
@@ -73,7 +75,8 @@ pub(super) struct Merge<'a> {
 impl Partition {
     pub(super) fn new(log: LogEntry, unread: Range<Offset>) -> Partition {
         let reported_before = unread.start;
-        Partition { log, unread, step: FIRST_STEP, reported_before, buffer: Buffer::default() }
+        let buffer = Buffer::default();
+        Partition { log, unread, last_tag: None, step: FIRST_STEP, reported_before, buffer }
     }
 }
 

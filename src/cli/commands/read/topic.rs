@@ -14,7 +14,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{Target, entry_of};
-use crate::log::{LogName, LogSummary, Offset, RecordRef, TopicSummary};
+use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef, TopicSummary};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::now_us;
@@ -78,6 +78,12 @@ fn print_merged(
     }
     let mut partitions = select(&topic, args.offset, now_us, merge)?;
     let has_end = matches!(args.offset, OffsetSpec::Times { to: Some(_), .. });
+    let follows = args.follow && !has_end;
+    if follows {
+        for partition in &mut partitions {
+            partition.last_tag = tag_before(&partition.log, partition.unread.end, merge.target)?;
+        }
+    }
     let mut remaining = args.count.unwrap_or(u64::MAX);
     while remaining > 0 {
         merge.run(&mut partitions, |_, _, text| {
@@ -86,7 +92,7 @@ fn print_merged(
             Ok(remaining > 0)
         })?;
         out.flush()?;
-        if !args.follow || has_end || remaining == 0 || is_reader_gone() {
+        if !follows || remaining == 0 || is_reader_gone() {
             break;
         }
         merge.stop.sleep(PAUSE)?;
@@ -156,7 +162,7 @@ fn keep_newest(
     Ok(logs.zip(kept).map(|(log, unread)| Partition::new(log, unread)).collect())
 }
 
-/// Adds the new records and the new partitions of a topic. Fails if a log that was being read is gone.
+/// Adds the new records and the new partitions of a topic. Fails if a log that was being read is gone or replaced.
 fn extend(
     partitions: Vec<Partition>,
     topic: &TopicSummary,
@@ -166,13 +172,64 @@ fn extend(
     let mut extended = Vec::new();
     for log in &topic.logs {
         let offsets = offsets(log, target)?;
-        let new = || Partition::new(entry_of(log), offsets.clone());
+        let new = || Partition::new(entry_of(log), offsets.start..offsets.start);
         let mut partition = known.remove(&log.id).unwrap_or_else(new);
-        partition.unread.end = partition.unread.end.max(offsets.end);
+        advance(&mut partition, offsets.end, target)?;
         extended.push(partition);
     }
     let Some(gone) = known.into_values().next() else { return Ok(extended) };
     let message = format!("log {} was deleted while it was followed", gone.log.name);
     Err(Failure::new(Exit::NotInLog, "log_replaced", message)
         .hint("run it again, for the logs that the topic has now"))
+}
+
+/// Moves the end of a partition. Fails if its log has lost records, as by a restore: new ones reuse their offsets.
+fn advance(partition: &mut Partition, end: Offset, target: &Target) -> Result<(), Failure> {
+    let log = &partition.log;
+    let seen = partition.unread.end;
+    if end < seen {
+        // A writer hides the last records while it recovers them, and this call waits for that.
+        let bounds = target.bounds(log, seen)?;
+        if bounds.offsets.end < seen {
+            return Err(bounds.damage.unwrap_or_else(|| replaced(log, seen)));
+        }
+    } else if end > seen {
+        // The new tag comes first, so that a restore between the two calls is noticed.
+        let last_tag = tag_before(log, end, target)?;
+        if partition
+            .last_tag
+            .zip(tag_before(log, seen, target)?)
+            .is_some_and(|(old, new)| old != new)
+        {
+            return Err(replaced(log, seen));
+        }
+        partition.last_tag = last_tag;
+        partition.unread.end = end;
+    }
+    Ok(())
+}
+
+/// The tag of the record before `end`. `None` if that was removed or is damaged, which is for a scan to report.
+fn tag_before(log: &LogEntry, end: Offset, target: &Target) -> Result<Option<u64>, Failure> {
+    if end == Offset(0) {
+        return Ok(None);
+    }
+    match target.frames(log, end..end) {
+        Ok(frames) => Ok(frames.previous_tag),
+        Err(failure) if failure.code == "offset_out_of_range" || failure.exit == Exit::Damaged => {
+            Ok(None)
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+fn replaced(log: &LogEntry, seen: Offset) -> Failure {
+    let last = seen.0 - 1;
+    let message = format!(
+        "log {} has lost record {last} while it was followed, as after a restore",
+        log.name
+    );
+    Failure::new(Exit::NotInLog, "log_replaced", message)
+        .field("log", log.name.as_str())
+        .hint("new records reuse the lost offsets: run it again, from the time that you need")
 }
