@@ -94,6 +94,29 @@ fn settings_and_backups_cover_all_partitions_unless_one_is_named() {
 }
 
 #[test]
+fn a_backup_sets_aside_all_partitions_of_a_recreated_topic() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        let backups = [("kept", "backup kept"), ("pruned", "backup pruned --prune")];
+        fill(place, to);
+        run("logs create other").success();
+        for (_, backup) in backups {
+            run(backup).success();
+        }
+        let old_id = &of_logs(place, target(to), "/log_id")[3];
+        run("topics delete t --yes").success();
+        run("topics create t --partitions 2").success();
+        append(place, to, "t~1", "new\n");
+        for (copy, backup) in backups {
+            assert!(run(backup).success().contains("t~2: set aside"));
+            assert_eq!(place.run_bare(&format!("--dir {copy} read --topic t")).success(), "new\n");
+            let old = format!("--dir {copy}/logs/t~2@{} read", old_id.as_str().expect("an id"));
+            assert_eq!(place.run_bare(&old).success(), "a\nb\ne\n");
+        }
+    });
+}
+
+#[test]
 fn a_command_for_one_log_says_that_the_topic_has_more() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));

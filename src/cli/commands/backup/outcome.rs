@@ -93,7 +93,12 @@ impl Copied {
             return print_json(out, &document);
         }
         let Some(offsets) = offsets else {
-            return writeln!(out, "{name}: deleted, as in the source").and_then(|()| out.flush());
+            let fate = if set_aside.is_some() {
+                "set aside with its old topic"
+            } else {
+                "deleted, as in the source"
+            };
+            return writeln!(out, "{name}: {fate}").and_then(|()| out.flush());
         };
         write!(out, "{name}: {} copied", counted(*n_copied, "record"))?;
         for (n_records, what) in [(n_lost, "marked as lost"), (n_pruned, "pruned")] {

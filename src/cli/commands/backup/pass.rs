@@ -7,6 +7,7 @@
 mod check;
 mod copy;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 
@@ -89,6 +90,7 @@ impl Pass<'_> {
             let copy = self.own(self.backup.open_log(&log.entry))?;
             self.own(copy.prune(log.bounds.offsets.start).and_then(|()| copy.finish()))?;
         }
+        let deleted = self.set_aside_old_partitions(deleted, &catalog, &checked, outcome)?;
         self.prune_logs(deleted, is_first, outcome)?;
         let n_missing = checked.iter().map(Checked::n_missing).sum();
         let bar = match is_first {
@@ -159,6 +161,33 @@ impl Pass<'_> {
     fn has_prunable(&self, log: &Checked) -> bool {
         let lowest = log.bounds.offsets.start;
         self.options.prunes && log.copied.as_ref().is_some_and(|copied| copied.start < lowest)
+    }
+
+    /// Sets aside the deleted logs of each topic that was created again, and returns the other deleted logs.
+    ///
+    /// Partition 0 shows that the topic is a new one, so it is set aside later: a pass may be interrupted.
+    fn set_aside_old_partitions(
+        &self,
+        deleted: Vec<LogName>,
+        catalog: &Catalog,
+        checked: &[Checked],
+        outcome: &mut Outcome,
+    ) -> Result<Vec<LogName>, Failure> {
+        let is_recreated =
+            |log: &&LogEntry| catalog.get(&log.name).is_ok_and(|own| own.id != log.id);
+        let recreated = checked.iter().map(|log| &log.entry).filter(is_recreated);
+        let recreated = BTreeSet::from_iter(recreated.map(|log| &log.name));
+        let (old, others): (Vec<_>, Vec<_>) =
+            deleted.into_iter().partition(|name| recreated.contains(&name.topic_name()));
+        for own in old.iter().filter_map(|name| catalog.get(name).ok()) {
+            let dir = self.set_aside(own, &format!("the topic of {}", own.name))?;
+            outcome.logs.push(Copied {
+                name: own.name.clone(),
+                set_aside: Some(dir),
+                ..Copied::default()
+            });
+        }
+        Ok(others)
     }
 
     /// Deletes the logs that the source has deleted, or names them.

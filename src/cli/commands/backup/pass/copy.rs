@@ -1,6 +1,7 @@
 //! Copies the new records of a log that was checked.
 
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::mpsc;
 use std::thread;
 
@@ -51,18 +52,22 @@ impl Pass<'_> {
         if catalog.find(&log.name, Some(log.id)).is_err() {
             let lowest = self.source.bounds(log, Offset(0))?.offsets.start;
             if let Ok(older) = catalog.get(&log.name) {
-                let dir = self.own(self.backup.set_aside(older))?;
-                tracing::warn!(
-                    "{} was deleted and created again, so its old copy is set aside: `proglog -d {} read` reads it \
-                     until you remove it",
-                    log.name,
-                    quoted(dir.as_os_str())
-                );
-                report.set_aside = Some(dir);
+                report.set_aside = Some(self.set_aside(older, log.name.as_str())?);
             }
             self.own(self.backup.create(log, lowest))?;
         }
         self.own(self.backup.open_log(log))
+    }
+
+    /// Takes a log out of the backup's catalog, since `recreated` was created again. Returns the log's directory.
+    pub(super) fn set_aside(&self, older: &LogEntry, recreated: &str) -> Result<PathBuf, Failure> {
+        let dir = self.own(self.backup.set_aside(older))?;
+        tracing::warn!(
+            "{recreated} was deleted and created again, so its old copy is set aside: `proglog -d {} read` reads it \
+             until you remove it",
+            quoted(dir.as_os_str())
+        );
+        Ok(dir)
     }
 
     /// Copies the records before `end`. Retention may remove some of them meanwhile.
