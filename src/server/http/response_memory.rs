@@ -1,13 +1,14 @@
 //! Counts every response towards the budget for responses, until its bytes are sent.
 //!
 //! Handlers that read records reserve their memory themselves, and may wait for it; a stream does so for each chunk. Any
-//! other response is counted when it is complete, and is rejected if there is no memory. Only reads and errors are that
-//! large, so a retry is safe.
+//! other response is counted when it is complete, and is rejected if there is no memory. A read then gets `busy`, and a
+//! change `answer_lost`, since it may have been made.
 
 use axum::body::{Body, HttpBody};
 use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt;
 use http_body_util::BodyExt;
+use hyper::Method;
 
 use super::problem::Problem;
 use crate::server::limits::response_budget::{MAX_SMALL_BYTES, ResponseBudget};
@@ -26,7 +27,7 @@ pub(super) fn mark_reserved(response: &mut Response) {
 }
 
 /// Reserves the memory of a response, unless its handler has.
-pub(super) fn count(budget: &ResponseBudget, response: Response) -> Response {
+pub(super) fn count(budget: &ResponseBudget, method: &Method, response: Response) -> Response {
     if !is_large(&response) || response.extensions().get::<Reserved>().is_some() {
         return response;
     }
@@ -40,7 +41,8 @@ pub(super) fn count(budget: &ResponseBudget, response: Response) -> Response {
     };
     match counted {
         Ok(bytes) => Response::from_parts(head, Body::from(bytes)),
-        Err(error) => Problem::from(error).into_response(),
+        Err(error) if method.is_safe() => Problem::from(error).into_response(),
+        Err(_) => Problem::from(ServiceError::AnswerLost).into_response(),
     }
 }
 

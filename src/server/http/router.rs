@@ -73,7 +73,7 @@ impl Router {
         let responding = AssertUnwindSafe(responding).catch_unwind().instrument(span.clone());
         responding.map(move |outcome| {
             let response = outcome.unwrap_or_else(panicked);
-            let mut response = response_memory::count(&self.app.response_budget, response);
+            let mut response = response_memory::count(&self.app.response_budget, &method, response);
             if let Some(caller) = caller {
                 response = caller.guard_response(response, |_| None);
             }

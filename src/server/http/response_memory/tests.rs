@@ -122,6 +122,22 @@ async fn without_memory_only_large_responses_are_busy() {
 }
 
 #[tokio::test]
+async fn without_memory_a_change_with_a_large_response_is_not_busy() {
+    let server = Server::start().await;
+    let _all = server.router.app.response_budget.exhaust();
+    // With a long name, fewer partitions make a large response.
+    let path = format!("/v1/topics/{}", "t".repeat(200));
+    let request = Request::put(&path).header("content-type", JSON);
+    let request = request.body(Body::from(r#"{"partitions":250}"#)).expect("a request");
+    let response = server.router.respond(request, &Client::default()).await;
+    let body = response.into_body().collect().await.expect("a body").to_bytes();
+    let problem: serde_json::Value = serde_json::from_slice(&body).expect("JSON");
+    assert_eq!(problem["code"], "answer_lost");
+    let read = server.send("GET", &path, JSON).await;
+    assert_eq!(read.status, StatusCode::SERVICE_UNAVAILABLE, "the topic exists, and is large");
+}
+
+#[tokio::test]
 async fn stuck_readers_hold_up_no_other() {
     let server = Server::start().await;
     let mut stuck = Vec::new();
