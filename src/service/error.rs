@@ -224,7 +224,7 @@ impl ServiceError {
             ServiceError::Failed(LogError::Catalog(error)) => catalog_hint(error),
             ServiceError::Failed(LogError::Producer(error)) => producer_hint(error),
             ServiceError::Failed(LogError::UpgradeNeeded) => {
-                "upgrade all nodes: `proglog cluster status` shows which one leads"
+                "upgrade all nodes, and start those that are down: `proglog cluster status` lists them"
             }
             ServiceError::Failed(_) => {
                 "records can still be read; look at the first failure, fix its cause, and restart the server"

@@ -140,3 +140,23 @@ fn a_deposed_coordinator_overwrites_neither_offsets_nor_members() {
     assert_continue(&servers.kafka[next], [&mut leader, &mut other]);
     assert_eq!(leader.connection.all_committed("simple"), Ok(vec![Commit::new(TOPIC, 0, 9)]));
 }
+
+#[test]
+fn the_first_mark_waits_for_a_node_that_is_down_and_says_so() {
+    let (mut servers, _) = start_cluster();
+    let down = 2;
+    for number in [down, 0, 1] {
+        servers.end(number, Signal::KILL);
+    }
+    servers.start_one(0);
+    servers.start_one(1);
+    block_on(servers.wait_for_status(0, "/readyz", 200));
+    let reset = "groups reset g --topic t --to start --yes";
+    until("the leader names the node", || {
+        let said = block_on(servers.run(0, reset)).expect_err("the node may be an old one");
+        let is_named = (0..down).any(|number| servers.said(number).contains(r#"nodes="c""#));
+        (is_named && said.contains("start those that are down")).then_some(())
+    });
+    servers.start_one(down);
+    until("a reset", || block_on(servers.run(0, reset)).ok());
+}

@@ -37,6 +37,8 @@ pub(super) struct Decider {
     round: Round<'static>,
     /// Where in the round each log's appends are gathered.
     appends: BTreeMap<LogId, usize>,
+    /// The names of the members that groups were last found to wait for.
+    awaited: Vec<String>,
 }
 
 /// The end of a log, with all that was decided.
@@ -70,6 +72,7 @@ impl Decider {
             producer_bytes: 0,
             round,
             appends: Default::default(),
+            awaited: Vec::new(),
         }
     }
 
@@ -242,11 +245,22 @@ impl Decider {
     }
 
     /// Whether cursors may be marked as a group's. A node of protocol 2, also a learner, would stop at such a round.
-    fn may_mark(&self) -> bool {
+    fn may_mark(&mut self) -> bool {
+        if self.catalog.has_group_cursors() {
+            return true;
+        }
         let consensus = &self.consensus;
         let speaks = |id| id == consensus.id() || consensus.peer_table.speaks(id, TOPICS_PROTOCOL);
-        self.catalog.has_group_cursors()
-            || consensus.status().members.iter().all(|member| speaks(member.id))
+        let awaited = consensus.status().members.into_iter().filter(|member| !speaks(member.id));
+        let awaited = Vec::from_iter(awaited.map(|member| member.name));
+        if !awaited.is_empty() && awaited != self.awaited {
+            tracing::warn!(
+                nodes = awaited.join(","),
+                "groups can't be reset, and their offsets aren't marked, until these nodes are upgraded and reachable"
+            );
+        }
+        self.awaited = awaited;
+        self.awaited.is_empty()
     }
 
     /// Rejects cursors beyond the end of their logs.

@@ -306,9 +306,10 @@ pub enum LogError {
     /// A batch of an idempotent producer is rejected.
     #[error(transparent)]
     Producer(#[from] ProducerError),
-    /// The log has no named logs, cursors or producers, or its cluster's leader is of a version without them.
+    /// The log has no named logs, cursors or producers, or a node of its cluster isn't known to support the request.
     #[error(
-        "this server or its leader is too old for this request, or has only the default log: nothing was done"
+        "this server is too old for this request or has only the default log, or a node of its cluster is too old or \
+         hasn't reported its version: nothing was done"
     )]
     UpgradeNeeded,
     /// The configuration cannot work.
