@@ -117,6 +117,24 @@ fn a_backup_sets_aside_all_partitions_of_a_recreated_topic() {
 }
 
 #[test]
+fn a_restore_renews_the_offsets_of_groups_and_no_other_cursor() {
+    let place = Place::new();
+    fill(&place, "");
+    place.run("groups reset group --topic t --to end --yes").success();
+    place.run("--log t cursors set plain end").success();
+    place.run("backup copy").success();
+    place.run_bare("--dir restored restore copy").success();
+    let cursors =
+        |dir| objects(place.run_bare(&format!("--dir {dir} --log t cursors list --output json")));
+    let original = cursors("log");
+    assert_eq!(cursors("copy"), original);
+    let [group, plain] = &cursors("restored")[..] else { panic!("two cursors") };
+    assert_eq!(group["offset"], original[0]["offset"]);
+    assert!(group["updated"].as_str() > original[0]["updated"].as_str(), "{group}");
+    assert_eq!(*plain, original[1]);
+}
+
+#[test]
 fn a_command_for_one_log_says_that_the_topic_has_more() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));

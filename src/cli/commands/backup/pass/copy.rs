@@ -14,6 +14,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::log::backup::LogCopy;
 use crate::log::{Cursor, LogEntry, LogError, Offset};
+use crate::text::time::now_us;
 
 impl Pass<'_> {
     /// Copies a log, and syncs it. Returns its entry for the backup's catalog, unless it has none.
@@ -39,11 +40,18 @@ impl Pass<'_> {
         };
         self.tolerate(&entry, result.and(bounds.damage.map_or(Ok(()), Err)), outcome)?;
         report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
-        let within =
-            |cursor: &Cursor| Cursor { offset: cursor.offset.min(offsets.end), ..cursor.clone() };
-        let entry = entry.with_cursors(entry.cursors().map(within));
+        let entry =
+            entry.with_cursors(entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end)));
         outcome.logs.push(Copied { offsets: Some(offsets), ..report });
         Ok(Some(entry))
+    }
+
+    /// A cursor for a copy that ends at `end`. A backup has no members, so a restore renews a group's offsets, as the
+    /// leaving of its last member does. Otherwise those of a working group on a quiet topic would expire.
+    fn copy_cursor(&self, cursor: &Cursor, end: Offset) -> Cursor {
+        let is_renewed = self.options.is_restore && cursor.is_group;
+        let updated_us = if is_renewed { now_us() } else { cursor.updated_us };
+        Cursor { offset: cursor.offset.min(end), updated_us, ..cursor.clone() }
     }
 
     /// Opens the backup's log, and creates it if need be. An older log of that name is set aside.
