@@ -84,6 +84,23 @@ fn a_commit_does_not_undo_a_reset_that_another_process_has_forced() {
     assert_eq!(consumer.commit(&member, Commit::new(TOPIC, 0, 7)), Err(code::UNKNOWN_MEMBER_ID));
 }
 
+#[test]
+fn a_member_that_leaves_while_the_catalog_cannot_be_written_is_removed_later() {
+    let broker = Broker::start();
+    let server = format!("--server {}", broker.0.grpc[0]);
+    let mut consumer = broker.connect();
+    let member = consumer.join_alone(GROUP, TOPIC, &[0]);
+    // A directory takes the place of the next catalog.
+    let obstacle = broker.0.log_dir(0).join("logs/catalog.new");
+    fs::create_dir(&obstacle).expect("created");
+    assert_eq!(consumer.leave(&member), Ok(()));
+    until("the write fails", || broker.0.said(0).contains("can't be stored").then_some(()));
+    let reset = format!("groups reset g --topic t --to end --yes {server}");
+    assert_fails(&reset, "has 1 member,");
+    fs::remove_dir(&obstacle).expect("removed");
+    until("the group has no members", || run(&reset).ok());
+}
+
 const POLICY: &str = "p, root, *, admin\np, root, *, consume\n\
                       p, ann, t, consume\np, ann, group:ann, consume\n\
                       p, bob, t, consume\np, bob, group:bob, consume\n";

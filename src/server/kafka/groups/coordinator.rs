@@ -12,7 +12,7 @@
 mod expiry;
 mod task;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,6 +56,8 @@ struct State {
     term: Option<u64>,
     loaded_at: Option<Instant>,
     groups: BTreeMap<String, Entry>,
+    /// The groups whose last members couldn't be removed from the catalog.
+    unvacated: BTreeSet<String>,
     /// No group that has been forgotten has had a higher generation.
     floor: i32,
     n_bytes: usize,
@@ -115,8 +117,18 @@ impl Coordinator {
         loop {
             // The next request or the next round tries again.
             let _ = self.term().await;
+            let _ = self.retry_vacating().await;
             sleep(LEADERSHIP_INTERVAL).await;
         }
+    }
+
+    /// Stores empty groups again. Members that stay in the catalog would block resets, deletion and expiry.
+    async fn retry_vacating(self: &Arc<Self>) -> Result<(), Failure> {
+        let names = self.state().unvacated.clone();
+        for name in names {
+            self.change(&name, 0, Group::store_if_empty).await?;
+        }
+        Ok(())
     }
 
     /// The term in which this server coordinates. The first call in a term loads the groups.

@@ -278,6 +278,13 @@ impl<T> Group<T> {
         (self.unstored.take(), mem::take(&mut self.replies))
     }
 
+    /// Asks to store the group if it has no members. One with members is stored with its next generation.
+    pub(super) fn store_if_empty(&mut self) {
+        if self.members.is_empty() {
+            self.unstored = Some(Vec::new());
+        }
+    }
+
     /// Takes back replies whose state couldn't be stored. All members have to join again.
     pub(super) fn fail_to_store(
         &mut self,

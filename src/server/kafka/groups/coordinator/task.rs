@@ -38,6 +38,24 @@ impl Coordinator {
         Ok(())
     }
 
+    /// Warns that a group wasn't stored. An empty one has no member to join again, so it is noted for a retry.
+    fn note_failure(&self, term: u64, name: &str, has_members: bool, failure: &Failure) {
+        let sequel = if has_members {
+            "its members join again"
+        } else if self.state_in(term).is_ok_and(|mut state| state.unvacated.insert(name.to_owned()))
+        {
+            "its last members stay listed; retrying each second"
+        } else {
+            return;
+        };
+        tracing::warn!(
+            group = name,
+            error = failure.code.name,
+            reason = failure.message,
+            "a group can't be stored, so {sequel}"
+        );
+    }
+
     /// Ends with the group, or with the term.
     pub(super) async fn run_group(self: Arc<Self>, name: String, signals: Arc<Signals>, term: u64) {
         let with_own = |work: &mut dyn FnMut(&mut Entry) -> bool| {
@@ -69,12 +87,7 @@ impl Coordinator {
                 let _writing = signals.writing.write().await;
                 let has_members = !bytes.is_empty();
                 if let Err(failure) = self.store_group(term, &name, bytes, generation).await {
-                    tracing::warn!(
-                        group = name,
-                        error = failure.code.name,
-                        reason = failure.message,
-                        "a group can't be stored, so its members join again"
-                    );
+                    self.note_failure(term, &name, has_members, &failure);
                     with_own(&mut |Entry { group, .. }| {
                         group.fail_to_store(
                             std::mem::take(&mut replies),
@@ -84,6 +97,9 @@ impl Coordinator {
                         true
                     });
                     continue;
+                }
+                if let Ok(mut state) = self.state_in(term) {
+                    state.unvacated.remove(&name);
                 }
                 with_own(&mut |entry| {
                     entry.is_stored = has_members;
