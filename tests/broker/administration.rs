@@ -74,6 +74,26 @@ fn a_group_names_a_hole_in_its_topic() {
 }
 
 #[test]
+fn a_topic_with_an_unreadable_partition_has_no_lag_in_the_metrics() {
+    let mut broker = Broker::start();
+    let server = format!("--server {}", broker.0.grpc[0]);
+    run(&format!("topics create whole {server}")).expect("created");
+    for topic in [TOPIC, "whole"] {
+        run(&format!("groups reset g --topic {topic} --to start --yes {server}")).expect("reset");
+    }
+    broker.0.end(0, Signal::TERM);
+    let logs = fs::read_dir(broker.0.log_dir(0).join("logs")).expect("a folder").flatten();
+    let mut logs = logs.filter(|log| log.file_name().to_string_lossy().starts_with("t~1@"));
+    fs::remove_dir_all(logs.next().expect("a log").path()).expect("removed");
+    broker.0.start_one(0);
+    let metrics = until("metrics of the group", || {
+        let metrics = block_on(broker.0.get(0, "/metrics"))?.1;
+        metrics.contains(r#"proglog_group_lag_records{group="g",topic="whole"}"#).then_some(metrics)
+    });
+    assert!(!metrics.contains(r#"{group="g",topic="t"}"#), "{metrics}");
+}
+
+#[test]
 fn a_commit_does_not_undo_a_reset_that_another_process_has_forced() {
     let broker = Broker::start();
     let mut consumer = broker.connect();

@@ -25,6 +25,8 @@ pub(crate) struct GroupReader<'a> {
 struct Topic<'a> {
     partitions: BTreeMap<u32, (&'a LogEntry, GroupPartition)>,
     n_records: u64,
+    /// Whether all partitions can be read.
+    is_readable: bool,
     problem: Option<String>,
 }
 
@@ -86,6 +88,13 @@ impl<'a> GroupReader<'a> {
         Ok(GroupStatus { summary, members, partitions })
     }
 
+    /// Whether all partitions of a topic can be read. The lag leaves out those that can't.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only metrics ask"))]
+    pub(crate) fn is_readable(&mut self, topic: &str) -> bool {
+        LogName::new(topic)
+            .is_ok_and(|name| self.topic(&name).is_some_and(|topic| topic.is_readable))
+    }
+
     /// The members, with their assignments in the topics of `summary`.
     fn members(&self, summary: &GroupSummary) -> Vec<GroupMember> {
         let is_shown = |name: &str| summary.topics.binary_search_by(|it| (*it.topic).cmp(name));
@@ -124,9 +133,11 @@ impl<'a> Topic<'a> {
         name: &LogName,
         offsets_of: &dyn Fn(&LogEntry) -> Result<Range<Offset>, LogError>,
     ) -> Topic<'a> {
-        let mut topic = Topic { partitions: BTreeMap::new(), n_records: 0, problem: None };
+        let mut topic =
+            Topic { partitions: BTreeMap::new(), n_records: 0, is_readable: true, problem: None };
         for log in catalog.logs_of_topic(name) {
             let offsets = offsets_of(log);
+            topic.is_readable &= offsets.is_ok();
             let problem = offsets.as_ref().err().map(LogError::to_string);
             let Range { start: lowest, end: next } = offsets.unwrap_or_default();
             let partition = log.name.partition_number();

@@ -81,14 +81,19 @@ fn group_stats(table: &dyn LogTable, catalog: &Catalog) -> Vec<GroupStats> {
     let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
     let mut reader = GroupReader::new(catalog, &offsets_of, &|_| true);
     let mut stats = Vec::new();
-    for group in catalog.group_names("").map(|name| reader.summary(name)) {
-        stats.extend(group.topics.into_iter().map(|topic| GroupStats {
-            group: group.name.clone(),
-            n_members: group.n_members,
-            topic: topic.topic,
-            lag_records: topic.lag,
-            is_behind_retention: topic.is_behind_retention,
-        }));
+    for name in catalog.group_names("") {
+        let group = reader.summary(name);
+        for topic in group.topics {
+            let is_readable = reader.is_readable(&topic.topic);
+            let is_behind = topic.is_behind_retention;
+            stats.push(GroupStats {
+                group: group.name.clone(),
+                n_members: group.n_members,
+                topic: topic.topic,
+                lag_records: is_readable.then_some(topic.lag),
+                is_behind_retention: (is_readable || is_behind).then_some(is_behind),
+            });
+        }
     }
     stats.sort_by_key(|stats| Reverse((stats.n_members > 0, stats.lag_records)));
     stats.truncate(MAX_LABELLED);

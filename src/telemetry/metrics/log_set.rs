@@ -42,14 +42,14 @@ pub(crate) struct CursorStats {
     pub(crate) lag_records: u64,
 }
 
-/// A consumer group in one topic.
+/// A consumer group in one topic. A value is `None` if an unreadable partition leaves it unknown.
 #[derive(Debug)]
 pub(crate) struct GroupStats {
     pub(crate) group: String,
     pub(crate) n_members: u64,
     pub(crate) topic: String,
-    pub(crate) lag_records: u64,
-    pub(crate) is_behind_retention: bool,
+    pub(crate) lag_records: Option<u64>,
+    pub(crate) is_behind_retention: Option<bool>,
 }
 
 /// Where the values come from, once the logs are open.
@@ -72,7 +72,7 @@ pub(super) struct LogCollector {
 }
 
 type Labels<'a> = Vec<(&'static str, &'a str)>;
-type Family<T> = (&'static str, &'static str, fn(&T) -> u64);
+type Family<T, Value = u64> = (&'static str, &'static str, fn(&T) -> Value);
 
 const COUNTERS: [Family<LogMetrics>; 5] = [
     ("proglog_append_records", "Records acknowledged", |log| log.append_records.get()),
@@ -104,14 +104,14 @@ const CURSORS: [Family<CursorStats>; 2] = [
     }),
 ];
 
-const GROUPS: [Family<GroupStats>; 2] = [
+const GROUPS: [Family<GroupStats, Option<u64>>; 2] = [
     ("proglog_group_lag_records", "Records of a topic that a group has yet to read", |group| {
         group.lag_records
     }),
     (
         "proglog_group_behind_retention",
         "Whether records of a topic were removed that a group hadn't read",
-        |group| group.is_behind_retention.into(),
+        |group| group.is_behind_retention.map(u64::from),
     ),
 ];
 
@@ -179,7 +179,8 @@ fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> 
     let labels = groups.iter().map(|it| vec![("group", &*it.group), ("topic", &*it.topic)]);
     let labels: Vec<Labels<'_>> = labels.collect();
     for (name, help, value) in GROUPS {
-        let series = labels.iter().zip(groups.iter().map(value));
+        let series =
+            labels.iter().zip(groups).filter_map(|(labels, it)| Some((labels, value(it)?)));
         family(encoder, (name, help), series, MetricType::Gauge)?;
     }
     let members = groups.iter().map(|it| (vec![("group", &*it.group)], it.n_members));

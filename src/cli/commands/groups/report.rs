@@ -90,5 +90,13 @@ fn offset(offset: Option<Offset>) -> String {
 
 fn problem(unreadable: Option<&str>, is_behind_retention: bool) -> String {
     let removed = is_behind_retention.then_some("records were removed unread");
-    unreadable.or(removed).unwrap_or_default().to_owned()
+    Vec::from_iter(unreadable.into_iter().chain(removed)).join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn one_problem_does_not_hide_the_other() {
+        assert_eq!(super::problem(Some("a hole"), true), "a hole; records were removed unread");
+    }
 }
