@@ -71,17 +71,22 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
 /// The source lacks logs of the backup, and may be another one, such as a server that has started on a new disk.
 pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: &Path) -> Failure {
     let lacking = &all_lacking[0];
-    let partitions = own.topic(lacking).unwrap_or_default();
+    let topic = lacking.topic_name();
+    let partitions = own.topic(&topic).unwrap_or_default();
     let lacks_topic =
         partitions.len() > 1 && partitions.iter().all(|log| all_lacking.contains(&log.name));
-    let command = if lacks_topic { "topics" } else { "logs" };
+    let command = if lacks_topic {
+        format!("topics delete {topic}")
+    } else {
+        format!("logs delete {lacking}")
+    };
     let message = format!(
         "the source lacks the backup's log {lacking}, and has no log or record in common with the backup"
     );
     let dir = quoted(backup.as_os_str());
     Failure::new(Exit::Precondition, CODE, message).field("log", lacking.as_str()).hint(format!(
         "if the source has lost its data, restore it from {dir}. If the log was deleted on purpose, start another \
-         backup in a new directory, or give up its copy with `proglog -d {dir} {command} delete {lacking} --yes`"
+         backup in a new directory, or give up its copy with `proglog -d {dir} {command} --yes`"
     ))
 }
 
