@@ -153,6 +153,7 @@ pub(super) async fn delete_group(
 }
 
 /// The name in the path, if the caller may use that group.
+#[allow(clippy::result_large_err, reason = "the handlers return this error as it is")]
 fn permitted_name(context: &Context, request: &Request) -> Result<String, Problem> {
     let name = percent_decode_str(request.uri().path().split('/').nth(3).unwrap_or_default());
     let bad = |_| RequestError::BadParameter { name: "group", reason: "is not UTF-8".to_owned() };

@@ -14,6 +14,7 @@ use super::json_body;
 use super::logs::PageQuery;
 use crate::log::{TopicAction, TopicChange, TopicSummary};
 use crate::server::admission::{Caller, Denial};
+use crate::service::ServiceError;
 use crate::text::settings_json::TopicSettings;
 use crate::text::topic_json::TopicDocument;
 
@@ -28,8 +29,8 @@ pub(in crate::server::http) struct Topics {
     next_after: Option<String>,
 }
 
-fn whole(topic: &TopicSummary, caller: &Caller) -> Result<Response, Problem> {
-    Ok(document(&TopicDocument::whole(topic, Some(caller.permissions(&topic.name))))?)
+fn whole(topic: &TopicSummary, caller: &Caller) -> Result<Response, ServiceError> {
+    document(&TopicDocument::whole(topic, Some(caller.permissions(&topic.name))))
 }
 
 /// List the topics
@@ -78,7 +79,7 @@ pub(super) async fn get_topic(context: Context, request: Request) -> Result<Resp
     let name = app.admission.log_name(&context::log_name(&request).unwrap_or_default())?;
     caller.require_any(&name).map_err(Denial::from)?;
     Query::of(&request, &[])?;
-    whole(&app.logs.set()?.topic(&name).await?, &caller)
+    Ok(whole(&app.logs.set()?.topic(&name).await?, &caller)?)
 }
 
 /// Create a topic
@@ -134,7 +135,7 @@ pub(super) async fn configure_topic(
     let body = json_body::parse::<TopicSettings>(&body, SETTINGS)?;
     let action = TopicAction::Configure { n_partitions: body.partitions, settings: body.change() };
     let topic = context.app.logs.set()?.put_topic(TopicChange::new(context.name(), action)).await?;
-    whole(&topic, &context.caller)
+    Ok(whole(&topic, &context.caller)?)
 }
 
 /// Delete a topic
