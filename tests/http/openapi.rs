@@ -36,6 +36,9 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
         "/openapi.json",
         "/readyz",
         "/startupz",
+        "/v1/groups",
+        "/v1/groups/{group}",
+        "/v1/groups/{group}/reset",
         "/v1/log",
         "/v1/log/truncate",
         "/v1/logs",
@@ -48,6 +51,8 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
         "/v1/records",
         "/v1/records/{offset}",
         "/v1/servers",
+        "/v1/topics",
+        "/v1/topics/{topic}",
     ];
     assert_eq!(paths, expected.into(), "a path was added or removed: say so here, too");
     for path in paths {
@@ -56,9 +61,10 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
             .collect();
         for method in METHODS {
             let target = path.replace("{offset}", "0").replace("{log}", "@default");
-            let response = server.send(method, &target.replace("{cursor}", "c"), "");
-            let is_taken =
-                response.status != 405 && (response.status != 404 || path.contains("{cursor}"));
+            let names_unknown = target.contains('{');
+            let target = target.replace("{cursor}", "c").replace("{group}", "g");
+            let response = server.send(method, &target.replace("{topic}", "t"), "");
+            let is_taken = response.status != 405 && (response.status != 404 || names_unknown);
             let is_described = described.contains(method);
             assert_eq!(is_taken, is_described, "{method} {path}: {}", response.text());
             if !is_taken {
