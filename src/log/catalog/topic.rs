@@ -14,6 +14,10 @@ use crate::log::types::{CatalogError, LogId, LogName};
 /// The most partitions that a topic is created with, or grows to.
 pub(crate) const MAX_PARTITIONS: u32 = 10_000;
 
+/// The topics in which Kafka keeps its own state.
+const KAFKA_INTERNAL: [&str; 3] =
+    ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+
 /// A request to change a topic.
 #[derive(Clone, Debug)]
 pub(crate) struct TopicChange {
@@ -118,6 +122,11 @@ impl Catalog {
         let plan = match change.action {
             TopicAction::Create { .. } if self.get(topic).is_ok() => {
                 return Err(CatalogError::TopicExists { name: topic.to_string() });
+            }
+            TopicAction::Create { .. } if KAFKA_INTERNAL.contains(&topic.as_str()) => {
+                let reason =
+                    "Kafka's tools take it for an internal topic, which proglog doesn't have";
+                return Err(CatalogError::BadTopicName { name: topic.to_string(), reason });
             }
             TopicAction::Create { n_partitions, settings } => {
                 self.plan_growth(topic, 0..n_partitions, settings, max_logs)?
