@@ -18,14 +18,14 @@ use protocol::reader::Reader;
 use protocol::request::{Header, Request};
 use protocol::writer::Writer;
 
-/// Takes `bytes` as a request, and as a batch whose length and checksum are set right.
+/// Takes `bytes` as a request in either encoding, and as a batch whose length and checksum are set right.
 ///
 /// # Panics
 /// A property doesn't hold.
 pub fn kafka(bytes: &[u8]) {
     let mut reader = Reader::new(Bytes::copy_from_slice(bytes));
-    let api = Header::decode(&mut reader).and_then(|header| header.api());
-    if let Ok(Request::Produce(produce)) = api.and_then(|api| Request::decode(api, &mut reader)) {
+    let request = Header::decode(&mut reader).and_then(|it| Request::decode(&it, &mut reader));
+    if let Ok(Request::Produce(produce)) = request {
         produce.topics.iter().flat_map(|topic| &topic.1).for_each(|(_, batch)| check_batch(batch));
     }
     if bytes.len() > 21 {

@@ -6,6 +6,9 @@ use std::time::Duration;
 use crate::security::Guard;
 use crate::security::tls::ServerTls;
 
+/// The default of [`ServerConfig::max_timestamp_ahead`].
+pub(super) const DEFAULT_TIMESTAMP_AHEAD: Duration = Duration::from_secs(3600);
+
 /// The most records in one request. Small records take more memory than the bytes of their request, so the limit on its
 /// length isn't enough.
 pub(super) const MAX_BATCH_RECORDS: usize = crate::text::json_record::MAX_DOCUMENT_RECORDS;
@@ -130,7 +133,7 @@ impl ServerConfig {
             body_read_timeout: Duration::from_secs(30),
             write_stall_timeout: Duration::from_secs(10),
             max_pending_resets: 64,
-            max_timestamp_ahead: Duration::from_secs(3600),
+            max_timestamp_ahead: DEFAULT_TIMESTAMP_AHEAD,
             http_names: Vec::new(),
             http_host: String::new(),
             keep_alive_interval: Duration::from_secs(30),

@@ -149,7 +149,7 @@ pub(crate) const APIS: &[(i16, [i16; 2], &str, &str)] = &[
     (
         32,
         [0, 2],
-        "resources:[ type:i8=2 name:string=t keys:[ key:string=cleanup.policy ] ] | synonyms:i8@1",
+        "resources:[ type:i8=2 name:string=t keys:[ key:string=cleanup.policy ] ] synonyms:i8@1",
         "throttle:i32=0 results:[=1 error:i16=0 message:string= type:i8=2 name:string=t configs:[=1
          name:string=cleanup.policy value:string=delete read_only:i8=1 default:i8@0-0=1 source:i8@1=5 sensitive:i8=0
          synonyms:[@1=0 ] ] ]",

@@ -253,8 +253,8 @@ fn without_acks_there_is_no_response_and_an_error_closes_the_connection() {
 fn a_newer_client_learns_the_versions() {
     let place = Place::new();
     let serving = serve(&place);
-    let response = Client::of(&serving).send(&request(API_VERSIONS, 4, b"\0")).response();
-    assert!(response.starts_with(b"\0\x23\0\0\0\x17\0\0\0\0\0\x08"), "{response:?}");
+    let response = Client::of(&serving).send(&request(API_VERSIONS, 5, b"\0")).response();
+    assert!(response.starts_with(b"\0\x23\0\0\0\x1c\0\0\0\0\0\x0b"), "{response:?}");
 }
 
 #[test]

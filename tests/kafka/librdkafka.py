@@ -12,10 +12,10 @@ from broker import ROOT, server
 from programs import KAFKA
 
 SOURCE = ROOT / "target/librdkafka"
-# 0011 needs compaction, and 0092 needs AlterConfigs.
+# 0011 needs compaction.
 TESTS = """
     1 2 3 5 7 8 12 13 14 15 17 20 21 22 26 29 30 33 35 36 38 40 41 42 44 48 50 51 54 56 57 59 60 61 63 65 67 69 70 73
-    83 85 89 90 91 93 99 112 118 130
+    83 85 89 90 91 92 93 99 112 118 130
 """
 
 

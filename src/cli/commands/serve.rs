@@ -242,7 +242,8 @@ async fn serve(
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
     });
-    let kafka = args.kafka.to_config(ports.kafka, default_settings(args));
+    let syncs_appends = args.log.fsync == SyncPolicy::Always;
+    let kafka = args.kafka.to_config(ports.kafka, default_settings(args), syncs_appends);
     let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);
     let serving = tokio::spawn(server.run(ports.clients, shutdown.clone()));
     tokio::spawn(notifier.clone().watchdog());

@@ -22,6 +22,11 @@ use crate::telemetry::{MethodMetrics, Metrics};
 /// The protocol's name in metrics and messages.
 pub(in crate::server) const PROTOCOL: &str = "kafka";
 
+/// The name of an API in metrics and messages. Those that aren't offered share one.
+pub(super) fn method_name(api: Option<ApiKey>) -> &'static str {
+    api.map_or("unknown", ApiKey::name)
+}
+
 /// The listeners for Kafka's clients, and their topics.
 #[derive(Debug)]
 pub(crate) struct KafkaConfig {
@@ -47,6 +52,8 @@ pub(crate) struct TopicDefaults {
     pub(crate) auto_create: bool,
     /// The settings from the server's flags.
     pub(crate) settings: LogSettings,
+    /// Whether each append is synced before it is acknowledged.
+    pub(crate) syncs_appends: bool,
 }
 
 #[derive(Debug)]
@@ -66,7 +73,7 @@ pub(in crate::server) struct Broker {
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
-    /// The metrics of each API, in the order of [`ApiKey::ALL`].
+    /// The metrics of each API, in the order of [`ApiKey::ALL`], and then of all that aren't offered.
     metrics: Vec<MethodMetrics>,
 }
 
@@ -78,7 +85,8 @@ impl Broker {
         group_retention: Option<Duration>,
         metrics: &Metrics,
     ) -> Broker {
-        let of_api = |api: &ApiKey| metrics.requests.of_named(PROTOCOL, api.name(), NONE.name);
+        let apis = ApiKey::ALL.iter().copied().map(Some).chain([None]);
+        let of_api = |api| metrics.requests.of_named(PROTOCOL, method_name(api), NONE.name);
         Broker {
             groups: Coordinator::new(Arc::clone(&logs), group_retention),
             admission: Admission::by(config.protection.guard.clone()),
@@ -92,15 +100,15 @@ impl Broker {
             ),
             rejections: RejectionLog::new(PROTOCOL),
             started: Instant::now(),
-            metrics: ApiKey::ALL.iter().map(of_api).collect(),
+            metrics: apis.map(of_api).collect(),
             config,
             logs,
             topics,
         }
     }
 
-    pub(super) fn metrics(&self, api: ApiKey) -> &MethodMetrics {
-        &self.metrics[api as usize]
+    pub(super) fn metrics(&self, api: Option<ApiKey>) -> &MethodMetrics {
+        &self.metrics[api.map_or(ApiKey::ALL.len(), |api| api as usize)]
     }
 
     /// Has to run as long as the server does.

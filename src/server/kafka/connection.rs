@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::api;
 use super::api::produce::{self, Accepted};
-use super::broker::Broker;
+use super::broker::{Broker, method_name};
 use super::call::{Call, Client};
 use super::decoded::DecodedRequest;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
@@ -65,7 +65,8 @@ impl From<io::Error> for End {
 
 /// A request until its response is sent.
 struct Open {
-    api: ApiKey,
+    /// `None` if it isn't offered.
+    api: Option<ApiKey>,
     started: Instant,
     element_memory: Reservation,
     /// Empty unless the handler has reserved it.
@@ -224,14 +225,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if is_sent { self.stream.write_all(response.finish()).await } else { Ok(()) }
     }
 
-    fn log_rejections(&self, api: ApiKey, response: &Writer) {
+    fn log_rejections(&self, api: Option<ApiKey>, response: &Writer) {
         for (resource, failure) in &response.rejections {
             let subject = self.login.caller.as_ref().map(|caller| caller.name());
             self.broker.rejections.warn_of_request(&RejectedRequest {
                 client: self.client.address,
                 client_id: &self.header.client_id,
                 subject: subject.filter(|name| !name.is_empty()),
-                method: api.name(),
+                method: method_name(api),
                 code: failure.code.name,
                 resource,
                 reason: failure.message.as_deref().unwrap_or_default(),
@@ -247,9 +248,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if self.login.expects_bare_token {
             return self.authenticate_bare(&bytes).await;
         }
-        let (DecodedRequest { api, request, .. }, mut element_memory) = self.admit(bytes).await?;
+        let (DecodedRequest { request, .. }, mut element_memory) = self.admit(bytes).await?;
+        let api = self.header.api();
         // These wait for a whole rebalance, and what they keep counts in their group's memory.
-        if matches!(api, ApiKey::JoinGroup | ApiKey::SyncGroup) {
+        if matches!(api, Some(ApiKey::JoinGroup | ApiKey::SyncGroup)) {
             reservation = Reservation::default();
             element_memory = Reservation::default();
         }
@@ -260,13 +262,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             response_memory: ResponseReservation::default(),
             _held: (self.slots.requests.begin(), reservation),
         };
-        let mut out = Writer::response(self.header.correlation_id, self.header.version);
-        if api != ApiKey::Produce {
+        let mut out = self.header.response();
+        if api != Some(ApiKey::Produce) {
             self.drain().await?;
         }
         let mut is_last = false;
         match request {
-            Request::ApiVersions => api::versions(&mut out),
+            Request::ApiVersions => api::versions(self.header.version, &mut out),
             Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
             Request::SaslAuthenticate(message) => {
                 is_last = !self.authenticate(&message, &mut out).await
@@ -278,6 +280,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 self.is_ending |= !request.may_continue;
                 self.in_flight.push_back(InFlight { open, request, wants_response });
                 return Ok(());
+            }
+            Request::Unsupported(response) => {
+                self.login.caller.as_ref().ok_or_else(no_login)?;
+                out = response;
             }
             Request::Other(request) => {
                 open.response_memory = Box::pin(self.respond(request, &mut out)).await?
@@ -292,9 +298,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     async fn admit(&mut self, bytes: Bytes) -> Result<(DecodedRequest, Reservation), End> {
         let decoded =
             DecodedRequest::of(bytes.clone(), &mut self.header).map_err(End::Violation)?;
-        let DecodedRequest { api, element_bytes, .. } = decoded;
+        let api = self.header.api();
+        let element_bytes = decoded.element_bytes;
         let budget = match api {
-            ApiKey::Fetch => &self.broker.fetch_budget,
+            Some(ApiKey::Fetch) => &self.broker.fetch_budget,
             _ => &self.broker.element_budget,
         };
         if let Ok(memory) = budget.try_reserve(element_bytes) {
@@ -307,7 +314,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let memory = tokio::select! {
             memory = budget.reserve(element_bytes) => memory,
             // A producer with `acks=0` doesn't stay for a response.
-            () = self.frames.closed(&mut self.stream), if api != ApiKey::Produce => return Err(End::Quiet),
+            () = self.frames.closed(&mut self.stream), if api != Some(ApiKey::Produce) => return Err(End::Quiet),
             () = self.shutdown.requested() => return Err(End::Quiet),
         };
         let decoded = DecodedRequest::of(bytes, &mut self.header).map_err(End::Violation)?;
@@ -366,21 +373,20 @@ fn call<'a>(
     login: &'a Login<'_>,
     header: &'a Header,
 ) -> Result<Call<'a>, End> {
-    let no_login = || {
-        End::Violation(
-            "the client hasn't logged in: it needs SASL with a token, or a certificate".into(),
-        )
-    };
     let caller = login.caller.as_ref().ok_or_else(no_login)?;
     let set = broker.logs.set().map_err(|_| unavailable(broker, header))?;
     Ok(Call { broker, set, client, caller, client_id: &header.client_id })
 }
 
+fn no_login() -> End {
+    End::Violation(
+        "the client hasn't logged in: it needs SASL with a token, or a certificate".into(),
+    )
+}
+
 /// Counts a request that the server can't serve, and so ends without a response.
 fn unavailable(broker: &Broker, header: &Header) -> End {
-    if let Ok(api) = header.api() {
-        broker.metrics(api).answered(BROKER_NOT_AVAILABLE.name);
-    }
+    broker.metrics(header.api()).answered(BROKER_NOT_AVAILABLE.name);
     End::Quiet
 }
 

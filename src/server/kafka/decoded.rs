@@ -7,7 +7,6 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::api::fetch::MAX_WAIT;
-use super::protocol::api_key::ApiKey;
 use super::protocol::reader::{Malformed, Reader};
 use super::protocol::request::{Header, Other, Request};
 use crate::server::limits::byte_budget::ByteBudget;
@@ -22,7 +21,6 @@ const N_FREE_ELEMENTS: usize = 64;
 const SHORT_WAIT: Duration = Duration::from_millis(100);
 
 pub(super) struct DecodedRequest {
-    pub(super) api: ApiKey,
     pub(super) request: Request,
     /// The memory that the request must reserve for its decoded elements.
     pub(super) element_bytes: usize,
@@ -35,12 +33,10 @@ impl DecodedRequest {
         *header = Header::decode(&mut reader)
             .map_err(|Malformed(reason)| format!("a request is malformed: {reason}"))?;
         let Header { api_key, version, .. } = *header;
-        let (api, request) = header
-            .api()
-            .and_then(|api| Ok((api, Request::decode(api, &mut reader)?)))
+        let request = Request::decode(header, &mut reader)
             .map_err(|Malformed(reason)| format!("API {api_key} in version {version}: {reason}"))?;
         let element_bytes = reader.n_elements().saturating_sub(N_FREE_ELEMENTS) * ELEMENT_BYTES;
-        Ok(DecodedRequest { api, request, element_bytes })
+        Ok(DecodedRequest { request, element_bytes })
     }
 
     /// Limits the wait of a fetch that has reserved its memory from `budget`.

@@ -89,7 +89,7 @@ impl<'a> Login<'a> {
         self.expects_bare_token = self.mechanism.is_some() && out.version == 0;
         let offered = self.mechanism.ok_or_else(|| code::UNSUPPORTED_SASL_MECHANISM.into());
         out.outcome(format_args!("mechanism {name}"), &offered);
-        out.array(MECHANISMS, |out, (name, _)| out.string(name));
+        out.values(MECHANISMS, |out, (name, _)| out.string(name));
     }
 
     /// Checks the token, also to renew a login. Returns how long it lasts, if it expires.

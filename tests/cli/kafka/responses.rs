@@ -97,7 +97,8 @@ fn a_search_by_time_goes_by_the_producers_times() {
         (5000, (0, 5000, 2000)),
         (5001, (0, 7000, 2003)),
         (7001, (0, -1, -1)),
-        (-3, (35, -1, -1)),
+        (-3, (0, 7000, 2003)),
+        (-6, (35, -1, -1)),
     ] {
         assert_eq!(client.search(time), expected, "{time}");
     }
@@ -186,7 +187,7 @@ fn rejections_are_logged_with_their_reasons_up_to_a_rate() {
     let serving = serve(&place);
     let mut client = Client::of(&serving);
     for _ in 0..30 {
-        assert_eq!(client.create(&["u"], 1, &[["flush.ms", "1"]]), [40]);
+        assert_eq!(client.create(&["u"], 1, &[["flush.us", "1"]]), [40]);
     }
     client.send(&request(METADATA, 1, &array([string("log")]))).response();
     client
@@ -199,7 +200,7 @@ fn rejections_are_logged_with_their_reasons_up_to_a_rate() {
     let n_lines = |words: [&str; 2]| {
         said.lines().filter(|line| words.iter().all(|it| line.contains(it))).count()
     };
-    assert_eq!(n_lines(["topic u", "flush.ms=1"]), 10, "{said}");
+    assert_eq!(n_lines(["topic u", "flush.us=1"]), 10, "{said}");
     assert_eq!(n_lines(["topic log", "--log-name"]), 1, "{said}");
     assert_eq!(n_lines(["transactional id billing", "no transactions"]), 1, "{said}");
     assert!(!said.contains("absent"), "{said}");

@@ -96,10 +96,11 @@ impl KafkaArgs {
         &self,
         listeners: Vec<(TcpListener, Endpoint)>,
         settings: LogSettings,
+        syncs_appends: bool,
     ) -> Option<KafkaConfig> {
         let n_partitions = self.kafka_partitions;
         let auto_create = !self.no_kafka_auto_create;
-        let topics = TopicDefaults { n_partitions, auto_create, settings };
+        let topics = TopicDefaults { n_partitions, auto_create, settings, syncs_appends };
         let group_retention = self.group_retention.filter(|retention| *retention != Duration::MAX);
         (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics, group_retention })
     }

@@ -1,158 +1,119 @@
-//! The settings of a topic under Kafka's names: what CreateTopics accepts, and what DescribeConfigs shows.
+//! DescribeConfigs, AlterConfigs and IncrementalAlterConfigs.
 
 use std::collections::BTreeMap;
 
 use super::nodes::Nodes;
-use crate::log::{Catalog, LogSettings};
+use super::topic_settings::{Config, DEFAULT, TopicSettings};
+use super::topics::apply;
+use crate::log::{SettingsChange, TopicAction, TopicChange};
+use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::reader::repeated;
+use crate::server::kafka::protocol::request::{ConfigChange, ConfigResource};
 use crate::server::kafka::protocol::writer::Writer;
-
-/// The settings of a log, in the order of their fields: their names for a topic, and for a broker.
-const NAMES: [[&str; 2]; 4] = [
-    ["retention.ms", "log.retention.ms"],
-    ["retention.bytes", "log.retention.bytes"],
-    ["segment.bytes", "log.segment.bytes"],
-    ["max.message.bytes", "message.max.bytes"],
-];
-
-/// The settings that can't be changed, with the values that say what the server does. The first one is shown.
-const FIXED: [(&str, &[&str]); 4] = [
-    ("cleanup.policy", &["delete"]),
-    ("compression.type", &["uncompressed", "producer"]),
-    ("message.timestamp.type", &["CreateTime"]),
-    ("unclean.leader.election.enable", &["false"]),
-];
-
-const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// The types of resources.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
-/// The sources of a value.
-const SET_FOR_TOPIC: i8 = 1;
-const DEFAULT: i8 = 5;
+/// The types of values.
+const BOOLEAN: i8 = 1;
+const STRING: i8 = 2;
+const LONG: i8 = 5;
+const LIST: i8 = 7;
 
-/// A setting's name, its value and its source.
-type Config = (&'static str, String, i8);
-
-fn quorum(nodes: &Nodes) -> usize {
-    nodes.voters.len() / 2 + 1
-}
-
-/// Rejects any setting that wouldn't be honoured.
-pub(super) fn to_settings(
-    configs: &[(String, Option<String>)],
-    nodes: &Nodes,
-) -> Result<LogSettings, Failure> {
-    let mut numbers = [None; 4];
-    for (name, value) in
-        configs.iter().filter_map(|(name, value)| Some((&**name, value.as_deref()?.trim())))
-    {
-        let reject = |reason: &str| {
-            code::INVALID_CONFIG.because(format!("{name}={value} isn't supported: {reason}"))
-        };
-        if let Some(position) = NAMES.iter().position(|[known, _]| *known == name) {
-            let unlimited = (value == "-1" && name.starts_with("retention")).then_some(u64::MAX);
-            numbers[position] = Some(
-                unlimited.or(value.parse().ok()).ok_or_else(|| reject("use a positive number"))?,
-            );
-        } else if let Some((_, values)) = FIXED.iter().find(|(known, _)| *known == name) {
-            let reason =
-                if value.contains("compact") { "proglog has no compaction; use " } else { "use " };
-            values
-                .contains(&value)
-                .then_some(())
-                .ok_or_else(|| reject(&[reason, values[0]].concat()))?;
-        } else if name == MIN_IN_SYNC {
-            let is_honoured = value.parse().is_ok_and(|count: usize| count <= quorum(nodes));
-            is_honoured
-                .then_some(())
-                .ok_or_else(|| reject(&format!("an append waits for {} nodes", quorum(nodes))))?;
-        } else {
-            return Err(reject(&format!(
-                "proglog has only {}",
-                NAMES.map(|[name, _]| name).join(", ")
-            )));
-        }
-    }
-    let settings = LogSettings::from_numbers(numbers);
-    settings.validate().map_err(|error| code::INVALID_CONFIG.because(error.to_string()))?;
-    Ok(settings)
-}
-
+/// A topic shows the settings of its first partition.
 pub(super) async fn describe(
     call: &Call<'_>,
-    resources: Vec<(i8, String, Vec<String>)>,
+    resources: Vec<ConfigResource<String>>,
+    with_synonyms: bool,
     out: &mut Writer,
 ) {
     let catalog = call.set.backend.read_barrier().await.map_err(of_controller);
-    let nodes = Nodes::of(call);
-    let resources = BTreeMap::from_iter(
-        resources.into_iter().map(|(kind, name, wanted)| ((kind, name), wanted)),
-    );
-    out.throttle(0).array(resources, |out, ((kind, name), wanted)| {
+    let table = TopicSettings::of(call, &Nodes::of(call));
+    let of_topic = |name: &str| {
+        let catalog = catalog.as_ref().map_err(Failure::clone)?;
+        let log = catalog.get(&call.visible_topic(name)?);
+        Ok(table.of_topic(log.map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings))
+    };
+    let resources = resources.into_iter().map(|it| ((it.kind, it.name), it.configs));
+    out.throttle(0).array(BTreeMap::from_iter(resources), |out, ((kind, name), wanted)| {
         let configs = match kind {
-            TOPIC => catalog.clone().and_then(|catalog| of_topic(call, &catalog, &name, &nodes)),
-            BROKER => Ok(of_broker(call, &nodes)),
+            TOPIC => of_topic(&name),
+            BROKER => Ok(table.of_broker()),
             _ => Err(code::INVALID_REQUEST.because("only topics and brokers have settings")),
         };
-        match kind {
-            TOPIC => out.outcome(Resource::Topic(&name), &configs),
-            _ => out.outcome(&name, &configs),
-        };
-        out.message(&configs).i8(kind).string(&name);
+        write_result(out, (kind, &name), &configs);
         let mut configs = configs.unwrap_or_default();
-        configs
-            .retain(|(name, ..)| wanted.is_empty() || wanted.iter().any(|wanted| wanted == name));
-        out.array(configs, |out, (name, value, source)| {
-            let is_read_only = true;
-            let is_sensitive = false;
-            out.string(name).string(&value).bool(is_read_only);
-            out.i8(if out.version == 0 { (source == DEFAULT).into() } else { source });
-            out.bool(is_sensitive).since(1, |synonyms| synonyms.count(0))
-        })
+        configs.retain(|config| wanted.is_empty() || wanted.iter().any(|it| it == config.name));
+        out.array(&configs, |out, config| write_config(out, config, with_synonyms))
     });
 }
 
-/// The settings of a log, by the names in this column of [`NAMES`].
-fn of_log(call: &Call<'_>, own: LogSettings, column: usize) -> Vec<Config> {
-    let values = own.to_numbers().into_iter().zip(call.broker.topics.settings.to_numbers());
-    let config = |(names, (own, default)): ([&'static str; 2], (Option<u64>, Option<u64>))| {
-        let value = own.or(default).and_then(|value| i64::try_from(value).ok()).unwrap_or(-1);
-        (names[column], value.to_string(), if own.is_some() { SET_FOR_TOPIC } else { DEFAULT })
+fn write_result<'a, T>(
+    out: &'a mut Writer,
+    (kind, name): (i8, &str),
+    result: &Result<T, Failure>,
+) -> &'a mut Writer {
+    match kind {
+        TOPIC => out.outcome(Resource::Topic(name), result),
+        _ => out.outcome(name, result),
     };
-    NAMES.into_iter().zip(values).map(config).collect()
+    out.message(result).i8(kind).string(name)
 }
 
-/// A topic shows the settings of its first partition.
-fn of_topic(
+fn write_config<'a>(out: &'a mut Writer, config: &Config, with_synonyms: bool) -> &'a mut Writer {
+    let is_sensitive = false;
+    out.string(config.name).string(&config.value).bool(config.is_read_only);
+    out.i8(if out.version == 0 { (config.source == DEFAULT).into() } else { config.source });
+    // The synonyms are the values that could apply, in the order of their precedence.
+    let fallback = config.fallback.as_deref();
+    let own = fallback.is_none_or(|fallback| fallback.source != config.source).then_some(config);
+    let synonyms = Vec::from_iter(own.into_iter().chain(fallback).filter(|_| with_synonyms));
+    out.bool(is_sensitive).since(1, |out| {
+        out.array(synonyms, |out, it| out.string(it.name).string(&it.value).i8(it.source))
+    });
+    let kind = match &config.value {
+        _ if config.name == "cleanup.policy" => LIST,
+        value if value.parse::<bool>().is_ok() => BOOLEAN,
+        value if value.parse::<i64>().is_ok() => LONG,
+        _ => STRING,
+    };
+    out.since(3, |out| out.i8(kind).nullable_string(None))
+}
+
+/// Changes all partitions of each topic, or none. A resource that is named twice gets one response, a rejection.
+pub(super) async fn alter(
     call: &Call<'_>,
-    catalog: &Catalog,
-    name: &str,
-    nodes: &Nodes,
-) -> Result<Vec<Config>, Failure> {
-    let topic = call.visible_topic(name)?;
-    let mut configs = of_log(
-        call,
-        catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings,
-        0,
-    );
-    configs.extend(FIXED.map(|(name, values)| (name, values[0].to_owned(), DEFAULT)));
-    configs.push((MIN_IN_SYNC, quorum(nodes).to_string(), DEFAULT));
-    Ok(configs)
-}
-
-fn of_broker(call: &Call<'_>, nodes: &Nodes) -> Vec<Config> {
-    let mut configs = of_log(call, LogSettings::default(), 1);
-    let topics = call.broker.topics;
-    configs.extend([
-        ("num.partitions", topics.n_partitions.to_string(), DEFAULT),
-        ("auto.create.topics.enable", topics.auto_create.to_string(), DEFAULT),
-        ("default.replication.factor", nodes.voters.len().to_string(), DEFAULT),
-        (MIN_IN_SYNC, quorum(nodes).to_string(), DEFAULT),
-    ]);
-    configs
+    resources: &[ConfigResource<ConfigChange>],
+    is_incremental: bool,
+    validate_only: bool,
+    out: &mut Writer,
+) {
+    let table = TopicSettings::of(call, &Nodes::of(call));
+    let keyed = resources.iter().map(|it| ((it.kind, &*it.name), &it.configs));
+    let repeated = repeated(keyed.clone().map(|(key, _)| key));
+    let resources = BTreeMap::from_iter(keyed);
+    out.throttle(0).count(resources.len());
+    for (key @ (kind, name), configs) in resources {
+        let altered = async {
+            if repeated.contains(&key) {
+                return Err(code::INVALID_REQUEST.because("the request names the resource twice"));
+            }
+            if kind != TOPIC {
+                let reason =
+                    "only topics can be changed: all other settings are flags of the server";
+                return Err(code::INVALID_REQUEST.because(reason));
+            }
+            let topic = call.existing_topic(name, Action::Admin)?;
+            let settings = table.change_for(configs, is_incremental)?;
+            let action = TopicAction::Configure { n_partitions: None, settings };
+            let changes_nothing = settings == SettingsChange::default();
+            apply(call, TopicChange::new(&topic, action), validate_only || changes_nothing).await
+        };
+        let altered = altered.await;
+        write_result(out, key, &altered).end();
+    }
 }

@@ -1,7 +1,8 @@
 //! Which APIs are offered, and which handler serves each.
 
 use super::{
-    configs, fetch, group_admin, list_offsets, membership, metadata, offsets, produce, topics,
+    cluster, configs, fetch, group_admin, list_offsets, membership, metadata, offsets, produce,
+    topics,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::protocol::api_key::ApiKey;
@@ -10,23 +11,13 @@ use crate::server::kafka::protocol::request::Other;
 use crate::server::kafka::protocol::writer::Writer;
 use crate::server::limits::response_budget::ResponseReservation;
 
-/// Responds to ApiVersions. A version that isn't offered gets the form of version 0, which every client reads.
-pub(in crate::server::kafka) fn versions(out: &mut Writer) {
-    let is_offered = ApiKey::ApiVersions.versions().contains(&out.version);
-    out.version = if is_offered { out.version } else { 0 };
-    out.error(if is_offered { NONE } else { UNSUPPORTED_VERSION });
-    // Version 3 counts an array from 1, and ends each structure with the number of its tagged fields.
-    match out.version {
-        3 => out.i8(ApiKey::ALL.len() as i8 + 1),
-        _ => out.count(ApiKey::ALL.len()),
-    };
-    for api in ApiKey::ALL {
-        out.i16(api.number())
-            .i16(*api.versions().start())
-            .i16(*api.versions().end())
-            .since(3, |out| out.i8(0));
-    }
-    out.throttle(1).since(3, |out| out.i8(0));
+/// Responds to ApiVersions of this version.
+pub(in crate::server::kafka) fn versions(version: i16, out: &mut Writer) {
+    out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
+    out.array(ApiKey::ALL, |out, api| {
+        out.i16(api.number()).i16(*api.versions().start()).i16(*api.versions().end())
+    });
+    out.throttle(1);
 }
 
 /// Writes the response, and returns the memory that is reserved for it. `None` if the client has to ask another node.
@@ -40,8 +31,8 @@ pub(in crate::server::kafka) async fn respond(
         Other::Metadata { topics, may_create } => {
             metadata::describe(call, topics, may_create, out).await?
         }
-        Other::FindCoordinator { key, is_for_group } => {
-            metadata::find_coordinator(call, &key, is_for_group, out)
+        Other::FindCoordinator { keys, is_for_group } => {
+            metadata::find_coordinator(call, &keys, is_for_group, out)
         }
         Other::InitProducerId { transactional_id } => {
             produce::init_producer_id(transactional_id.as_deref(), out)
@@ -54,9 +45,10 @@ pub(in crate::server::kafka) async fn respond(
         Other::Heartbeat(claim) => membership::heartbeat(call, &claim, out).await,
         Other::LeaveGroup(group, members) => membership::leave(call, &group, &members, out).await,
         Other::OffsetCommit(claim, topics) => offsets::commit(call, &claim, topics, out).await,
-        Other::OffsetFetch(group, topics) => offsets::fetch(call, &group, topics, out).await,
+        Other::OffsetFetch(groups) => offsets::fetch(call, groups, out).await,
+        Other::OffsetDelete(group, topics) => offsets::delete(call, &group, &topics, out).await,
         Other::DescribeGroups(groups) => group_admin::describe(call, groups, out).await,
-        Other::ListGroups => group_admin::list(call, out).await,
+        Other::ListGroups(filter) => group_admin::list(call, &filter, out).await,
         Other::DeleteGroups(groups) => group_admin::delete(call, groups, out).await,
         Other::CreateTopics { topics, validate_only } => {
             topics::create(call, topics, validate_only, out).await
@@ -64,9 +56,16 @@ pub(in crate::server::kafka) async fn respond(
         Other::CreatePartitions { topics, validate_only } => {
             topics::grow(call, topics, validate_only, out).await
         }
-        Other::DeleteTopics(names) => topics::delete(call, names, out).await,
+        Other::DeleteTopics(topics) => topics::delete(call, topics, out).await,
         Other::DeleteRecords(topics) => topics::delete_records(call, topics, out).await,
-        Other::DescribeConfigs(resources) => configs::describe(call, resources, out).await,
+        Other::DescribeConfigs { resources, with_synonyms } => {
+            configs::describe(call, resources, with_synonyms, out).await
+        }
+        Other::AlterConfigs { resources, is_incremental, validate_only } => {
+            configs::alter(call, &resources, is_incremental, validate_only, out).await
+        }
+        Other::DescribeCluster { endpoint_type } => cluster::describe(call, endpoint_type, out),
+        Other::DescribeLogDirs(topics) => cluster::describe_log_dirs(call, topics, out).await,
     }
     Some(ResponseReservation::default())
 }

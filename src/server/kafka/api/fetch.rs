@@ -157,6 +157,7 @@ async fn read_all(
             attempt.out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
             attempt.write(read.ok(), request, fetch.is_read_committed);
         }
+        attempt.out.end();
     }
     attempt
 }
@@ -213,18 +214,20 @@ impl Attempt {
         let lowest = info.as_ref().map_or(-1, |info| info.lowest.0.cast_signed());
         let next = info.as_ref().map_or(-1, |info| info.next.0.cast_signed());
         let out = self.out.i64(next).i64(next).since(5, |out| out.i64(lowest));
-        let n_aborted = if is_read_committed && chunk.is_some() { 0 } else { -1 };
-        out.i32(n_aborted).since(11, |preferred_replica| preferred_replica.i32(-1));
-        let length_at = out.bytes.len();
+        let has_aborted_list = is_read_committed && chunk.is_some();
+        let out = if has_aborted_list { out.count(0) } else { out.null_array() };
+        out.since(11, |preferred_replica| preferred_replica.i32(-1));
         let Chunk { records, next, .. } = chunk.unwrap_or_default();
-        out.i32(0).bytes.reserve(records.iter().map(Record::memory_bytes).sum());
-        write_batch(out, records.iter().map(Record::borrowed));
-        // A repair has discarded the rest. Without a marker, the consumer's position would never reach the end.
-        if records.is_empty() && next.0 > request.offset.cast_unsigned() {
-            write_abort_marker(out, next.0 - 1);
-        }
-        out.set_length_at(length_at);
-        self.n_batch_bytes += out.bytes.len() - length_at - 4;
+        out.bytes.reserve(records.iter().map(Record::memory_bytes).sum());
+        let content_bytes: u64 = records.iter().map(Record::content_bytes).sum();
+        self.n_batch_bytes += out.bytes_with(content_bytes as usize, |out| {
+            write_batch(out, records.iter().map(Record::borrowed));
+            // A repair has discarded the rest. Without a marker, the consumer's position would never reach the end.
+            if records.is_empty() && next.0 > request.offset.cast_unsigned() {
+                write_abort_marker(out, next.0 - 1);
+            }
+        });
+        out.end();
     }
 }
 

@@ -10,11 +10,17 @@ use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::groups::state::{Group, Phase};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::request::{MemberId, Membership};
+use crate::server::kafka::protocol::request::{GroupFilter, MemberId, Membership};
 use crate::server::kafka::protocol::writer::Writer;
 
 /// The protocol type of a group without members.
 const CONSUMER: &str = "consumer";
+
+/// The state of a group that only has offsets.
+const EMPTY: &str = "Empty";
+
+/// The type of all groups, as opposed to those of KIP-848.
+const CLASSIC: &str = "classic";
 
 pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
     out.throttle(1).count(groups.len());
@@ -35,17 +41,16 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
                 .string("")
                 .count(0);
         }
-        out.since(3, |out| out.i32(NO_OPERATIONS));
+        out.since(3, |out| out.i32(NO_OPERATIONS)).end();
     }
 }
 
 fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, has_cursors: bool) {
     let (state, protocol_type, protocol) = match group.phase {
-        _ if group.members.is_empty() && has_cursors => ("Empty", CONSUMER, None),
+        _ if group.members.is_empty() && has_cursors => (EMPTY, CONSUMER, None),
         _ if group.members.is_empty() => ("Dead", "", None),
-        Phase::PreparingRebalance(_) => ("PreparingRebalance", &*group.protocol_type, None),
-        Phase::CompletingRebalance(_) => ("CompletingRebalance", &*group.protocol_type, None),
-        Phase::Stable => ("Stable", &*group.protocol_type, Some(&*group.protocol)),
+        Phase::Stable => (group.phase.name(), &*group.protocol_type, Some(&*group.protocol)),
+        rebalancing => (rebalancing.name(), &*group.protocol_type, None),
     };
     out.error(code::NONE)
         .string(name)
@@ -63,7 +68,10 @@ fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, has_cursors: b
     });
 }
 
-pub(super) async fn list(call: &Call<'_>, out: &mut Writer) {
+pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer) {
+    let admits = |wanted: &[String], value: &str| {
+        wanted.is_empty() || wanted.iter().any(|it| it.trim().eq_ignore_ascii_case(value))
+    };
     let listed = async {
         let mut groups = match call.broker.groups.list().await {
             // Clients ask every node, and join the lists.
@@ -72,15 +80,21 @@ pub(super) async fn list(call: &Call<'_>, out: &mut Writer) {
         };
         let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
         for name in catalog.cursor_names() {
-            groups.entry(name.to_owned()).or_insert_with(|| CONSUMER.to_owned());
+            groups.entry(name.to_owned()).or_insert_with(|| (CONSUMER.to_owned(), EMPTY));
         }
-        groups.retain(|name, _| call.caller.may_see_group(name));
+        // A filter may be long, so it is consulted once for each state.
+        let states = BTreeSet::from_iter(groups.values().map(|(_, state)| *state));
+        let is_listed =
+            |state: &&str| admits(&filter.states, state) && admits(&filter.types, CLASSIC);
+        let states = Vec::from_iter(states.into_iter().filter(is_listed));
+        groups.retain(|name, (_, state)| states.contains(state) && call.caller.may_see_group(name));
         Ok::<_, Failure>(groups)
     };
     let listed = listed.await;
     out.throttle(1).outcome("all groups", &listed);
-    out.array(listed.unwrap_or_default(), |out, (name, protocol_type)| {
-        out.string(&name).string(&protocol_type)
+    out.array(listed.unwrap_or_default(), |out, (name, (protocol_type, state))| {
+        out.string(&name).string(&protocol_type);
+        out.since(4, |out| out.string(state)).since(5, |out| out.string(CLASSIC))
     });
 }
 
@@ -88,7 +102,7 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
     out.throttle(0).count(groups.len());
     for name in groups {
         let deleted = delete_cursors(call, &name).await;
-        out.string(&name).outcome(Resource::Group(&name), &deleted);
+        out.string(&name).outcome(Resource::Group(&name), &deleted).end();
     }
 }
 

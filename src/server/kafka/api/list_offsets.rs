@@ -1,5 +1,8 @@
-//! ListOffsets: the two ends of a partition, and the first record of a time.
+//! ListOffsets: the two ends of a partition, the first record of a time, and the one with the greatest timestamp.
 
+use std::ops::{ControlFlow, Range};
+
+use crate::log::Offset;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::fetched::FetchedRecord;
@@ -10,9 +13,15 @@ use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
+const MAX_TIMESTAMP: i64 = -3;
+const EARLIEST_LOCAL: i64 = -4;
+const LATEST_TIERED: i64 = -5;
+
+/// A record's timestamp and offset.
+type Found = (i64, i64);
 
 /// The timestamp and the offset if no record is that new, and after an error.
-const NOT_FOUND: (i64, i64) = (-1, -1);
+const NOT_FOUND: Found = (-1, -1);
 
 /// How much a search by time reads in one step.
 const STEP_BYTES: usize = 64 << 10;
@@ -47,27 +56,30 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
             let found = found.await;
             out.i32(index).outcome(Resource::Partition(name, index), &found);
             let (timestamp, offset) = found.unwrap_or(NOT_FOUND);
-            out.i64(timestamp).i64(offset).since(4, |epoch| epoch.i32(-1));
+            out.i64(timestamp).i64(offset).since(4, |epoch| epoch.i32(-1)).end();
         }
+        out.end();
     }
 }
 
-async fn find(
-    log: &LogHandle,
-    timestamp: i64,
-    budget: &ResponseBudget,
-) -> Result<(i64, i64), Failure> {
-    match timestamp {
+async fn find(log: &LogHandle, timestamp: i64, budget: &ResponseBudget) -> Result<Found, Failure> {
+    let found = match timestamp {
         LATEST => Ok((-1, log.info().next.0.cast_signed())),
-        EARLIEST => Ok((-1, log.info().lowest.0.cast_signed())),
-        ..0 => Err(code::UNSUPPORTED_VERSION
-            .because("only the earliest offset, the latest, or a time can be asked for")),
-        _ => search(log, timestamp, budget).await.map_err(|error| match error {
-            // Retention has removed the record meanwhile, and the client asks again.
-            ServiceError::OutOfRange { .. } => code::LEADER_NOT_AVAILABLE.unlogged(),
-            error => error.into(),
-        }),
-    }
+        EARLIEST | EARLIEST_LOCAL => Ok((-1, log.info().lowest.0.cast_signed())),
+        LATEST_TIERED => Ok(NOT_FOUND),
+        MAX_TIMESTAMP => newest(log, budget).await,
+        ..0 => {
+            return Err(
+                code::UNSUPPORTED_VERSION.because("no negative timestamp below -5 is known")
+            );
+        }
+        _ => search(log, timestamp, budget).await,
+    };
+    found.map_err(|error| match error {
+        // Retention has removed the record meanwhile, and the client asks again.
+        ServiceError::OutOfRange { .. } => code::LEADER_NOT_AVAILABLE.unlogged(),
+        error => error.into(),
+    })
 }
 
 /// Finds the first record whose producer's time is `timestamp` or later. The log's own times only say where to begin:
@@ -76,10 +88,40 @@ async fn search(
     log: &LogHandle,
     timestamp: i64,
     budget: &ResponseBudget,
-) -> Result<(i64, i64), ServiceError> {
+) -> Result<Found, ServiceError> {
     let end = log.info().next;
+    let from = log.offset_at_time(timestamp.cast_unsigned().saturating_mul(1000)).await?;
+    let is_late = |found: Found| match found.0 >= timestamp {
+        true => ControlFlow::Break(found),
+        false => ControlFlow::Continue(NOT_FOUND),
+    };
+    fold(log, from..end, budget, |_, found| is_late(found)).await
+}
+
+/// Finds the first record with the greatest producer's time. None has a greater one than the log's own last time, so
+/// the whole log is read only if no record has that.
+async fn newest(log: &LogHandle, budget: &ResponseBudget) -> Result<Found, ServiceError> {
+    let info = log.info();
+    if let Some(last_us) = log.details().await?.ends.last_timestamp_us {
+        let found = search(log, (last_us / 1000).cast_signed(), budget).await?;
+        if found != NOT_FOUND {
+            return Ok(found);
+        }
+    }
+    let later = |best: Found, found: Found| if found.0 > best.0 { found } else { best };
+    fold(log, info.lowest..info.next, budget, |best, it| ControlFlow::Continue(later(best, it)))
+        .await
+}
+
+/// Folds the records of a range, beginning with [`NOT_FOUND`].
+async fn fold(
+    log: &LogHandle,
+    range: Range<Offset>,
+    budget: &ResponseBudget,
+    step: impl Fn(Found, Found) -> ControlFlow<Found, Found> + Copy,
+) -> Result<Found, ServiceError> {
     let limits = ScanLimits {
-        end: Some(end),
+        end: Some(range.end),
         max_records: usize::MAX,
         max_bytes: STEP_BYTES,
         skips_corrupt: false,
@@ -87,22 +129,20 @@ async fn search(
     let time_and_offset = |record: &Record| {
         (FetchedRecord::of(record.borrowed()).timestamp(), record.offset.0.cast_signed())
     };
-    let mut from = log.offset_at_time(timestamp.cast_unsigned().saturating_mul(1000)).await?;
-    while from < end {
-        let step = || async move {
+    let mut from = range.start;
+    let mut result = NOT_FOUND;
+    while from < range.end {
+        let read = move || async move {
             let chunk = log.scan(from, limits).await?;
-            let mut records = chunk.records.iter().map(time_and_offset);
-            Ok((records.find(|(time, _)| *time >= timestamp), chunk.next))
+            Ok((chunk.records.iter().map(time_and_offset).try_fold(result, step), chunk.next))
         };
-        // The budget limits concurrent reads. No record outlives the step, so it needs no reservation.
-        let ((found, next), _) = budget.read(None, step, |_| 0).await?;
-        if let Some(found) = found {
-            return Ok(found);
-        }
-        if next <= from {
-            break;
+        // The budget limits concurrent reads. No record outlives the read, so it needs no reservation.
+        let ((folded, next), _) = budget.read(None, read, |_| 0).await?;
+        match folded {
+            ControlFlow::Continue(so_far) if next > from => result = so_far,
+            ControlFlow::Continue(found) | ControlFlow::Break(found) => return Ok(found),
         }
         from = next;
     }
-    Ok(NOT_FOUND)
+    Ok(result)
 }

@@ -42,6 +42,7 @@ async fn ask(
 pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &mut Writer) {
     let is_new = request.member.id.is_empty();
     let id = if is_new { new_member_id(call.client_id) } else { request.member.id.clone() };
+    let protocol_type = request.protocol_type.clone();
     let reply = match metadata(call, &mut request) {
         Ok(metadata) => {
             let n_bytes = metadata.memory_bytes();
@@ -64,7 +65,11 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
         Ok(Reply::Joined(joined)) => joined,
         _ => Joined { generation: -1, ..Joined::default() },
     };
-    out.i32(joined.generation).string(&joined.protocol).string(&joined.leader);
+    let has_joined = joined.generation >= 0;
+    out.i32(joined.generation)
+        .since(7, |out| out.nullable_string(has_joined.then_some(&protocol_type)));
+    out.nullable_string((has_joined || out.version < 7).then_some(&joined.protocol));
+    out.string(&joined.leader).since(9, |skips_assignment| skips_assignment.bool(false));
     out.string(if has_id { &id } else { &request.member.id });
     out.array(&joined.members, |out, (member, subscription)| {
         out.string(&member.id)
@@ -109,12 +114,20 @@ pub(super) async fn sync(
 ) {
     let n_bytes = assignments.iter().map(|(_, bytes)| bytes.len()).sum();
     let member = (&claim.member, claim.generation);
-    let send =
-        |group: &mut Group<_>, waiter| group.sync(member, assignments, waiter, Instant::now());
+    let mut protocol = None;
+    let send = |group: &mut Group<_>, waiter| {
+        protocol = Some((group.protocol_type.clone(), group.protocol.clone()));
+        group.sync(member, assignments, waiter, Instant::now());
+    };
     let reply = ask(call, &claim.group, n_bytes, send).await;
     let assignment =
         if let Ok(Reply::Assigned(assignment)) = &reply { &assignment[..] } else { &[] };
-    out.throttle(1).outcome(Resource::Group(&claim.group), &reply).bytes(assignment);
+    let (protocol_type, protocol) = protocol.filter(|_| reply.is_ok()).unzip();
+    out.throttle(1).outcome(Resource::Group(&claim.group), &reply);
+    out.since(5, |out| {
+        out.nullable_string(protocol_type.as_deref()).nullable_string(protocol.as_deref())
+    });
+    out.bytes(assignment);
 }
 
 pub(super) async fn heartbeat(

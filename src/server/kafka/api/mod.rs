@@ -1,5 +1,6 @@
 //! The handlers. Each writes its response field by field, in the order of Kafka's specification.
 
+mod cluster;
 mod configs;
 mod dispatch;
 pub(super) mod fetch;
@@ -10,6 +11,8 @@ mod metadata;
 mod nodes;
 mod offsets;
 pub(super) mod produce;
+mod topic_ids;
+mod topic_settings;
 mod topics;
 
 pub(super) use dispatch::{respond, versions};

@@ -51,6 +51,17 @@ impl Nodes {
         nodes
     }
 
+    pub(super) fn quorum(&self) -> usize {
+        self.voters.len() / 2 + 1
+    }
+
+    /// Writes the nodes that the client can reach. `racks_since` is the first version that has their racks.
+    pub(super) fn write_all<'a>(&self, out: &'a mut Writer, racks_since: i16) -> &'a mut Writer {
+        out.array(self.addresses.keys(), |out, id| {
+            self.write(out, Some(*id)).since(racks_since, |rack| rack.nullable_string(None))
+        })
+    }
+
     /// Writes the id, the host and the port of a node, or of none.
     pub(super) fn write<'a>(&self, out: &'a mut Writer, id: Option<i32>) -> &'a mut Writer {
         let address = id.and_then(|id| self.addresses.get(&id)?.rsplit_once(':'));

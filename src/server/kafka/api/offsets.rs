@@ -1,9 +1,9 @@
-//! OffsetCommit and OffsetFetch. A group's offset in a partition is the cursor of its name in that log.
+//! OffsetCommit, OffsetFetch and OffsetDelete. A group's offset in a partition is the cursor of its name in that log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::log::{Catalog, Cursor, CursorUpdate, GroupChange, LogName, Offset};
+use crate::log::{Catalog, Change, Cursor, CursorUpdate, GroupChange, LogName, Offset};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
@@ -114,12 +114,21 @@ fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
     Ok(Some(update))
 }
 
+/// Before version 8 a request has exactly one group.
 pub(super) async fn fetch(
     call: &Call<'_>,
-    group: &str,
-    asked: Option<Topics<i32>>,
+    groups: BTreeMap<String, Option<Topics<i32>>>,
     out: &mut Writer,
 ) {
+    out.throttle(3).since(8, |out| out.count(groups.len()));
+    for (group, asked) in groups {
+        out.since(8, |out| out.string(&group));
+        fetch_group(call, &group, asked, out).await;
+        out.since(8, Writer::end);
+    }
+}
+
+async fn fetch_group(call: &Call<'_>, group: &str, asked: Option<Topics<i32>>, out: &mut Writer) {
     let catalog = catalog_for(call, group).await;
     let mut wanted: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
     let asked = asked.or_else(|| Some(committed(call, catalog.as_ref().ok()?, group)));
@@ -129,7 +138,7 @@ pub(super) async fn fetch(
         wanted.entry(name).or_default().extend(indexes);
     }
     let group_resource = Resource::Group(group);
-    out.throttle(3).array(wanted, |out, (name, indexes)| {
+    out.array(wanted, |out, (name, indexes)| {
         let topic = catalog.as_ref().map_err(Failure::clone).and_then(|catalog| {
             match call.topic(&name, Action::Consume) {
                 // As in Kafka, a topic that doesn't exist has no offsets, whatever its name is.
@@ -164,4 +173,58 @@ fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
             .then(|| (topic.to_string(), indexes))
     });
     with_cursors.collect()
+}
+
+/// The partitions without a failure of their own lose their offsets together.
+pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, out: &mut Writer) {
+    let deleted = delete_offsets(call, group, topics).await;
+    let group = Resource::Group(group);
+    out.outcome(group, &deleted).throttle(0);
+    let results = topics.iter().zip(deleted.unwrap_or_default());
+    out.array(results, |out, ((name, indexes), results)| {
+        out.string(name).array(indexes.iter().zip(results), |out, (index, result)| {
+            let partition = Resource::Partition(name, *index);
+            out.i32(*index).outcome(format_args!("{group}, {partition}"), &result)
+        })
+    });
+}
+
+/// Returns the result of each partition, by topic.
+async fn delete_offsets(
+    call: &Call<'_>,
+    group: &str,
+    topics: &Topics<i32>,
+) -> Result<Vec<Vec<Result<(), Failure>>>, Failure> {
+    let catalog = catalog_for(call, group).await?;
+    let term = call.broker.groups.term().await?;
+    let stored = catalog.members(group);
+    let consumed = stored.topics();
+    match stored.members.is_empty() {
+        true if catalog.logs_with_cursor(group).next().is_none() => {
+            return Err(code::GROUP_ID_NOT_FOUND.into());
+        }
+        // The members are no consumers, so their topics are unknown.
+        false if consumed.is_empty() => return Err(code::NON_EMPTY_GROUP.into()),
+        _ => {}
+    }
+    let mut deletions = BTreeMap::new();
+    let mut results = Vec::new();
+    for (name, indexes) in topics {
+        let topic = call.existing_topic(name, Action::Consume);
+        let delete = |index: &i32| {
+            let log = partition_entry(&catalog, topic.as_ref().map_err(Failure::clone)?, *index);
+            let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
+            if consumed.contains(&**name) {
+                return Err(code::GROUP_SUBSCRIBED_TO_TOPIC.into());
+            }
+            deletions.insert(log.id, (log.name.clone(), log.id, None));
+            Ok(())
+        };
+        results.push(indexes.iter().map(delete).collect());
+    }
+    if !deletions.is_empty() {
+        let change = GroupChange::Commit(deletions.into_values().collect());
+        call.broker.groups.store(term, Change::Group(group.to_owned(), change)).await?;
+    }
+    Ok(results)
 }

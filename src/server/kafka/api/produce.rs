@@ -114,6 +114,7 @@ pub(in crate::server::kafka) async fn submit(
                 out.i32(index).outcome(Resource::Partition(&name, index), &appended);
                 write_offsets(&mut out, &appended, lowest);
             }
+            out.end();
         }
         out.throttle(1);
         out
@@ -131,6 +132,7 @@ fn write_offsets(out: &mut Writer, appended: &Result<i64, Failure>, lowest: i64)
         let record = failure.and_then(|failure| failure.record);
         out.array(record, |out, index| out.i32(index as i32).message(appended)).message(appended)
     });
+    out.end();
 }
 
 /// A retry gets the offset of its first attempt.

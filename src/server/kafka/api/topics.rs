@@ -2,16 +2,27 @@
 
 use std::collections::BTreeSet;
 
-use super::configs::to_settings;
 use super::nodes::Nodes;
-use crate::log::{LogName, MAX_PARTITIONS, Offset, SettingsChange, TopicAction, TopicChange};
+use super::topic_ids::{TopicIds, topic_id};
+use super::topic_settings::TopicSettings;
+use crate::log::{
+    LogName, LogSettings, MAX_PARTITIONS, Offset, SettingsChange, TopicAction, TopicChange,
+};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions};
 use crate::server::kafka::failure::of_controller;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::{Topics, repeated};
-use crate::server::kafka::protocol::request::NewTopic;
+use crate::server::kafka::protocol::request::{NewTopic, TopicRef};
 use crate::server::kafka::protocol::writer::Writer;
+
+/// A topic that was created, or could be.
+struct Created {
+    /// 0 if it isn't known.
+    id: u128,
+    n_partitions: u32,
+    settings: LogSettings,
+}
 
 pub(super) async fn create(
     call: &Call<'_>,
@@ -19,30 +30,46 @@ pub(super) async fn create(
     validate_only: bool,
     out: &mut Writer,
 ) {
-    respond_to_each(&topics, out, |new| create_one(call, new, validate_only)).await;
+    let results = handle_each(&topics, |new| create_one(call, new, validate_only)).await;
+    let nodes = Nodes::of(call);
+    let table = TopicSettings::of(call, &nodes);
+    out.throttle(0).array(results, |out, (name, result)| {
+        let created = result.as_ref().ok();
+        out.string(name).since(7, |out| out.uuid(created.map_or(0, |created| created.id)));
+        out.outcome(Resource::Topic(name), &result).message(&result);
+        out.since(5, |out| {
+            let Some(created) = created else { return out.i32(-1).i16(-1).count(0) };
+            out.i32(created.n_partitions.cast_signed()).i16(nodes.voters.len() as i16);
+            out.array(table.of_topic(created.settings), |out, config| {
+                let is_sensitive = false;
+                out.string(config.name).string(&config.value).bool(config.is_read_only);
+                out.i8(config.source).bool(is_sensitive)
+            })
+        })
+    });
 }
 
-/// Responds to CreateTopics or CreatePartitions. A topic that is named twice gets one response, a rejection.
-async fn respond_to_each<'a, F: Future<Output = Result<(), Failure>>>(
+/// The results of CreateTopics or CreatePartitions. A topic that is named twice gets one, a rejection.
+async fn handle_each<'a, T, F: Future<Output = Result<T, Failure>>>(
     topics: &'a [NewTopic],
-    out: &mut Writer,
     handle: impl Fn(&'a NewTopic) -> F,
-) {
-    let repeated = repeated(topics.iter().map(|new| &new.name));
-    let others = Vec::from_iter(topics.iter().filter(|new| !repeated.contains(&new.name)));
-    out.throttle(0).count(repeated.len() + others.len());
-    let mut write = |name: &str, result: Result<(), Failure>| {
-        out.string(name).outcome(Resource::Topic(name), &result).message(&result);
-    };
-    for name in repeated {
-        write(name, Err(code::INVALID_REQUEST.because("the request names the topic twice")));
+) -> Vec<(&'a str, Result<T, Failure>)> {
+    let repeated = repeated(topics.iter().map(|new| &*new.name));
+    let rejection = code::INVALID_REQUEST.because("the request names the topic twice");
+    let mut results = Vec::from_iter(repeated.iter().map(|name| (*name, Err(rejection.clone()))));
+    for new in topics {
+        if !repeated.contains(&*new.name) {
+            results.push((&new.name, handle(new).await));
+        }
     }
-    for new in others {
-        write(&new.name, handle(new).await);
-    }
+    results
 }
 
-async fn create_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
+async fn create_one(
+    call: &Call<'_>,
+    new: &NewTopic,
+    validate_only: bool,
+) -> Result<Created, Failure> {
     let topic = call.topic(&new.name, Action::Admin)?;
     let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
     // Checked first, as in Kafka: programs that create their topics at each start ignore only this error.
@@ -58,8 +85,13 @@ async fn create_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Res
             format!("every partition is on all voters, of which there are {}", nodes.voters.len());
         return Err(code::INVALID_REPLICATION_FACTOR.because(message));
     }
-    let settings = to_settings(&new.configs, &nodes)?;
-    apply(call, &topic, TopicAction::Create { n_partitions, settings }, validate_only).await
+    let settings = TopicSettings::of(call, &nodes).change_for(&new.configs, false)?.settings();
+    let action = TopicAction::Create { n_partitions, settings };
+    apply(call, TopicChange::new(&topic, action), validate_only).await?;
+    // The topic exists now, so a failure here only leaves its id out.
+    let catalog = if validate_only { None } else { call.set.backend.read_barrier().await.ok() };
+    let id = catalog.and_then(|catalog| catalog.get(&topic).ok().map(topic_id));
+    Ok(Created { id: id.unwrap_or(0), n_partitions, settings })
 }
 
 fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: u32) -> Result<u32, Failure> {
@@ -81,7 +113,10 @@ pub(super) async fn grow(
     validate_only: bool,
     out: &mut Writer,
 ) {
-    respond_to_each(&topics, out, |new| grow_one(call, new, validate_only)).await;
+    let results = handle_each(&topics, |new| grow_one(call, new, validate_only)).await;
+    out.throttle(0).array(results, |out, (name, result)| {
+        out.string(name).outcome(Resource::Topic(name), &result).message(&result)
+    });
 }
 
 async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
@@ -91,17 +126,15 @@ async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Resul
     let n_existing = partitions(&catalog, &topic).len() as u32;
     let n_partitions = Some(check_partitions(new, new.n_partitions, n_existing)?);
     let action = TopicAction::Configure { n_partitions, settings: SettingsChange::default() };
-    apply(call, &topic, action, validate_only).await
+    apply(call, TopicChange::new(&topic, action), validate_only).await
 }
 
 /// Changes a topic, or only checks that it could.
 pub(super) async fn apply(
     call: &Call<'_>,
-    topic: &LogName,
-    action: TopicAction,
+    change: TopicChange,
     validate_only: bool,
 ) -> Result<(), Failure> {
-    let change = TopicChange::new(topic, action);
     if validate_only {
         return call.set.check_topic_change(&change).await.map_err(of_controller);
     }
@@ -109,15 +142,26 @@ pub(super) async fn apply(
 }
 
 /// The cursors of a log go with it, so a topic that is created again has no offsets.
-pub(super) async fn delete(call: &Call<'_>, names: BTreeSet<String>, out: &mut Writer) {
-    out.throttle(0).count(names.len());
-    for name in names {
+pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mut Writer) {
+    let catalog = call.set.backend.read_barrier().await.map_err(of_controller);
+    let ids = catalog.as_deref().map(TopicIds::new);
+    out.throttle(0).count(topics.len());
+    for topic in topics {
+        let by_id =
+            (topic.id != 0).then(|| ids.as_ref().map_err(|it| (*it).clone())?.find(call, &topic));
+        let found = by_id.as_ref().and_then(|found| found.as_ref().ok());
+        let name = found.map_or(&*topic.name, |log| log.name.as_str());
         let deleted = async {
-            let topic = call.existing_topic(&name, Action::Admin)?;
-            apply(call, &topic, TopicAction::Delete, false).await
+            let id = by_id.clone().transpose()?.map(|log| log.id);
+            let topic = call.existing_topic(name, Action::Admin)?;
+            apply(call, TopicChange { topic, id, action: TopicAction::Delete }, false).await
         };
         let deleted = deleted.await;
-        out.string(&name).outcome(Resource::Topic(&name), &deleted);
+        let first_partition = || catalog.as_ref().ok()?.get(&LogName::new(name).ok()?).ok();
+        let id = first_partition().filter(|_| deleted.is_ok()).map_or(topic.id, topic_id);
+        out.nullable_string((!name.is_empty() || id == 0).then_some(name));
+        out.since(6, |out| out.uuid(id)).outcome(Resource::Topic(name), &deleted);
+        out.since(5, |out| out.message(&deleted)).end();
     }
 }
 
@@ -139,7 +183,9 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
             let lowest = lowest.await;
             out.i32(index)
                 .i64(*lowest.as_ref().unwrap_or(&-1))
-                .outcome(Resource::Partition(&name, index), &lowest);
+                .outcome(Resource::Partition(&name, index), &lowest)
+                .end();
         }
+        out.end();
     }
 }

@@ -34,8 +34,12 @@ impl Server {
     async fn start() -> Server {
         let mut logs = LargeLogs::new().await;
         logs.config.write_stall_timeout = Duration::ZERO;
-        let topics =
-            TopicDefaults { n_partitions: 1, auto_create: false, settings: LogSettings::default() };
+        let topics = TopicDefaults {
+            n_partitions: 1,
+            auto_create: false,
+            settings: LogSettings::default(),
+            syncs_appends: true,
+        };
         let config = Arc::new(logs.config.clone());
         let broker =
             Broker::new(Arc::clone(&logs.registry), config, topics, None, &Metrics::default());
@@ -109,7 +113,7 @@ fn largest(api: ApiKey) -> (Writer, Size) {
         ApiKey::DeleteRecords => names(&mut body, 4),
         ApiKey::CreateTopics => names(&mut body, 14),
         ApiKey::CreatePartitions => names(&mut body, 8),
-        ApiKey::DescribeConfigs => {
+        ApiKey::DescribeConfigs | ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs => {
             body.array(0..10, |out, number| {
                 out.i8(2).string(&format!("{number:x<30000}")).count(0)
             });
@@ -120,6 +124,9 @@ fn largest(api: ApiKey) -> (Writer, Size) {
         | ApiKey::LeaveGroup
         | ApiKey::SyncGroup
         | ApiKey::ListGroups
+        | ApiKey::OffsetDelete
+        | ApiKey::DescribeCluster
+        | ApiKey::DescribeLogDirs
         | ApiKey::SaslHandshake
         | ApiKey::SaslAuthenticate
         | ApiKey::ApiVersions

@@ -238,15 +238,16 @@ impl Coordinator {
         Ok(result)
     }
 
-    /// The groups that have members, with their protocol types.
+    /// The groups that have members, with their protocol types and states.
     pub(in crate::server::kafka) async fn list(
         self: &Arc<Self>,
-    ) -> Result<BTreeMap<String, String>, Failure> {
+    ) -> Result<BTreeMap<String, (String, &'static str)>, Failure> {
         let term = self.term().await?;
         let state = self.state_in(term)?;
         let groups = state.groups.iter().filter(|(_, entry)| !entry.group.members.is_empty());
         let groups = groups.filter(|(name, entry)| !self.was_forced_out(name, entry));
-        Ok(groups.map(|(name, entry)| (name.clone(), entry.group.protocol_type.clone())).collect())
+        let described = |group: &Group<_>| (group.protocol_type.clone(), group.phase.name());
+        Ok(groups.map(|(name, entry)| (name.clone(), described(&entry.group))).collect())
     }
 
     /// Changes cursors, if the member may commit. `change` is awaited only then.
@@ -275,7 +276,12 @@ impl Coordinator {
         self.store(term, Change::Group(group.clone(), change)).await
     }
 
-    async fn store(&self, term: u64, change: Change) -> Result<(), Failure> {
+    /// Fails unless this server still coordinates in `term`.
+    pub(in crate::server::kafka) async fn store(
+        &self,
+        term: u64,
+        change: Change,
+    ) -> Result<(), Failure> {
         let set = self.logs.set().map_err(of_coordinator)?;
         set.backend.commit_as_leader(term, change).await.map_err(of_coordinator)
     }

@@ -31,6 +31,17 @@ pub(in crate::server::kafka) enum Phase {
     CompletingRebalance(Instant),
 }
 
+impl Phase {
+    /// Kafka's name for the state of a group that has members.
+    pub(in crate::server::kafka) const fn name(self) -> &'static str {
+        match self {
+            Phase::Stable => "Stable",
+            Phase::PreparingRebalance(_) => "PreparingRebalance",
+            Phase::CompletingRebalance(_) => "CompletingRebalance",
+        }
+    }
+}
+
 /// The response to a request that has waited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::server::kafka) enum Reply {

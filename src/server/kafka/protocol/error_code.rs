@@ -111,7 +111,10 @@ codes! {
     MEMBER_ID_REQUIRED = 79,
     GROUP_MAX_SIZE_REACHED = 81: "the memory for this group, or for all groups, is used up",
     FENCED_INSTANCE_ID = 82: "another member has joined with the same group.instance.id",
+    GROUP_SUBSCRIBED_TO_TOPIC = 86: "members of the group consume the topic: stop them first",
     INVALID_RECORD = 87,
+    UNKNOWN_TOPIC_ID = 100: "no topic has this id",
+    MISMATCHED_ENDPOINT_TYPE = 114: "every node is a broker, and none is only a controller",
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Reads the fields of a request.
+//! Reads the fields of a request, in either encoding.
 
 use std::collections::BTreeSet;
 
@@ -23,18 +23,50 @@ pub(crate) fn repeated<K: Copy + Ord>(keys: impl Iterator<Item = K>) -> BTreeSet
 }
 
 const TRUNCATED: Malformed = Malformed("it ends within a field");
+const LONG_VARINT: Malformed = Malformed("a varint has more than 32 bits");
 
 /// The rest of a request. Where the protocol allows no null, null counts as empty.
 #[derive(Debug)]
 pub(crate) struct Reader {
     rest: Bytes,
     pub(crate) version: i16,
+    is_flexible: bool,
     n_elements: usize,
 }
 
 impl Reader {
     pub(crate) const fn new(rest: Bytes) -> Reader {
-        Reader { rest, version: 0, n_elements: 0 }
+        Reader { rest, version: 0, is_flexible: false, n_elements: 0 }
+    }
+
+    /// Ends the header, whose client id always has the classic encoding.
+    pub(crate) fn begin_body(&mut self, is_flexible: bool) -> Decoded<()> {
+        self.is_flexible = is_flexible;
+        self.end()
+    }
+
+    /// Ends a structure by skipping its tagged fields. None that Kafka defines matters here.
+    fn end(&mut self) -> Decoded<()> {
+        let n_fields = if self.is_flexible { self.varint()? } else { 0 };
+        // Each field takes two bytes or more, so a false count soon fails.
+        for _ in 0..n_fields {
+            let _tag = self.varint()?;
+            let length = self.varint()?;
+            self.rest.advance(self.check_length(length.into())?.unwrap_or(0));
+        }
+        Ok(())
+    }
+
+    fn varint(&mut self) -> Decoded<u32> {
+        let mut number = 0;
+        for shift in [0, 7, 14, 21, 28] {
+            let byte = self.i8()?;
+            number |= u64::from(byte.cast_unsigned() & 0x7f) << shift;
+            if byte >= 0 {
+                return u32::try_from(number).map_err(|_| LONG_VARINT);
+            }
+        }
+        Err(LONG_VARINT)
     }
 
     /// The elements of all arrays that were read.
@@ -62,6 +94,10 @@ impl Reader {
         Ok(self.i8()? != 0)
     }
 
+    pub(crate) fn uuid(&mut self) -> Decoded<u128> {
+        self.rest.try_get_u128().map_err(|_| TRUNCATED)
+    }
+
     /// A field that exists from this version on.
     pub(crate) fn since<T: Default>(
         &mut self,
@@ -71,8 +107,17 @@ impl Reader {
         if self.version >= version { read(self) } else { Ok(T::default()) }
     }
 
-    /// Checks a length or a count, which is -1 for null.
-    fn length(&self, length: i32) -> Decoded<Option<usize>> {
+    /// Reads a length or a count; `None` for null. `classic` reads it unless the encoding is flexible.
+    fn length<N: Into<i64>>(
+        &mut self,
+        classic: impl FnOnce(&mut Reader) -> Decoded<N>,
+    ) -> Decoded<Option<usize>> {
+        let length =
+            if self.is_flexible { i64::from(self.varint()?) - 1 } else { classic(self)?.into() };
+        self.check_length(length)
+    }
+
+    fn check_length(&self, length: i64) -> Decoded<Option<usize>> {
         match usize::try_from(length) {
             Ok(length) if length <= self.rest.len() => Ok(Some(length)),
             Ok(_) => Err(Malformed("a length or a count exceeds the bytes that remain")),
@@ -83,13 +128,16 @@ impl Reader {
 
     /// Reads length-prefixed bytes without copying: they share the request's buffer.
     pub(crate) fn bytes(&mut self) -> Decoded<Bytes> {
-        let length = self.i32()?;
-        Ok(self.rest.split_to(self.length(length)?.unwrap_or(0)))
+        let length = self.length(Reader::i32)?;
+        Ok(self.rest.split_to(length.unwrap_or(0)))
     }
 
     pub(crate) fn nullable_string(&mut self) -> Decoded<Option<String>> {
-        let length = self.i16()?;
-        let Some(length) = self.length(length.into())? else { return Ok(None) };
+        let Some(length) = self.length(Reader::i16)? else { return Ok(None) };
+        // Groups are stored in the classic encoding, and Kafka has the same limit.
+        if length > i16::MAX as usize {
+            return Err(Malformed("a string has more than 32767 bytes"));
+        }
         let text = str::from_utf8(&self.rest[..length]).map(str::to_owned);
         self.rest.advance(length);
         text.map(Some).map_err(|_| Malformed("a string isn't UTF-8"))
@@ -99,17 +147,36 @@ impl Reader {
         Ok(self.nullable_string()?.unwrap_or_default())
     }
 
-    pub(crate) fn nullable_array<T>(
+    /// An array of numbers or strings.
+    pub(crate) fn nullable_values<T>(
         &mut self,
         mut read: impl FnMut(&mut Reader) -> Decoded<T>,
     ) -> Decoded<Option<Vec<T>>> {
-        let count = self.i32()?;
-        let Some(count) = self.length(count)? else { return Ok(None) };
+        let Some(count) = self.length(Reader::i32)? else { return Ok(None) };
         self.n_elements += count;
         if self.n_elements > MAX_ELEMENTS {
             return Err(Malformed("its arrays have more than 100000 elements"));
         }
         (0..count).map(|_| read(self)).collect::<Decoded<_>>().map(Some)
+    }
+
+    pub(crate) fn values<T>(
+        &mut self,
+        read: impl FnMut(&mut Reader) -> Decoded<T>,
+    ) -> Decoded<Vec<T>> {
+        Ok(self.nullable_values(read)?.unwrap_or_default())
+    }
+
+    /// An array of structures. `read` has to read all their fields.
+    pub(crate) fn nullable_array<T>(
+        &mut self,
+        mut read: impl FnMut(&mut Reader) -> Decoded<T>,
+    ) -> Decoded<Option<Vec<T>>> {
+        self.nullable_values(|reader| {
+            let element = read(reader)?;
+            reader.end()?;
+            Ok(element)
+        })
     }
 
     pub(crate) fn array<T>(
@@ -124,5 +191,49 @@ impl Reader {
         read: impl Fn(&mut Reader) -> Decoded<T>,
     ) -> Decoded<Topics<T>> {
         self.array(|reader| Ok((reader.string()?, reader.array(&read)?)))
+    }
+
+    /// Topics, each with the numbers of partitions.
+    pub(crate) fn partition_numbers(&mut self) -> Decoded<Option<Topics<i32>>> {
+        self.nullable_array(|reader| Ok((reader.string()?, reader.values(Reader::i32)?)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads a flexible body that is one array of structures, each with a string.
+    fn names(body: &[u8]) -> Decoded<Vec<String>> {
+        let mut reader = Reader::new([&[0], body].concat().into());
+        reader.begin_body(true)?;
+        reader.array(Reader::string)
+    }
+
+    #[test]
+    fn tagged_fields_are_skipped_unless_they_are_cut() {
+        let body = b"\x03\x02a\x02\x07\x03xyz\x80\x01\x00\x02b\x00";
+        assert_eq!(names(body), Ok(vec!["a".to_owned(), "b".to_owned()]));
+        for length in 0..body.len() {
+            assert!(names(&body[..length]).is_err(), "{length} bytes");
+        }
+    }
+
+    #[test]
+    fn a_compact_length_or_count_that_lies_is_rejected() {
+        let lies: [&[u8]; 3] =
+            [b"\xff\xff\xff\xff\x0f", b"\xff\xff\xff\xff\x10", b"\x80\x80\x80\x80\x80\x00"];
+        // Before the count of the array, a string's length, the count of tagged fields, and the length of one.
+        let starts: [&[u8]; 4] = [b"", b"\x02", b"\x02\x01", b"\x02\x01\x01\x00"];
+        for (start, lie) in starts.iter().flat_map(|start| lies.map(|lie| (start, lie))) {
+            assert!(names(&[start, lie, &[0; 64]].concat()).is_err(), "{start:?}, {lie:?}");
+        }
+    }
+
+    #[test]
+    fn a_compact_string_is_no_longer_than_a_classic_one() {
+        let of = |length: &[u8], n_bytes| [b"\x02", length, &vec![b'a'; n_bytes], b"\0"].concat();
+        assert!(names(&of(b"\x80\x80\x02", 32_767)).is_ok());
+        assert!(names(&of(b"\x81\x80\x02", 32_768)).is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! Writes the fields of a response.
+//! Writes the fields of a response, in either encoding.
 
 use std::fmt::Display;
 
@@ -12,6 +12,7 @@ const MAX_REJECTIONS: usize = 16;
 pub(crate) struct Writer {
     pub(crate) bytes: Vec<u8>,
     pub(crate) version: i16,
+    is_flexible: bool,
     /// The code for the metrics: the first error that is the server's fault, or else the first of any kind.
     pub(crate) main_error: ErrorCode,
     /// Whether any of its failures is transient.
@@ -21,33 +22,51 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    /// A writer without a header.
+    /// A writer of the classic encoding, without a header.
     pub(crate) fn bare() -> Writer {
         Writer {
             bytes: Vec::with_capacity(128),
             version: 0,
+            is_flexible: false,
             main_error: NONE,
             causes_retry: false,
             rejections: Vec::new(),
         }
     }
 
-    pub(crate) fn response(correlation_id: i32, version: i16) -> Writer {
-        let mut writer = Writer { version, ..Writer::bare() };
-        writer.i32(0).i32(correlation_id);
+    /// A writer with the header of the response to a request.
+    pub(crate) fn response(correlation_id: i32, version: i16, is_flexible: bool) -> Writer {
+        let mut writer = Writer { version, is_flexible, ..Writer::bare() };
+        writer.i32(0).i32(correlation_id).end();
         writer
     }
 
-    /// Sets the length of the response.
+    /// Goes on in this version and encoding, whatever those of the header are.
+    pub(super) fn with_body(self, version: i16, is_flexible: bool) -> Writer {
+        Writer { version, is_flexible, ..self }
+    }
+
+    /// Ends the response, and sets its length.
     pub(crate) fn finish(&mut self) -> &[u8] {
-        self.set_length_at(0);
+        self.end();
+        let length = (self.bytes.len() - 4) as u32;
+        self.bytes[..4].copy_from_slice(&length.to_be_bytes());
         &self.bytes
     }
 
-    /// Overwrites the `i32` at `at` with the number of bytes after it.
-    pub(crate) fn set_length_at(&mut self, at: usize) {
-        let length = (self.bytes.len() - at - 4) as u32;
-        self.bytes[at..at + 4].copy_from_slice(&length.to_be_bytes());
+    /// Ends a structure. It has no tagged fields.
+    pub(crate) fn end(&mut self) -> &mut Writer {
+        if self.is_flexible { self.i8(0) } else { self }
+    }
+
+    /// Writes a compact length, which counts from 1 since 0 is null.
+    fn compact(&mut self, length: usize) -> &mut Writer {
+        let mut rest = length + 1;
+        while rest >= 0x80 {
+            self.bytes.push(rest as u8 | 0x80);
+            rest >>= 7;
+        }
+        self.raw(&[rest as u8])
     }
 
     pub(crate) fn raw(&mut self, bytes: &[u8]) -> &mut Writer {
@@ -73,6 +92,10 @@ impl Writer {
 
     pub(crate) fn bool(&mut self, flag: bool) -> &mut Writer {
         self.i8(flag.into())
+    }
+
+    pub(crate) fn uuid(&mut self, id: u128) -> &mut Writer {
+        self.raw(&id.to_be_bytes())
     }
 
     /// Writes fields that exist from this version on.
@@ -125,12 +148,15 @@ impl Writer {
     /// Cuts off what the length can't express. Only a message that quotes a request can be that long.
     pub(crate) fn string(&mut self, text: &str) -> &mut Writer {
         let text = &text[..text.floor_char_boundary(i16::MAX as usize)];
-        self.i16(text.len() as i16).raw(text.as_bytes())
+        let out =
+            if self.is_flexible { self.compact(text.len()) } else { self.i16(text.len() as i16) };
+        out.raw(text.as_bytes())
     }
 
     pub(crate) fn nullable_string(&mut self, text: Option<&str>) -> &mut Writer {
         match text {
             Some(text) => self.string(text),
+            None if self.is_flexible => self.i8(0),
             None => self.i16(-1),
         }
     }
@@ -139,12 +165,44 @@ impl Writer {
         self.count(bytes.len()).raw(bytes)
     }
 
-    /// Begins an array.
-    pub(crate) fn count(&mut self, count: usize) -> &mut Writer {
-        self.i32(count as i32)
+    /// Writes bytes in place, and returns their number. They are moved only if `expected`, an estimate of that number,
+    /// has a compact length of another width.
+    pub(crate) fn bytes_with(&mut self, expected: usize, write: impl FnOnce(&mut Writer)) -> usize {
+        let length_at = self.bytes.len();
+        self.count(expected);
+        let start = self.bytes.len();
+        write(self);
+        let end = self.bytes.len();
+        // The true length is written at the end, and then replaces the estimate.
+        self.count(end - start);
+        let mut length = [0; 5];
+        let length = &mut length[..self.bytes.len() - end];
+        length.copy_from_slice(&self.bytes[end..]);
+        self.bytes.truncate(end);
+        self.bytes.splice(length_at..start, length.iter().copied());
+        end - start
     }
 
+    /// Begins an array. If its elements are structures, each needs an [`Writer::end`].
+    pub(crate) fn count(&mut self, count: usize) -> &mut Writer {
+        if self.is_flexible { self.compact(count) } else { self.i32(count as i32) }
+    }
+
+    pub(crate) fn null_array(&mut self) -> &mut Writer {
+        if self.is_flexible { self.i8(0) } else { self.i32(-1) }
+    }
+
+    /// An array of structures.
     pub(crate) fn array<T>(
+        &mut self,
+        elements: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>,
+        mut write: impl FnMut(&mut Writer, T) -> &mut Writer,
+    ) -> &mut Writer {
+        self.values(elements, |out, element| write(out, element).end())
+    }
+
+    /// An array of numbers or strings.
+    pub(crate) fn values<T>(
         &mut self,
         elements: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>,
         mut write: impl FnMut(&mut Writer, T) -> &mut Writer,
@@ -159,6 +217,20 @@ impl Writer {
 mod tests {
     use super::super::error_code::{REQUEST_TIMED_OUT, UNKNOWN_TOPIC_OR_PARTITION};
     use super::*;
+
+    #[test]
+    fn bytes_get_their_true_length_whatever_was_expected() {
+        for is_flexible in [false, true] {
+            let lengths = [0, 126, 127, 16_382, 16_383, 20_000];
+            for (length, expected) in lengths.iter().flat_map(|a| lengths.map(|b| (*a, b))) {
+                let bytes = Vec::from_iter((0..length).map(|number| number as u8));
+                let mut out = Writer::response(1, 0, is_flexible);
+                let mut wanted = out.clone();
+                assert_eq!(out.bytes_with(expected, |out| out.bytes.extend(&bytes)), length);
+                assert!(out.bytes == wanted.bytes(&bytes).bytes, "{length}, {expected} expected");
+            }
+        }
+    }
 
     #[test]
     fn a_retry_is_noticed_behind_another_error() {

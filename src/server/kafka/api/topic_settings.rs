@@ -1,0 +1,274 @@
+//! The one table of Kafka's topic settings: which are honoured, which are harmless, and which are rejected.
+
+use std::time::Duration;
+
+use super::nodes::Nodes;
+use crate::log::{LogConfig, LogSettings, SettingsChange};
+use crate::server::config::DEFAULT_TIMESTAMP_AHEAD;
+use crate::server::kafka::broker::TopicDefaults;
+use crate::server::kafka::call::Call;
+use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::protocol::reader::repeated;
+use crate::server::kafka::protocol::request::ConfigChange;
+
+/// What becomes of a setting. Only honoured ones are stored.
+#[derive(Clone, Copy)]
+enum Rule {
+    /// The log's setting at this position, and the name of the broker's default for it.
+    Honoured(usize, &'static str),
+    /// Any value is accepted, since none would change what clients can rely on.
+    Harmless,
+    /// Only these values say what the server does; the first is shown. Others are rejected for this reason.
+    Only(&'static [&'static str], &'static str),
+    /// `min.insync.replicas`: up to the quorum.
+    UpToQuorum,
+    /// A limit on unsynced records: any, if the server syncs every append. Else only none.
+    IfSynced,
+    /// A limit on timestamps in the future: the server's own, or none.
+    TimestampAhead,
+}
+
+use Rule::{Harmless, Honoured, IfSynced, Only, TimestampAhead, UpToQuorum};
+
+/// Kafka's value for "no limit".
+const UNLIMITED: &str = "9223372036854775807";
+
+const NO_TIMESTAMP_LIMIT: Rule = Only(&[UNLIMITED], "old timestamps are always accepted");
+
+const TABLE: &[(&str, Rule)] = &[
+    ("retention.ms", Honoured(0, "log.retention.ms")),
+    ("retention.bytes", Honoured(1, "log.retention.bytes")),
+    ("segment.bytes", Honoured(2, "log.segment.bytes")),
+    ("max.message.bytes", Honoured(3, "message.max.bytes")),
+    ("cleanup.policy", Only(&["delete"], "proglog has no compaction")),
+    ("compression.type", Only(&["uncompressed", "producer"], "records are stored uncompressed")),
+    ("message.timestamp.type", Only(&["CreateTime"], "clients see the producer's timestamp")),
+    ("message.timestamp.before.max.ms", NO_TIMESTAMP_LIMIT),
+    ("message.timestamp.difference.max.ms", NO_TIMESTAMP_LIMIT),
+    ("message.timestamp.after.max.ms", TimestampAhead),
+    ("unclean.leader.election.enable", Only(&["false"], "a leader has all committed records")),
+    ("remote.storage.enable", Only(&["false"], "proglog has no tiered storage")),
+    ("min.insync.replicas", UpToQuorum),
+    ("flush.messages", IfSynced),
+    ("flush.ms", IfSynced),
+    ("segment.ms", Harmless),
+    ("segment.jitter.ms", Harmless),
+    ("segment.index.bytes", Harmless),
+    ("index.interval.bytes", Harmless),
+    ("preallocate", Harmless),
+    ("file.delete.delay.ms", Harmless),
+    ("delete.retention.ms", Harmless),
+    ("min.compaction.lag.ms", Harmless),
+    ("max.compaction.lag.ms", Harmless),
+    ("min.cleanable.dirty.ratio", Harmless),
+    ("compression.gzip.level", Harmless),
+    ("compression.lz4.level", Harmless),
+    ("compression.zstd.level", Harmless),
+    ("local.retention.ms", Harmless),
+    ("local.retention.bytes", Harmless),
+    ("remote.log.copy.disable", Harmless),
+    ("remote.log.delete.on.disable", Harmless),
+    ("message.format.version", Harmless),
+    ("message.downconversion.enable", Harmless),
+    ("leader.replication.throttled.replicas", Harmless),
+    ("follower.replication.throttled.replicas", Harmless),
+];
+
+/// The operations of IncrementalAlterConfigs. The last two are for lists.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+const APPEND: i8 = 2;
+const SUBTRACT: i8 = 3;
+
+/// The sources of a value.
+const SET_FOR_TOPIC: i8 = 1;
+const SET_FOR_BROKER: i8 = 4;
+pub(super) const DEFAULT: i8 = 5;
+
+/// A setting as clients are shown it.
+#[derive(Clone)]
+pub(super) struct Config {
+    pub(super) name: &'static str,
+    pub(super) value: String,
+    pub(super) source: i8,
+    pub(super) is_read_only: bool,
+    /// The broker's setting that applies unless the topic has its own.
+    pub(super) fallback: Option<Box<Config>>,
+}
+
+impl Config {
+    fn fixed(name: &'static str, value: impl ToString, is_default: bool) -> Config {
+        let source = if is_default { DEFAULT } else { SET_FOR_BROKER };
+        Config { name, value: value.to_string(), source, is_read_only: true, fallback: None }
+    }
+}
+
+/// The table, with what it has to know of this server.
+pub(super) struct TopicSettings {
+    defaults: TopicDefaults,
+    n_voters: usize,
+    quorum: usize,
+    max_timestamp_ahead: Duration,
+}
+
+impl TopicSettings {
+    pub(super) fn of(call: &Call<'_>, nodes: &Nodes) -> TopicSettings {
+        TopicSettings {
+            defaults: call.broker.topics,
+            n_voters: nodes.voters.len(),
+            quorum: nodes.quorum(),
+            max_timestamp_ahead: call.broker.config.max_timestamp_ahead,
+        }
+    }
+
+    /// The change that a request asks for. Unless it is incremental, settings without a value are unset.
+    pub(super) fn change_for(
+        &self,
+        configs: &[ConfigChange],
+        is_incremental: bool,
+    ) -> Result<SettingsChange, Failure> {
+        if let Some(name) = repeated(configs.iter().map(|config| &config.name)).first() {
+            return Err(code::INVALID_REQUEST.because(format!("the request names {name} twice")));
+        }
+        let unset = SettingsChange::to(LogSettings::default());
+        let mut change = if is_incremental { SettingsChange::default() } else { unset };
+        for config in configs.iter().filter(|config| is_incremental || config.value.is_some()) {
+            self.add(config, &mut change).map_err(|reason| {
+                let value = config.value.as_deref().map(|value| format!("={value}"));
+                let setting = format!("{}{}", config.name, value.unwrap_or_default());
+                code::INVALID_CONFIG.because(format!("{setting} isn't supported: {reason}"))
+            })?;
+        }
+        let validated = change.settings().validate();
+        validated.map_err(|error| code::INVALID_CONFIG.because(error.to_string()))?;
+        Ok(change)
+    }
+
+    /// The error says why the setting is rejected.
+    fn add(&self, config: &ConfigChange, change: &mut SettingsChange) -> Result<(), String> {
+        let found = TABLE.iter().find(|(name, _)| *name == config.name);
+        let &(name, rule) = found.ok_or("Kafka's topics have no such setting")?;
+        let is_list = name == "cleanup.policy" || name.ends_with(".throttled.replicas");
+        let value = match (config.operation, config.value.as_deref().map(str::trim)) {
+            (DELETE, _) => None,
+            (SET, Some(value)) => Some(value),
+            (APPEND, Some(value)) if is_list => Some(value),
+            (SUBTRACT, Some(value)) if is_list && !value.contains("delete") => None,
+            (SUBTRACT, Some(_)) if is_list => Some(""),
+            (SET, None) => return Err("it needs a value".to_owned()),
+            _ => return Err("it can only be set or deleted".to_owned()),
+        };
+        if let Honoured(position, _) = rule {
+            change.0[position] = Some(value.map(|value| number(name, value)).transpose()?);
+        }
+        value.and_then(|value| self.objection(rule, value)).map_or(Ok(()), Err)
+    }
+
+    /// Why the server wouldn't do what a value asks for.
+    fn objection(&self, rule: Rule, value: &str) -> Option<String> {
+        match rule {
+            Only(values, reason) if !values.contains(&value) => {
+                Some(format!("{reason}; use {}", values[0]))
+            }
+            UpToQuorum if !value.parse().is_ok_and(|count: usize| count <= self.quorum) => {
+                Some(format!("an append waits for {} nodes", self.quorum))
+            }
+            IfSynced if !self.defaults.syncs_appends && value != UNLIMITED => {
+                Some("this needs a server with --fsync always".to_owned())
+            }
+            TimestampAhead if ![UNLIMITED, &self.max_ahead_ms()].contains(&value) => {
+                Some(format!("--max-timestamp-ahead is {} ms for all topics", self.max_ahead_ms()))
+            }
+            _ => None,
+        }
+    }
+
+    fn max_ahead_ms(&self) -> String {
+        i64::try_from(self.max_timestamp_ahead.as_millis()).unwrap_or(i64::MAX).to_string()
+    }
+
+    /// The settings of a topic. Harmless ones are left out: no value would say what the server does.
+    pub(super) fn of_topic(&self, own: LogSettings) -> Vec<Config> {
+        let config = |&(name, rule): &(&'static str, Rule)| match rule {
+            Honoured(position, of_broker) => {
+                let fallback = self.default_of(position, of_broker);
+                let own = own.to_numbers()[position];
+                Some(Config {
+                    name,
+                    value: own.map_or_else(|| fallback.value.clone(), text),
+                    source: own.map_or(fallback.source, |_| SET_FOR_TOPIC),
+                    is_read_only: false,
+                    fallback: Some(Box::new(fallback)),
+                })
+            }
+            Only(values, _) => Some(Config::fixed(name, values[0], true)),
+            UpToQuorum => Some(Config::fixed(name, self.quorum, true)),
+            TimestampAhead => {
+                let is_default = self.max_timestamp_ahead == DEFAULT_TIMESTAMP_AHEAD;
+                Some(Config::fixed(name, self.max_ahead_ms(), is_default))
+            }
+            Harmless | IfSynced => None,
+        };
+        TABLE.iter().filter_map(config).collect()
+    }
+
+    /// The settings of a broker. They are flags of the server, so all are read-only.
+    pub(super) fn of_broker(&self) -> Vec<Config> {
+        let of_logs = self.of_topic(LogSettings::default());
+        let mut configs = Vec::from_iter(of_logs.into_iter().filter_map(|it| Some(*it.fallback?)));
+        let TopicDefaults { n_partitions, auto_create, .. } = self.defaults;
+        configs.extend([
+            Config::fixed("num.partitions", n_partitions, n_partitions == 1),
+            Config::fixed("auto.create.topics.enable", auto_create, auto_create),
+            Config::fixed("delete.topic.enable", true, true),
+            Config::fixed("default.replication.factor", self.n_voters, true),
+            Config::fixed("min.insync.replicas", self.quorum, true),
+        ]);
+        configs
+    }
+
+    /// The server's value for the log's setting at this position.
+    fn default_of(&self, position: usize, name: &'static str) -> Config {
+        let LogConfig { segment_bytes, max_record_bytes, .. } = LogConfig::default();
+        let built_in = [u64::MAX, u64::MAX, segment_bytes, max_record_bytes][position];
+        let value = self.defaults.settings.to_numbers()[position].unwrap_or(built_in);
+        Config::fixed(name, text(value), value == built_in)
+    }
+}
+
+fn number(name: &str, value: &str) -> Result<u64, &'static str> {
+    let unlimited = (value == "-1" && name.starts_with("retention")).then_some(u64::MAX);
+    unlimited.or(value.parse().ok()).ok_or("use a positive number")
+}
+
+fn text(number: u64) -> String {
+    i64::try_from(number).unwrap_or(-1).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_manual_has_each_setting_in_the_row_of_its_rule() {
+        let manual = include_str!("../../../../docs/kafka.md");
+        let section = manual.split("\n## ").find(|it| it.starts_with("Topic settings"));
+        let rows = section.expect("the section").lines().filter(|line| line.starts_with("| `"));
+        let mut listed = Vec::new();
+        for row in rows {
+            let (names, outcome) = row[2..].split_once(" | ").expect("two cells");
+            listed.extend(names.split(", ").map(|name| (name.trim_matches('`'), outcome)));
+        }
+        assert_eq!(listed.len(), TABLE.len());
+        for ((listed, outcome), (name, rule)) in listed.into_iter().zip(TABLE) {
+            let wanted = match rule {
+                Honoured(..) => "honoured".to_owned(),
+                Harmless => "accepted and ignored".to_owned(),
+                Only(values, reason) => format!("only `{}`: {reason}", values.join("` or `")),
+                UpToQuorum | IfSynced | TimestampAhead => "only ".to_owned(),
+            };
+            assert_eq!(listed, *name);
+            assert!(outcome.starts_with(&wanted), "{name}: {wanted}");
+        }
+    }
+}

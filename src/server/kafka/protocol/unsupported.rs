@@ -1,0 +1,264 @@
+//! Rejects the APIs that Kafka has for clients and that aren't offered, with `UNSUPPORTED_VERSION`.
+//!
+//! Each response has a layout of its own. Where only its elements have an error code, they repeat those of the request.
+
+use super::error_code::{Failure, UNSUPPORTED_VERSION};
+use super::reader::{Decoded, Malformed, Reader};
+use super::request::Header;
+use super::writer::Writer;
+
+/// Reads what it needs of a request, and writes the response.
+type Respond = fn(&mut Reader, &mut Rejection) -> Decoded<()>;
+
+/// The key, the name, the last known version, the first flexible one, and the response.
+const APIS: &[(i16, &str, i16, i16, Respond)] = &[
+    (23, "OffsetForLeaderEpoch", 4, 4, offset_for_leader_epoch),
+    (24, "AddPartitionsToTxn", 5, 3, add_partitions_to_txn),
+    (25, "AddOffsetsToTxn", 4, 3, |_, to| done(to.after_throttle())),
+    (26, "EndTxn", 5, 3, |_, to| done(to.after_throttle().since(5, |out| out.i64(-1).i16(-1)))),
+    (28, "TxnOffsetCommit", 5, 3, txn_offset_commit),
+    (29, "DescribeAcls", 3, 2, |_, to| done(to.explained().count(0))),
+    (30, "CreateAcls", 3, 2, |r, to| acls(r, to, |out| out)),
+    (31, "DeleteAcls", 3, 2, |r, to| acls(r, to, |matches| matches.count(0))),
+    (34, "AlterReplicaLogDirs", 2, 2, alter_replica_log_dirs),
+    (38, "CreateDelegationToken", 3, 2, create_delegation_token),
+    (39, "RenewDelegationToken", 2, 2, |_, to| done(to.code().i64(-1).throttle(0))),
+    (40, "ExpireDelegationToken", 2, 2, |_, to| done(to.code().i64(-1).throttle(0))),
+    (41, "DescribeDelegationToken", 3, 2, |_, to| done(to.code().count(0).throttle(0))),
+    (43, "ElectLeaders", 2, 2, elect_leaders),
+    (45, "AlterPartitionReassignments", 1, 0, alter_partition_reassignments),
+    (46, "ListPartitionReassignments", 0, 0, |_, to| done(to.explained().count(0))),
+    (48, "DescribeClientQuotas", 1, 1, |_, to| done(to.explained().null_array())),
+    (49, "AlterClientQuotas", 1, 1, alter_client_quotas),
+    (50, "DescribeUserScramCredentials", 0, 0, |_, to| done(to.explained().count(0))),
+    (51, "AlterUserScramCredentials", 0, 0, alter_user_scram_credentials),
+    (55, "DescribeQuorum", 2, 0, describe_quorum),
+    (57, "UpdateFeatures", 2, 0, update_features),
+    (61, "DescribeProducers", 0, 0, describe_producers),
+    (64, "UnregisterBroker", 0, 0, |_, to| done(to.explained())),
+    (65, "DescribeTransactions", 0, 0, describe_transactions),
+    (66, "ListTransactions", 2, 0, |_, to| done(to.after_throttle().count(0).count(0))),
+    (68, "ConsumerGroupHeartbeat", 1, 0, group_heartbeat),
+    (69, "ConsumerGroupDescribe", 1, 0, describe_groups),
+    (71, "GetTelemetrySubscriptions", 0, 0, get_telemetry_subscriptions),
+    (72, "PushTelemetry", 0, 0, |_, to| done(to.after_throttle())),
+    (74, "ListConfigResources", 1, 0, |_, to| done(to.after_throttle().count(0))),
+    (75, "DescribeTopicPartitions", 0, 0, describe_topic_partitions),
+    (76, "ShareGroupHeartbeat", 1, 0, group_heartbeat),
+    (77, "ShareGroupDescribe", 1, 0, describe_groups),
+    (80, "AddRaftVoter", 1, 0, |_, to| done(to.explained())),
+    (81, "RemoveRaftVoter", 0, 0, |_, to| done(to.explained())),
+];
+
+/// Fails if the API or its version is unknown, since no response can be written then.
+pub(super) fn reject(header: &Header, r: &mut Reader) -> Decoded<Writer> {
+    let api = APIS
+        .iter()
+        .find(|(key, _, last, ..)| *key == header.api_key && (0..=*last).contains(&header.version));
+    let &(_, name, _, first_flexible, respond) = api.ok_or(Malformed("this API isn't offered"))?;
+    let is_flexible = header.version >= first_flexible;
+    r.begin_body(is_flexible)?;
+    let mut rejection = Rejection {
+        out: Writer::response(header.correlation_id, header.version, is_flexible),
+        name,
+        result: Err(UNSUPPORTED_VERSION.because(format!("proglog doesn't offer {name}"))),
+    };
+    respond(r, &mut rejection)?;
+    Ok(rejection.out)
+}
+
+/// A response, and the error that it carries.
+struct Rejection {
+    out: Writer,
+    name: &'static str,
+    result: Result<(), Failure>,
+}
+
+impl Rejection {
+    fn code(&mut self) -> &mut Writer {
+        self.out.outcome(self.name, &self.result)
+    }
+
+    fn code_and_message(&mut self) -> &mut Writer {
+        self.out.outcome(self.name, &self.result).message(&self.result)
+    }
+
+    fn after_throttle(&mut self) -> &mut Writer {
+        self.out.throttle(0);
+        self.code()
+    }
+
+    /// The throttle time, the code and the message, with which most responses begin.
+    fn explained(&mut self) -> &mut Writer {
+        self.out.throttle(0);
+        self.code_and_message()
+    }
+
+    /// An array of structures, each of which has the code.
+    fn each<T>(&mut self, elements: Vec<T>, write: impl Fn(&mut Rejection, T) -> &mut Writer) {
+        self.out.count(elements.len());
+        for element in elements {
+            write(self, element).end();
+        }
+    }
+
+    /// Topics with their partitions. `write` adds the fields that follow a partition's number.
+    fn partitions(
+        &mut self,
+        topics: Option<Vec<(String, Vec<i32>)>>,
+        write: fn(&mut Rejection) -> &mut Writer,
+    ) -> Decoded<()> {
+        self.out.throttle(0);
+        self.each(topics.unwrap_or_default(), |to, (name, numbers)| {
+            to.out.string(&name);
+            to.each(numbers, |to, number| {
+                to.out.i32(number);
+                write(to)
+            });
+            &mut to.out
+        });
+        Ok(())
+    }
+}
+
+const fn done(_: &mut Writer) -> Decoded<()> {
+    Ok(())
+}
+
+fn offset_for_leader_epoch(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let _replica = r.since(3, Reader::i32)?;
+    let topics = r.topics(|r| Ok((r.i32()?, r.since(2, Reader::i32)?, r.i32()?).0))?;
+    to.out.throttle(2);
+    to.each(topics, |to, (name, numbers)| {
+        to.out.string(&name);
+        to.each(numbers, |to, number| to.code().i32(number).since(1, |out| out.i32(-1)).i64(-1));
+        &mut to.out
+    });
+    Ok(())
+}
+
+fn add_partitions_to_txn(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    if r.version >= 4 {
+        return done(to.after_throttle().count(0));
+    }
+    let _producer = (r.string()?, r.i64()?, r.i16()?);
+    to.partitions(r.partition_numbers()?, Rejection::code)
+}
+
+fn txn_offset_commit(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let _producer = (r.string()?, r.string()?, r.i64()?, r.i16()?);
+    let _member = r.since(3, |r| Ok((r.i32()?, r.string()?, r.string()?)))?;
+    let topics = r.topics(|r| Ok((r.i32()?, r.i64()?, r.since(2, Reader::i32)?, r.string()?).0))?;
+    to.partitions(Some(topics), Rejection::code)
+}
+
+fn acls(r: &mut Reader, to: &mut Rejection, rest: fn(&mut Writer) -> &mut Writer) -> Decoded<()> {
+    let rules = r.array(|r| {
+        let _resource = (r.i8()?, r.string()?, r.since(1, Reader::i8)?);
+        let _permission = (r.string()?, r.string()?, r.i8()?, r.i8()?);
+        Ok(())
+    })?;
+    to.out.throttle(0);
+    to.each(rules, |to, ()| rest(to.code_and_message()));
+    Ok(())
+}
+
+fn alter_replica_log_dirs(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let by_directory = r.array(|r| Ok((r.string()?, r.partition_numbers()?).1))?;
+    to.partitions(Some(by_directory.into_iter().flatten().flatten().collect()), Rejection::code)
+}
+
+fn create_delegation_token(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let out = to.code().string("").string("").since(3, |requester| requester.string("").string(""));
+    done(out.i64(-1).i64(-1).i64(-1).string("").bytes(&[]).throttle(0))
+}
+
+fn elect_leaders(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    match r.version {
+        0 => to.partitions(r.partition_numbers()?, Rejection::code_and_message),
+        _ => done(to.after_throttle().count(0)),
+    }
+}
+
+fn alter_partition_reassignments(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    to.out.throttle(0).since(1, |allows_factor_change| allows_factor_change.bool(true));
+    done(to.code_and_message().count(0))
+}
+
+fn alter_client_quotas(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let entities = r.array(|r| {
+        let entity = r.array(|r| Ok((r.string()?, r.nullable_string()?)))?;
+        let _changes = r.array(|r| Ok((r.string()?, r.i64()?, r.bool()?)))?;
+        Ok(entity)
+    })?;
+    to.out.throttle(0);
+    to.each(entities, |to, entity| {
+        let out = to.code_and_message();
+        out.array(entity, |out, (kind, name)| out.string(&kind).nullable_string(name.as_deref()))
+    });
+    Ok(())
+}
+
+fn alter_user_scram_credentials(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let mut users = r.array(|r| Ok((r.string()?, r.i8()?).0))?;
+    users.extend(r.array(|r| Ok((r.string()?, r.i8()?, r.i32()?, r.bytes()?, r.bytes()?).0))?);
+    users.sort_unstable();
+    users.dedup();
+    to.out.throttle(0);
+    to.each(users, |to, user| {
+        to.out.string(&user);
+        to.code_and_message()
+    });
+    Ok(())
+}
+
+fn describe_quorum(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    match r.version {
+        ..2 => done(to.code().count(0)),
+        _ => done(to.code_and_message().count(0).count(0)),
+    }
+}
+
+fn update_features(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let out = to.explained();
+    done(if r.version < 2 { out.count(0) } else { out })
+}
+
+fn describe_producers(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    to.partitions(r.partition_numbers()?, |to| to.code_and_message().count(0))
+}
+
+fn describe_transactions(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    to.out.throttle(0);
+    to.each(r.values(Reader::string)?, |to, id| {
+        to.code().string(&id).string("").i32(0).i64(-1).i64(-1).i16(-1).count(0)
+    });
+    Ok(())
+}
+
+/// The last byte is a null structure, the assignment.
+fn group_heartbeat(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    done(to.explained().nullable_string(None).i32(-1).i32(0).i8(-1))
+}
+
+fn describe_groups(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    to.out.throttle(0);
+    to.each(r.values(Reader::string)?, |to, group| {
+        let out = to.code_and_message().string(&group).string("");
+        out.i32(-1).i32(-1).string("").count(0).i32(i32::MIN)
+    });
+    Ok(())
+}
+
+fn get_telemetry_subscriptions(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    done(to.after_throttle().uuid(0).i32(0).count(0).i32(0).i32(0).bool(false).count(0))
+}
+
+/// The last byte is a null structure, the next cursor.
+fn describe_topic_partitions(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    to.out.throttle(0);
+    to.each(r.array(Reader::string)?, |to, name| {
+        to.code().string(&name).uuid(0).bool(false).count(0).i32(i32::MIN)
+    });
+    done(to.out.i8(-1))
+}
