@@ -8,8 +8,9 @@ use super::directory::Directory;
 #[cfg(feature = "program")]
 use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::system::file_limit;
 #[cfg(feature = "program")]
-use crate::client::RetryConfig;
+use crate::client::{Client, RetryConfig};
 use crate::log::{
     CatalogError, LogEntry, LogError, LogName, LogSettings, SettingsChange, TopicAction,
     TopicChange, TopicSummary,
@@ -163,6 +164,7 @@ impl Directory {
             self.logs_of_topic(name)?;
         }
         let change = TopicChange::new(name, action);
-        self.change(None, |logs| logs.with_max_logs(max_logs).change_topic(&change))
+        let max_locks = file_limit::readers(file_limit::raise());
+        self.change(None, |logs| logs.with_max_logs(max_logs).change_topic(&change, max_locks))
     }
 }
