@@ -203,8 +203,9 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
     if names_topic
         && !context.quiet
         && let Some(target) = cli.command.target_of_log(&context.root)
+        && target.has_further_partitions(&context.log)
     {
-        note_one_partition(&target.names_in_topic(&context.log), &context);
+        note_one_partition(&context);
     }
     let exit = match located.and_then(|()| dispatch(cli.command, &context)) {
         Ok(exit) => exit,

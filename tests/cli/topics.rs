@@ -149,6 +149,8 @@ fn a_command_for_one_log_says_that_the_topic_has_more() {
         for words in ["--log t~1 read", "--log single read", "--log t read --quiet"] {
             assert_eq!(run(words).stderr, "", "{words}");
         }
+        run("logs delete t~1 --yes").success();
+        assert_notes(run("--log t read"), "only partition 0");
     });
 }
 

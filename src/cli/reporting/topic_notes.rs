@@ -3,17 +3,13 @@
 use super::context::Context;
 use crate::log::{LogName, describe_hole};
 
-/// Says that a command works on partition 0 alone, if its topic has the other `logs` as well.
-pub(crate) fn note_one_partition(logs: &[LogName], context: &Context) {
+/// Says that a command works on partition 0 alone.
+pub(crate) fn note_one_partition(context: &Context) {
     let topic = &context.log;
-    let [first, .., last] = logs else { return };
-    if first == topic {
-        // With the log in the context, the suggested command would get a `--log`.
-        Context { log: LogName::default(), ..context.clone() }.note(&format!(
-            "this is only partition 0 of topic {topic}, whose logs go up to {last}; \
-             `proglog read --topic {topic}` reads all"
-        ));
-    }
+    // With the log in the context, the suggested command would get a `--log`.
+    Context { log: LogName::default(), ..context.clone() }.note(&format!(
+        "this is only partition 0 of topic {topic}; `proglog read --topic {topic}` reads all"
+    ));
 }
 
 /// Reports the holes in the topics of these logs, with the commands that fill them.

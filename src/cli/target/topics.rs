@@ -52,7 +52,7 @@ impl Target {
         }
     }
 
-    /// The logs that a name [covers](LogName::covers), by partition; or `no_such_log`. No log is opened for this.
+    /// The logs that a name [covers](LogName::covers), by partition; or `no_such_log`.
     pub(crate) fn logs_covered_by(&self, name: &LogName) -> Result<Vec<LogEntry>, Failure> {
         if name.is_default() || name.partition_number() > 0 {
             return self.logs(Some(name));
@@ -68,19 +68,16 @@ impl Target {
         }
     }
 
-    /// The names of a topic's logs, for a note. There are none after a failure, which the command itself will report.
-    pub(crate) fn names_in_topic(&self, name: &LogName) -> Vec<LogName> {
+    /// Whether a topic has logs after partition 0, for a note. The command itself reports any failure.
+    pub(crate) fn has_further_partitions(&self, topic: &LogName) -> bool {
         match self {
-            Target::Directory(dir) => {
-                dir.logs_of_topic(name).into_iter().flatten().map(|log| log.name).collect()
-            }
+            Target::Directory(dir) => dir.logs_of_topic(topic).is_ok_and(|logs| logs.len() > 1),
             #[cfg(feature = "program")]
             Target::Server(server) => server.block_on(async {
                 let retry = RetryConfig { total: Duration::ZERO, ..RetryConfig::default() };
                 let client = server.client.with_retry(retry);
-                let topic = tokio::time::timeout(NOTE_TIMEOUT, client.describe_topic(name)).await;
-                let logs = topic.into_iter().flatten().flat_map(|topic| topic.logs);
-                logs.map(|log| log.name).collect()
+                let found = has_further_partitions(&client, topic);
+                tokio::time::timeout(NOTE_TIMEOUT, found).await.unwrap_or(false)
             }),
         }
     }
@@ -140,6 +137,19 @@ impl Target {
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.client.delete_topic(name)),
         }
+    }
+}
+
+/// Asks for partition 1 first: that costs a server one log instead of all, and version 0.1.1 knows no topics.
+#[cfg(feature = "program")]
+async fn has_further_partitions(client: &Client, topic: &LogName) -> bool {
+    let Some(second) = topic.partition(1) else { return false };
+    match client.describe_log(&second).await {
+        // There may be logs behind a hole.
+        Err(error) if error.code() == "no_such_log" => {
+            client.describe_topic(topic).await.is_ok_and(|topic| topic.logs.len() > 1)
+        }
+        described => described.is_ok(),
     }
 }
 
