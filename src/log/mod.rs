@@ -74,7 +74,10 @@ pub(crate) use format::reserved_headers::Reserved;
 #[cfg(feature = "program")]
 pub(crate) use {
     catalog::members::{GENERATION_FLOOR, StoredGroup},
-    catalog::{CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit, MAX_PARTITIONS},
+    catalog::{
+        CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit, MAX_PARTITIONS,
+        OffsetUpdate,
+    },
     format::producer::ProducerStamp,
     writing::batch::check_batch,
     writing::writer::WriteBuffer,

@@ -163,7 +163,7 @@ fn from_group_change(group: &str, change: &GroupChange) -> Option<peers::Catalog
             let cursors = logs.iter().map(|(name, id)| at(name, *id, Offset(0)));
             Some(message(Kind::DeleteGroup, cursors.collect(), *force))
         }
-        GroupChange::Commit(_) | GroupChange::Vacate | GroupChange::Expire { .. } => None,
+        GroupChange::Commit { .. } | GroupChange::Vacate | GroupChange::Expire { .. } => None,
     }
 }
 

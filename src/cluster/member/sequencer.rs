@@ -140,7 +140,8 @@ impl Sequencer {
                 (0, state.len() as u64)
             }
             Request::AsLeader {
-                change: Change::Group(_, GroupChange::Commit(updates)), ..
+                change: Change::Group(_, GroupChange::Commit { updates, .. }),
+                ..
             } => {
                 let notes =
                     updates.iter().filter_map(|(.., update)| update.as_ref()?.note.as_ref());

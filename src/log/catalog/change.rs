@@ -50,12 +50,19 @@ pub(crate) enum Change {
     Group(String, GroupChange),
 }
 
+/// The new state of a group's cursor in a log; `None` deletes it.
+pub(crate) type OffsetUpdate = (LogName, LogId, Option<CursorUpdate>);
+
 /// A change of a consumer group's offsets. With `force`, its members are removed instead of being an obstacle.
 #[derive(Clone, Debug)]
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server coordinates"))]
 pub(crate) enum GroupChange {
     /// The coordinator sets and marks cursors, or deletes those without an update.
-    Commit(Vec<(LogName, LogId, Option<CursorUpdate>)>),
+    Commit {
+        updates: Vec<OffsetUpdate>,
+        /// A member's commit gets `NoSuchGroup` if a forced reset or deletion has overtaken it.
+        needs_members: bool,
+    },
     /// The last member has gone: removes the members, and renews the cursors' time, from which expiry counts.
     Vacate,
     /// Deletes the offsets of a group without members, if all were set before this Unix time.

@@ -44,10 +44,10 @@ mod topic_summary;
 mod version;
 
 pub(crate) use change::Change;
-#[cfg(feature = "program")]
-pub(crate) use change::Edit;
 #[cfg(feature = "directory")]
 pub(crate) use change::GroupChange;
+#[cfg(feature = "program")]
+pub(crate) use change::{Edit, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
 pub use cursor::{Cursor, CursorUpdate, Expected};
 pub use entry::LogEntry;

@@ -7,14 +7,11 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use super::{Catalog, cursor_bytes};
-use crate::log::catalog::change::{Edit, GroupChange};
+use crate::log::catalog::change::{Edit, GroupChange, OffsetUpdate};
 use crate::log::catalog::cursor::{Cursor, CursorUpdate};
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::members::{GENERATION_FLOOR, StoredGroup};
 use crate::log::types::{CatalogError, LogId, LogName};
-
-/// A cursor's new state; `None` deletes it.
-type Update = (LogName, LogId, Option<CursorUpdate>);
 
 impl Catalog {
     /// Whether any cursor is marked as a group's.
@@ -99,7 +96,7 @@ impl Catalog {
     }
 
     /// Rejects moving, creating or deleting an offset of a group with members: their next commit would undo it.
-    pub(super) fn check_movable(&self, log: &LogName, name: &str) -> Result<(), CatalogError> {
+    pub(crate) fn check_movable(&self, log: &LogName, name: &str) -> Result<(), CatalogError> {
         if self.is_group_offset(log, name) { self.check_inactive(name) } else { Ok(()) }
     }
 
@@ -121,7 +118,8 @@ impl Catalog {
         let updates = self.updates_of(group, change)?;
         let marks = may_mark && !matches!(change, GroupChange::Vacate);
         let mut edits = self.edits_of(group, updates, marks)?;
-        let keeps_members = matches!(change, GroupChange::Commit(_) | GroupChange::Expire { .. });
+        let keeps_members =
+            matches!(change, GroupChange::Commit { .. } | GroupChange::Expire { .. });
         if !keeps_members && self.has_members(group) {
             edits.push(Edit::SetGroup(group.to_owned(), None));
         }
@@ -129,7 +127,11 @@ impl Catalog {
         Ok(edits)
     }
 
-    fn updates_of(&self, group: &str, change: &GroupChange) -> Result<Vec<Update>, CatalogError> {
+    fn updates_of(
+        &self,
+        group: &str,
+        change: &GroupChange,
+    ) -> Result<Vec<OffsetUpdate>, CatalogError> {
         if let GroupChange::Reset { force: false, .. } | GroupChange::Delete { force: false, .. } =
             change
         {
@@ -139,7 +141,10 @@ impl Catalog {
             (name.clone(), id, offset.map(|offset| CursorUpdate::new(group, offset)))
         };
         Ok(match change {
-            GroupChange::Commit(updates) => updates.clone(),
+            GroupChange::Commit { needs_members: true, .. } if !self.has_members(group) => {
+                return Err(CatalogError::NoSuchGroup { name: group.to_owned() });
+            }
+            GroupChange::Commit { updates, .. } => updates.clone(),
             GroupChange::Vacate => {
                 let offsets = self.offsets_of_group(group);
                 offsets.map(|(log, cursor)| set(&log.name, log.id, Some(cursor.offset))).collect()
@@ -160,7 +165,7 @@ impl Catalog {
     fn edits_of(
         &self,
         group: &str,
-        updates: Vec<Update>,
+        updates: Vec<OffsetUpdate>,
         marks: bool,
     ) -> Result<Vec<Edit>, CatalogError> {
         let mut edits = Vec::new();

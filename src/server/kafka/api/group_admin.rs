@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::metadata::NO_OPERATIONS;
 use super::offsets::catalog_for;
-use crate::log::GroupChange;
+use crate::log::OffsetUpdate;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
@@ -119,7 +119,7 @@ async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
 }
 
 /// Passes over plain cursors of the group's name in logs that the caller may not consume: they are someone else's.
-async fn deletion(call: &Call<'_>, group: &str) -> Result<Option<GroupChange>, Failure> {
+async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Failure> {
     let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
     let (allowed, others): (Vec<_>, Vec<_>) = catalog
         .logs_with_cursor(group)
@@ -133,6 +133,5 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Option<GroupChange>, F
     if allowed.is_empty() {
         return Err(code::GROUP_ID_NOT_FOUND.into());
     }
-    let deletions = allowed.iter().map(|log| (log.name.clone(), log.id, None));
-    Ok(Some(GroupChange::Commit(deletions.collect())))
+    Ok(allowed.iter().map(|log| (log.name.clone(), log.id, None)).collect())
 }

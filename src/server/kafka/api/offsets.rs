@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::log::{Catalog, Change, Cursor, CursorUpdate, GroupChange, LogName, Offset};
+use crate::log::{
+    Catalog, Change, Cursor, CursorUpdate, GroupChange, LogName, Offset, OffsetUpdate,
+};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
@@ -56,7 +58,7 @@ async fn change_for(
     group: &str,
     topics: &Topics<Commit>,
     checked: &mut Vec<Result<(), Failure>>,
-) -> Result<Option<GroupChange>, Failure> {
+) -> Result<Vec<OffsetUpdate>, Failure> {
     let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
     let mut updates = BTreeMap::new();
     for (name, commits) in topics {
@@ -87,7 +89,7 @@ async fn change_for(
             checked.push(prepared.await);
         }
     }
-    Ok((!updates.is_empty()).then(|| GroupChange::Commit(updates.into_values().collect())))
+    Ok(updates.into_values().collect())
 }
 
 /// Whether a commit needs no write. Idle consumers repeat theirs.
@@ -223,7 +225,8 @@ async fn delete_offsets(
         results.push(indexes.iter().map(delete).collect());
     }
     if !deletions.is_empty() {
-        let change = GroupChange::Commit(deletions.into_values().collect());
+        let updates = deletions.into_values().collect();
+        let change = GroupChange::Commit { updates, needs_members: false };
         call.broker.groups.store(term, Change::Group(group.to_owned(), change)).await?;
     }
     Ok(results)

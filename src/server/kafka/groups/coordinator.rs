@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 
 use super::state::{Group, Reply};
 use crate::locks::{Mutex, MutexGuard};
-use crate::log::{Change, GENERATION_FLOOR, GroupChange};
+use crate::log::{Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::Membership;
@@ -191,13 +191,8 @@ impl Coordinator {
 
     /// Whether a reset or a deletion has removed the members that the coordinator has stored.
     fn was_forced_out(&self, name: &str, entry: &Entry) -> bool {
-        entry.is_stored && self.lacks_members(name)
-    }
-
-    /// Whether the catalog is known to have no members of a group.
-    fn lacks_members(&self, name: &str) -> bool {
-        let catalog = self.logs.set().ok().and_then(|set| set.backend.cached_catalog());
-        catalog.is_some_and(|catalog| !catalog.has_members(name))
+        let catalog = || self.logs.set().ok()?.backend.cached_catalog();
+        entry.is_stored && catalog().is_some_and(|catalog| !catalog.has_members(name))
     }
 
     /// Looks at a group, or renews a session. A group that doesn't exist has no members.
@@ -250,11 +245,11 @@ impl Coordinator {
         Ok(groups.map(|(name, entry)| (name.clone(), described(&entry.group))).collect())
     }
 
-    /// Changes cursors, if the member may commit. `change` is awaited only then.
+    /// Changes cursors, if the member may commit. `updates` is awaited only then.
     pub(in crate::server::kafka) async fn commit(
         self: &Arc<Self>,
         Membership { group, generation, member }: &Membership,
-        change: impl Future<Output = Result<Option<GroupChange>, Failure>>,
+        updates: impl Future<Output = Result<Vec<OffsetUpdate>, Failure>>,
     ) -> Result<(), Failure> {
         let term = self.term().await?;
         let signals =
@@ -268,11 +263,11 @@ impl Coordinator {
             code::REBALANCE_IN_PROGRESS => error.because("partitions are being assigned anew"),
             _ => error.into(),
         })?;
-        let Some(change) = change.await? else { return Ok(()) };
-        // Only the read barrier of `change` reveals that another process has removed the members.
-        if *generation >= 0 && self.lacks_members(group) {
-            return Err(code::UNKNOWN_MEMBER_ID.into());
+        let updates = updates.await?;
+        if updates.is_empty() {
+            return Ok(());
         }
+        let change = GroupChange::Commit { updates, needs_members: *generation >= 0 };
         self.store(term, Change::Group(group.clone(), change)).await
     }
 

@@ -39,12 +39,28 @@ fn a_catalog_with_a_group_is_read_and_written_as_ever() {
 fn a_commit_beside_older_nodes_marks_nothing() {
     let second = LogName::new("orders~1").expect("a name");
     let update = Some(CursorUpdate::new(GROUP, Offset(1)));
-    let commit = GroupChange::Commit(vec![(second, LogId(0xA2), update)]);
+    let commit =
+        GroupChange::Commit { updates: vec![(second, LogId(0xA2), update)], needs_members: true };
     let mut catalog = catalog();
     for may_mark in [false, true] {
         catalog.change_group(GROUP, &commit, may_mark).expect("committed");
         assert_eq!(marks(&catalog), [true, may_mark]);
     }
+}
+
+#[test]
+fn a_commit_that_a_forced_reset_has_overtaken_moves_nothing() {
+    let second = LogName::new("orders~1").expect("a name");
+    let offsets = vec![(second.clone(), LogId(0xA2), Offset(0))];
+    let updates = vec![(second, LogId(0xA2), Some(CursorUpdate::new(GROUP, Offset(7))))];
+    let commit = |needs_members| GroupChange::Commit { updates: updates.clone(), needs_members };
+    let mut catalog = catalog();
+    catalog.change_group(GROUP, &GroupChange::Reset { offsets, force: true }, true).expect("reset");
+    let reset = catalog.clone();
+    let rejected = catalog.change_group(GROUP, &commit(true), true).err();
+    assert_eq!(rejected, Some(CatalogError::NoSuchGroup { name: GROUP.to_owned() }));
+    assert_eq!(catalog, reset);
+    catalog.change_group(GROUP, &commit(false), true).expect("a client outside the group commits");
 }
 
 #[test]
