@@ -218,6 +218,15 @@ mod tests {
     }
 
     #[test]
+    fn a_status_without_numbers_keeps_its_hint() {
+        let status = crate::wire::status::with_code(Code::PermissionDenied, "denied", "no", "ask");
+        let AttemptFailure::Rejected(rejection) = AttemptFailure::of(&status) else {
+            panic!("the server responded");
+        };
+        assert_eq!((&*rejection.hint, &*rejection.numbers), ("ask", &[][..]));
+    }
+
+    #[test]
     fn only_transient_failures_are_retried() {
         let busy = AttemptFailure::of(&rejected("BUSY", Some(Duration::from_secs(1))));
         assert!(busy.is_retryable() && !busy.is_indeterminate());

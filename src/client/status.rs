@@ -79,8 +79,7 @@ pub(super) fn reject_unconfirmed(
         return Ok(response);
     };
     let hint = "use another node; `proglog cluster status` says what this one needs";
-    let metadata = HashMap::from([("hint".to_owned(), hint.to_owned())]);
-    let mut details = details(&refusal.code, metadata, &refusal.message, hint);
+    let mut details = details(&refusal.code, HashMap::new(), &refusal.message, hint);
     if refusal.code != TAKES_NO_PART {
         details.set_retry_info(Some(Duration::from_secs(1)));
     }

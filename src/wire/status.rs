@@ -17,10 +17,11 @@ pub(crate) fn with_code(grpc: Code, code: &str, message: &str, hint: &str) -> St
 /// Creates the details of a status. `metadata` has the numbers in the message, and `hint` tells people what to do next.
 pub(crate) fn details(
     code: &str,
-    metadata: HashMap<String, String>,
+    mut metadata: HashMap<String, String>,
     message: &str,
     hint: &str,
 ) -> ErrorDetails {
+    metadata.insert("hint".to_owned(), hint.to_owned());
     let mut details = ErrorDetails::new();
     details.set_error_info(code.to_uppercase(), DOMAIN, metadata);
     details.set_localized_message("en", format!("{message}; {hint}"));

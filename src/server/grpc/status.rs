@@ -15,9 +15,8 @@ pub(super) use crate::wire::status::with_code;
 /// to do next, and `RetryInfo` when to retry, if that may help.
 pub(super) fn status(error: &ServiceError) -> Status {
     let row = status_row(error);
-    let mut numbers: HashMap<_, _> =
+    let numbers: HashMap<_, _> =
         error.numbers().into_iter().map(|(name, n)| (name.to_owned(), n.to_string())).collect();
-    numbers.insert("hint".to_owned(), error.hint().to_owned());
     let mut details = details(error.code(), numbers, &error.to_string(), error.hint());
     if let Some(seconds) = row.retry_after {
         details.set_retry_info(Some(Duration::from_secs(seconds.into())));
