@@ -63,6 +63,31 @@ fn a_directory_shows_what_its_server_does_and_members_outlive_that() {
     assert_eq!(run(&format!("groups list --output json {dir}")).as_deref(), Ok(""));
 }
 
+/// Asserts that `read --cursor` fails before its command gets a record.
+#[track_caller]
+fn assert_delivers_nothing(flags: &str, words: &str) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let delivered = dir.path().join("delivered");
+    assert_fails(&format!("--log t read {flags} -- tee {}", delivered.display()), words);
+    assert!(!delivered.exists(), "records were delivered");
+}
+
+#[test]
+fn a_reader_gets_no_record_at_the_cursor_of_a_group_with_members() {
+    let broker = Broker::start();
+    let server = format!("--server {}", broker.0.grpc[0]);
+    block_on(broker.0.call(0, "POST /v1/logs/t/records?split=lines", "", "a\nb\n"));
+    let mut consumer = broker.connect();
+    let member = consumer.join_alone(GROUP, TOPIC, &[0]);
+    assert_eq!(consumer.commit(&member, Commit::new(TOPIC, 0, 1)), Ok(()));
+    for place in [&server, &format!("--dir {}", broker.0.log_dir(0).display())] {
+        assert_delivers_nothing(&format!("--cursor g {place}"), "has 1 member,");
+    }
+    assert_eq!(consumer.leave(&member), Ok(()));
+    let read = until("it has left", || run(&format!("--log t read --cursor g {server}")).ok());
+    assert_eq!(read, "b");
+}
+
 #[test]
 fn a_group_names_a_hole_in_its_topic() {
     let broker = Broker::start();
@@ -121,7 +146,7 @@ fn a_member_that_leaves_while_the_catalog_cannot_be_written_is_removed_later() {
     until("the group has no members", || run(&reset).ok());
 }
 
-const POLICY: &str = "p, root, *, admin\np, root, *, consume\n\
+const POLICY: &str = "p, root, *, admin\np, root, *, consume\np, root, *, produce\n\
                       p, ann, t, consume\np, ann, group:ann, consume\n\
                       p, bob, t, consume\np, bob, group:bob, consume\n";
 
@@ -174,6 +199,10 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
     ] {
         assert_fails(&format!("{command} {ann}"), "permission");
     }
+    let headers = format!("Authorization: Bearer {}\r\n", token("root"));
+    let appended = block_on(server.call(0, "POST /v1/logs/t/records", &headers, "a"));
+    assert_eq!(appended.expect("a response").0, 201);
+    assert_delivers_nothing(&format!("--cursor bob {ann}"), "permission");
     assert_eq!(run(&format!("groups list --output json {ann}")).as_deref(), Ok(""));
     assert!(run(&format!("--log t cursors list {ann}")).is_ok_and(|list| list.contains("bob")));
     run(&format!("--log t cursors set plain end {ann}")).expect("no group's cursor");

@@ -4,7 +4,9 @@ use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::named_log;
-use crate::log::{CursorStatus, CursorUpdate, Expected, LogEntry, LogError, LogName, Offset};
+use crate::log::{
+    Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogError, LogName, Offset,
+};
 
 impl Target {
     /// Finds a log in order to use its cursors. Rejects the directory of a node, where they may be stale.
@@ -54,6 +56,25 @@ impl Target {
                 None => server.call(server.of(log).cursors()),
             },
         }
+    }
+
+    /// Fails if a cursor is the offset of a consumer group that has members, or that the caller may not use.
+    pub(crate) fn check_movable(&self, log: &LogEntry, cursor: &Cursor) -> Result<(), Failure> {
+        let name = &cursor.name;
+        let checked = match self {
+            Target::Directory(dir) => dir.catalog()?.load()?.check_movable(&log.name, name),
+            // Asking about any other cursor would be logged as a denial.
+            #[cfg(feature = "program")]
+            Target::Server(_) if !cursor.is_group => Ok(()),
+            #[cfg(feature = "program")]
+            Target::Server(_) => match self.group(name)?.summary.n_members {
+                0 => Ok(()),
+                n_members => {
+                    Err(crate::log::CatalogError::GroupActive { name: name.clone(), n_members })
+                }
+            },
+        };
+        Ok(checked.map_err(LogError::from)?)
     }
 
     pub(crate) fn set_cursor(

@@ -62,7 +62,10 @@ pub(super) fn read(
         _ => Target::directory(&context.root),
     };
     let log = target.log_for_cursors(&context.log)?;
-    let stored = target.cursors(&log, Some(name))?.pop().map(|status| status.cursor.offset);
+    let cursor = target.cursors(&log, Some(name))?.pop().map(|status| status.cursor);
+    // Each run would deliver the same records, and only then fail to move the cursor.
+    cursor.iter().try_for_each(|cursor| target.check_movable(&log, cursor))?;
+    let stored = cursor.map(|cursor| cursor.offset);
     // The start of `--offset` may be gone by now.
     let range = target
         .resolve(&log, if stored.is_some() { without_start(args.offset) } else { args.offset })?;
