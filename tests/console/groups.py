@@ -3,13 +3,14 @@
 import contextlib
 import json
 import time
+from pathlib import Path
 from urllib.parse import quote
 
 from browser import CONSOLE, PHONE, call, create_topic, look, press, produce, values, visit
 from confluent_kafka import Consumer, TopicPartition
-from nodes import wait_until
+from nodes import cluster, wait_until
 from playwright.sync_api import Locator, Page, expect
-from programs import KAFKA, server
+from programs import KAFKA, run, server
 
 N_PARTITIONS = 12
 N_RECORDS = 300
@@ -116,3 +117,44 @@ def check_groups_that_retention_has_passed_come_first() -> None:
             press(page, "Delete")
             expect(page.get_by_role("link", name="team-00")).to_be_visible()
             assert len(call("GET", "groups")["groups"]) == 52
+
+
+def check_a_follower_shows_and_changes_what_the_acl_allows() -> None:
+    rules = [f"root, *, {action}" for action in ("admin", "produce", "consume")]
+    rules += [f"ann, {name}, consume" for name in ("orders", "group:mine", "group:audit")]
+    Path("policy.csv").write_text("".join(f"p, {rule}\n" for rule in rules))
+    run("umask 077; openssl rand -hex 32 >key; proglog token issue --sub root --ttl 1h --key key >root")
+    with cluster("proglog", "--token-key=key", "--acl-policy-file=policy.csv") as nodes:
+        to = f"--server {nodes.all('grpc')} --token-file root"
+        for topic in "orders", "secrets":
+            run(f"proglog topics create {topic} --partitions 3 {to}; seq 4 | proglog --log {topic}~2 append {to}")
+        reset = f"proglog groups reset --to start --yes {to}"
+        wait_until("the nodes know each other", lambda: "done" in run(f"{reset} other --topic orders && echo done; :"))
+        run(f"{reset} audit --topic secrets; {reset} mine --topic secrets; {reset} mine --topic orders")
+        status = json.loads(run(f"curl -sf --oauth2-bearer $(cat root) {nodes.address('a', 'http')}/v1/servers"))
+        follower = next(server["id"] for server in status["servers"] if not server["is_leader"])
+        console = f"http://{nodes.address(follower, 'http')}/console"
+        with visit(f"{console}#/groups") as page:
+            page.get_by_label("Token").fill(run("proglog token issue --sub ann --ttl 1h --key key"))
+            page.keyboard.press("Enter")
+            listed = ["audit", "", "empty", "0", "–", "mine", "orders", "empty", "0", "4"]
+            expect(page.get_by_role("cell")).to_have_text(listed)
+            page.get_by_role("link", name="audit").click()
+            expect(page.get_by_text("0 members · no topic that you may see")).to_be_visible()
+            page.goto(f"{console}#/groups/other")
+            expect(page.get_by_role("alert")).to_contain_text("denied")
+            page.goto(f"{console}#/topics/orders?live=true")
+            expect(values(page)).to_have_text(["4", "3", "2", "1"])
+            run(f"echo 5 | proglog --log orders~1 append {to}")
+            expect(values(page).first).to_have_text("5")
+            page.goto(f"{console}#/groups/mine")
+            press(page, "Reset offsets")
+            page.get_by_label("Continue at").select_option("end")
+            press(page, "Reset")
+            expect(page.get_by_text("0 members · lag 0")).to_be_visible()
+            run(f"proglog logs delete orders~1 --yes {to}")
+            expect(page.get_by_role("alert")).to_contain_text("Partition 1 of orders is missing")
+            press(page, "Delete group")
+            page.get_by_label("Type its name").fill("mine")
+            press(page, "Delete")
+            expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("denied")

@@ -64,12 +64,15 @@ export async function groupView(name, _parameters, signal) {
 
 /** @param {Group} group */
 function detailsOf(group) {
-  const facts = [sentence(group.state), counted(group.members, "member"), `lag ${count(group.lag)}`];
+  const facts = [sentence(group.state), counted(group.members, "member")];
+  // The lag counts only the topics that the caller may consume.
+  facts.push(group.topics.length ? `lag ${count(group.lag)}` : "no topic that you may see");
+  const isIncomplete = group.partitions.some((position) => position.problem);
   const members = group.assignments.length ? membersTable(group.assignments) : empty("No consumer is connected.");
   return [
     muted(facts.join(" · ")),
     group.behind_retention && problem(sentence(BEHIND_RETENTION), "The partitions that lost them are marked below"),
-    group.problem && problem(`The lag is incomplete: ${group.problem}`),
+    group.problem && problem(isIncomplete ? `The lag is incomplete: ${group.problem}` : sentence(group.problem)),
     card(row(element("h2", {}, "Members")), members),
     ...group.topics.map(({ name, lag }) => {
       const positions = group.partitions.filter((position) => position.topic === name);

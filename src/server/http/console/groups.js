@@ -75,7 +75,7 @@ function groupsTable(groups) {
       ),
       element("span", { class: state === "stable" ? "good" : "muted" }, state),
       count(members),
-      count(lag),
+      topics.length ? count(lag) : muted("–"),
     ];
   });
   return table(

@@ -92,7 +92,7 @@ function groupsView(name, signal) {
     }
   }
   return polled(card(empty("Loading…")), signal, async () => {
-    return (await mostLagging(groups(), PAGE_ROWS)) ?? [empty("No group reads this topic.")];
+    return (await mostLagging(groups(), PAGE_ROWS)) ?? [empty("No group that you may see reads this topic.")];
   });
 }
 
