@@ -64,7 +64,7 @@ impl Client {
         Ok(Client { shared: Arc::new(Shared { address, config, log: Arc::default(), servers }) })
     }
 
-    /// Returns a client of another log that shares this connection.
+    /// Returns a client of another log that shares this connection. The name of a topic means its partition 0.
     ///
     /// The new client binds to the log that has the name at its first call. If that log is deleted and created again,
     /// calls fail with `log_replaced`; call this again for the new one.

@@ -61,6 +61,7 @@ impl Client {
     }
 
     /// Deletes a named log with its records and cursors. A retry never reaches a log that was created meanwhile.
+    /// [`Client::delete_topic`] deletes all partitions of a topic.
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `no_such_log`. After a timeout or a lost connection it may be deleted.
