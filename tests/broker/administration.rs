@@ -1,6 +1,7 @@
 //! Groups as their operator sees them: on the command line, in backups and metrics; their permission, and their expiry.
 
 use std::fs;
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
@@ -254,24 +255,60 @@ fn the_idle_time_of_a_group_begins_when_its_last_member_leaves() {
 }
 
 #[test]
-fn a_commit_that_moves_nothing_renews_an_offset_and_a_restart_gives_time() {
-    let mut broker = Broker::start_with(&["--group-retention", "1s"]);
+fn a_commit_that_moves_nothing_renews_an_offset() {
+    let broker = Broker::start_with(&["--group-retention", "1s"]);
+    let cursor = || block_on(broker.0.get(0, "/v1/logs/t/cursors/g")).expect("a response");
     let mut connection = broker.connect();
-    let outsider = Member::outside(GROUP);
-    let first = Instant::now();
-    assert_eq!(connection.commit(&outsider, Commit::new(TOPIC, 0, 0)), Ok(()));
-    until("half of the retention passes", || (first.elapsed() > RETENTION / 2).then_some(()));
-    let lasted = commit_and_wait_for_expiry(&mut connection, GROUP);
-    assert!(lasted >= RETENTION.mul_f32(0.9), "EXPIRED after {lasted:?}");
+    // The member keeps the offset from expiring, however slow this test is.
+    let member = connection.join_alone(GROUP, TOPIC, &[0]);
+    assert_eq!(connection.commit(&member, Commit::new(TOPIC, 0, 0)), Ok(()));
+    let committed = Instant::now();
+    let before = cursor();
+    until("a renewal is due", || (committed.elapsed() > RETENTION / 5).then_some(()));
+    assert_eq!(connection.commit(&member, Commit::new(TOPIC, 0, 0)), Ok(()));
+    assert_ne!(cursor(), before, "the offset isn't RENEWED");
+}
 
-    assert_eq!(connection.commit(&outsider, Commit::new(TOPIC, 0, 0)), Ok(()));
+#[test]
+fn nothing_expires_right_after_a_start() {
+    let mut broker = Broker::start();
+    let outsider = Member::outside(GROUP);
+    assert_eq!(broker.connect().commit(&outsider, Commit::new(TOPIC, 0, 0)), Ok(()));
     let committed = Instant::now();
     broker.0.end(0, Signal::KILL);
     until("the offset is old", || (committed.elapsed() > RETENTION).then_some(()));
-    let starting = Instant::now();
+    broker.0.flags[0].push("--group-retention=1s".to_owned());
+    // The time of a slow start must not count.
+    let mut not_listening = Instant::now();
     broker.0.start_one(0);
-    block_on(broker.0.wait_for_status(0, "/readyz", 200));
+    until("the server listens", || {
+        let now = Instant::now();
+        TcpStream::connect(broker.address()).inspect_err(|_| not_listening = now).ok()
+    });
+    let is_gone = || Some(block_on(broker.0.get(0, "/v1/logs/t/cursors/g"))?.0 == 404);
+    until("the group expires", || is_gone()?.then_some(()));
+    let lasted = not_listening.elapsed();
+    assert!(lasted >= RETENTION, "EXPIRED {lasted:?} after a start");
+}
+
+#[test]
+fn a_server_warns_when_its_catalog_is_nearly_full() {
+    const N_PARTITIONS: i32 = 100;
+    let broker = Broker::start();
     let mut connection = broker.connect();
-    until("the group expires", || (!has_offset(&mut connection, GROUP)).then_some(()));
-    assert!(starting.elapsed() >= RETENTION, "EXPIRED {:?} after a start", starting.elapsed());
+    connection.create_topic("wide", N_PARTITIONS, &[]).expect("created");
+    let commit = |index| Commit { metadata: "x".repeat(4096), ..Commit::new("wide", index, 0) };
+    let commits = Vec::from_iter((0..N_PARTITIONS).map(commit));
+    // Each group takes 1.23 % of the catalog.
+    for number in 0..66 {
+        connection.send_commit(&Member::outside(&format!("g{number}")), &commits);
+        assert!(connection.commit_outcomes().iter().all(Result::is_ok));
+    }
+    let warnings = until("a warning", || {
+        let said = broker.0.said(0);
+        let mut lines = said.lines().filter(|line| line.contains("% full")).peekable();
+        lines.peek().is_some().then(|| Vec::from_iter(lines.map(str::to_owned)))
+    });
+    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+    assert!(warning.contains("is 80 % full") || warning.contains("is 81 % full"), "{warning}");
 }

@@ -16,8 +16,8 @@ fn assert_continue(address: &str, members: [&mut Consumer; 2]) {
 }
 
 /// Starts three nodes that have [`TOPIC`], and returns the number of the coordinator.
-fn start_cluster() -> (Servers, usize) {
-    let servers = block_on(Servers::with_kafka(NAMES.len(), &[]));
+fn start_cluster(flags: &[&str]) -> (Servers, usize) {
+    let servers = block_on(Servers::with_kafka(NAMES.len(), flags));
     let coordinator = find_coordinator(&servers, None);
     Connection::to(&servers.kafka[coordinator]).create_topic(TOPIC, 1, &[]).expect("created");
     (servers, coordinator)
@@ -82,7 +82,7 @@ fn a_static_member_stays_fenced_after_a_kill() {
 
 #[test]
 fn only_the_leader_coordinates_and_its_groups_survive_a_failover() {
-    let (mut servers, old) = start_cluster();
+    let (mut servers, old) = start_cluster(&[]);
     let (mut leader, mut other) = stable_pair(&servers.kafka[old]);
     assert_eq!(other.commit(5), Ok(()));
 
@@ -111,7 +111,7 @@ fn only_the_leader_coordinates_and_its_groups_survive_a_failover() {
 
 #[test]
 fn a_deposed_coordinator_overwrites_neither_offsets_nor_members() {
-    let (mut servers, old) = start_cluster();
+    let (mut servers, old) = start_cluster(&[]);
     let mut zombie = Consumer::new(&servers.kafka[old]);
     zombie.settle_alone();
     let mut second_connection = Connection::to(&servers.kafka[old]);
@@ -143,7 +143,7 @@ fn a_deposed_coordinator_overwrites_neither_offsets_nor_members() {
 
 #[test]
 fn the_first_mark_waits_for_a_node_that_is_down_and_says_so() {
-    let (mut servers, _) = start_cluster();
+    let (mut servers, _) = start_cluster(&[]);
     let down = 2;
     for number in [down, 0, 1] {
         servers.end(number, Signal::KILL);
@@ -159,4 +159,27 @@ fn the_first_mark_waits_for_a_node_that_is_down_and_says_so() {
     });
     servers.start_one(down);
     until("a reset", || block_on(servers.run(0, reset)).ok());
+}
+
+#[test]
+fn an_idle_group_expires_on_all_nodes_and_one_with_members_stays() {
+    let (servers, coordinator) = start_cluster(&["--group-retention", "1s"]);
+    let mut consumer = Consumer::new(&servers.kafka[coordinator]);
+    consumer.settle_alone();
+    let idle = Member::outside("idle");
+    let status = |node, group| {
+        let response = block_on(servers.get(node, &format!("/v1/logs/t/cursors/{group}")));
+        response.expect("a response").0
+    };
+    // Only marked cursors expire, and a leader marks once it has heard from all nodes.
+    until("the group is marked", || {
+        assert_eq!(consumer.commit(0), Ok(()));
+        let cursor = block_on(servers.get(coordinator, "/v1/logs/t/cursors/g"))?.1;
+        cursor.contains(r#""group":true"#).then_some(())
+    });
+    assert_eq!(consumer.connection.commit(&idle, Commit::new(TOPIC, 0, 0)), Ok(()));
+    for node in 0..NAMES.len() {
+        until("the idle group expires", || (status(node, "idle") == 404).then_some(()));
+        assert_eq!(status(node, GROUP), 200, "a group with members has EXPIRED");
+    }
 }

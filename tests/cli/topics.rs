@@ -238,6 +238,26 @@ fn a_tailing_reader_gets_new_partitions_and_ends_with_the_topic() {
 }
 
 #[test]
+fn a_tailing_reader_continues_after_a_restart() {
+    let place = Place::new();
+    fill(&place, "");
+    let server = place.serve();
+    let address = server.grpc;
+    let mut reader =
+        place.start(&format!("read --topic t --offset -1 -n 3 --follow --server {address}"));
+    let mut lines = BufReader::new(reader.stdout.take().expect("a pipe")).lines();
+    let mut next = || lines.next().expect("a line").expect("text");
+    assert_eq!(next(), "e");
+    server.stop(Signal::KILL);
+    append(&place, "", "t~1", "f\n");
+    let _server = place.serve_with(&format!("--grpc-addr {address}"));
+    assert_eq!(next(), "f");
+    append(&place, &format!(" --server {address}"), "t~2", "g\n");
+    assert_eq!(next(), "g");
+    assert!(wait(&mut reader).success());
+}
+
+#[test]
 fn a_tailing_reader_ends_if_a_restored_partition_is_shorter_or_has_regrown() {
     for regrown in ["", "x\ny\n"] {
         let place = Place::new();

@@ -210,3 +210,63 @@ impl Merge<'_> {
         failure.field("log", log.name.as_str())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::reporting::output::OutputFormat;
+    use crate::log::{Append, LogConfig, LogName, LogSet, LogSettings, NewRecord};
+
+    /// Each record is printed this large, so that only two fit into memory.
+    const TEXT_BYTES: usize = MAX_HELD_BYTES / 5 * 2;
+
+    #[test]
+    fn large_records_are_dropped_from_memory_and_read_again() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let set = LogSet::open(dir.path(), LogConfig::default()).expect("opened");
+        let names = ["t", "t~1", "t~2", "t~3"].map(|name| LogName::new(name).expect("a name"));
+        // The oldest records are in the last partitions, whose buffers are dropped first.
+        for (name, values) in names.iter().rev().zip([b"ab", b"cd", b"ef", b"gh"]) {
+            set.create(name, LogSettings::default()).expect("created");
+            let log = set.get(name).expect("opened");
+            let records = Vec::from_iter(values.chunks(1).map(NewRecord::new));
+            log.append(&Append::new(&records)).expect("appended");
+        }
+        let catalog = set.list().expect("a catalog");
+        let partitions = || {
+            let logs = names.iter().map(|name| catalog.get(name).expect("a log").clone());
+            Vec::from_iter(logs.map(|log| Partition::new(log, Offset(0)..Offset(2))))
+        };
+        let context = Context {
+            dir: dir.path().to_owned(),
+            root: dir.path().to_owned(),
+            log: LogName::default(),
+            output: OutputFormat::Text,
+            progress: false,
+            quiet: true,
+        };
+        let mut merge = Merge {
+            target: &Target::directory(dir.path()),
+            context: &context,
+            stop: &Stop::default(),
+            render: &|record, _, text| text.extend(record.value.repeat(TEXT_BYTES)),
+            filter: None,
+            start_time_us: None,
+            skips_corrupt: false,
+            has_skipped: false,
+        };
+
+        let mut stopped = partitions();
+        merge.run(&mut stopped, |_, _, _| Ok(false)).expect("merged");
+        let held_bytes: usize = stopped.iter().map(|partition| partition.buffer.n_bytes()).sum();
+        assert!(held_bytes <= MAX_HELD_BYTES + TEXT_BYTES, "{held_bytes} bytes are held");
+
+        let mut printed = Vec::new();
+        let emit = |_, _, text: &[u8]| {
+            printed.push((text[0], text.len()));
+            Ok(true)
+        };
+        merge.run(&mut partitions(), emit).expect("merged");
+        assert_eq!(printed, b"abcdefgh".map(|value| (value, TEXT_BYTES)));
+    }
+}
