@@ -63,7 +63,7 @@ def check_what_is_unsupported_fails_at_once() -> None:
         transactional = ck.Producer(settings({"transactional_id": "one"}))
         expect_error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", lambda: transactional.init_transactions(WAIT))
         expect_error("INVALID_CONFIG", create("a", 1, **{"cleanup.policy": "compact"}), "no compaction")
-        expect_error("INVALID_CONFIG", create("a", 1, **{"flush.ms": "1"}), "flush.ms")
+        expect_error("INVALID_CONFIG", create("a", 1, **{"flush.us": "1"}), "flush.us")
         expect_error("INVALID_REPLICATION_FACTOR", create("a", 1, 3))
         expect_error("TOPIC_EXCEPTION", create("a~1", 1))
         assert "Unknown topic" in run(f"kcat -b {KAFKA} -L -t a")
