@@ -11,7 +11,8 @@ use super::protocol::reader::{Malformed, Reader};
 use super::protocol::request::{Header, Other, Request};
 use crate::server::limits::byte_budget::ByteBudget;
 
-/// The most memory that an element of an array takes while its request is served, its part of the response included.
+/// The memory that an element of an array takes while its request is served, its part of the response included. A
+/// longer response reserves the rest when it is sent.
 const ELEMENT_BYTES: usize = 768;
 
 /// The elements that need no reservation, so that heartbeats and small fetches never wait for memory.

@@ -22,7 +22,7 @@ pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
             "delete a log, or start the server with a greater --max-logs"
         }
         CatalogError::BadTopicName { .. } => {
-            "name the topic without ~N or choose another name, or use the request for one log"
+            "choose another name; for one partition, use the request for a log"
         }
         CatalogError::NoSuchTopic { .. } => "list the topics, or create it",
         CatalogError::TopicExists { .. } => "use it, change it, or choose another name",

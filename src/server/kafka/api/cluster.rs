@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::metadata::NO_OPERATIONS;
 use super::nodes::Nodes;
 use crate::log::LogName;
+use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, partition_entry, partitions, topics};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::Topics;
@@ -75,6 +76,10 @@ async fn measure(
         let of_topic = sizes.entry(log.name.topic().to_owned()).or_default();
         of_topic.insert(log.name.partition_number(), log.size_bytes);
     }
-    let default_log = call.set.handle(&LogName::default(), None).await;
-    Ok((sizes, default_log.ok().and_then(|log| log.info().disk)))
+    // Elsewhere only the metrics show the disk.
+    let default = LogName::default();
+    let log = call.set.handle(&default, None).await.ok();
+    let disk =
+        log.filter(|_| call.caller.may(&default, Action::Metrics)).and_then(|it| it.info().disk);
+    Ok((sizes, disk))
 }

@@ -18,12 +18,6 @@ use crate::server::kafka::protocol::writer::Writer;
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
-/// The types of values.
-const BOOLEAN: i8 = 1;
-const STRING: i8 = 2;
-const LONG: i8 = 5;
-const LIST: i8 = 7;
-
 /// A topic shows the settings of its first partition.
 pub(super) async fn describe(
     call: &Call<'_>,
@@ -75,13 +69,7 @@ fn write_config<'a>(out: &'a mut Writer, config: &Config, with_synonyms: bool) -
     out.bool(is_sensitive).since(1, |out| {
         out.array(synonyms, |out, it| out.string(it.name).string(&it.value).i8(it.source))
     });
-    let kind = match &config.value {
-        _ if config.name == "cleanup.policy" => LIST,
-        value if value.parse::<bool>().is_ok() => BOOLEAN,
-        value if value.parse::<i64>().is_ok() => LONG,
-        _ => STRING,
-    };
-    out.since(3, |out| out.i8(kind).nullable_string(None))
+    out.since(3, |out| out.i8(config.kind as i8).nullable_string(None))
 }
 
 /// Changes all partitions of each topic, or none. A resource that is named twice gets one response, a rejection.

@@ -50,6 +50,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
                 id: id.clone(),
                 is_new,
                 requires_known_id: out.version >= 4,
+                can_skip_assignment: out.version >= 9,
                 protocol_type: request.protocol_type,
                 metadata,
             };
@@ -69,7 +70,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
     out.i32(joined.generation)
         .since(7, |out| out.nullable_string(has_joined.then_some(&protocol_type)));
     out.nullable_string((has_joined || out.version < 7).then_some(&joined.protocol));
-    out.string(&joined.leader).since(9, |skips_assignment| skips_assignment.bool(false));
+    out.string(&joined.leader).since(9, |out| out.bool(joined.skips_assignment));
     out.string(if has_id { &id } else { &request.member.id });
     out.array(&joined.members, |out, (member, subscription)| {
         out.string(&member.id)

@@ -14,7 +14,7 @@ use crate::server::kafka::protocol::request::ConfigChange;
 /// What becomes of a setting. Only honoured ones are stored.
 #[derive(Clone, Copy)]
 enum Rule {
-    /// The log's setting at this position, and the name of the broker's default for it.
+    /// The log's setting at this position of [`LogSettings::to_numbers`], and the name of the broker's default for it.
     Honoured(usize, &'static str),
     /// Any value is accepted, since none would change what clients can rely on.
     Harmless,
@@ -24,54 +24,75 @@ enum Rule {
     UpToQuorum,
     /// A limit on unsynced records: any, if the server syncs every append. Else only none.
     IfSynced,
-    /// A limit on timestamps in the future: the server's own, or none.
+    /// A limit on timestamps in the future: the server's own.
     TimestampAhead,
 }
 
 use Rule::{Harmless, Honoured, IfSynced, Only, TimestampAhead, UpToQuorum};
+
+/// The type of a value, with its code in DescribeConfigs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Boolean = 1,
+    Text = 2,
+    Int = 3,
+    Long = 5,
+    Double = 6,
+    List = 7,
+}
+
+use Kind::{Boolean, Double, Int, List, Long, Text};
 
 /// Kafka's value for "no limit".
 const UNLIMITED: &str = "9223372036854775807";
 
 const NO_TIMESTAMP_LIMIT: Rule = Only(&[UNLIMITED], "old timestamps are always accepted");
 
-const TABLE: &[(&str, Rule)] = &[
-    ("retention.ms", Honoured(0, "log.retention.ms")),
-    ("retention.bytes", Honoured(1, "log.retention.bytes")),
-    ("segment.bytes", Honoured(2, "log.segment.bytes")),
-    ("max.message.bytes", Honoured(3, "message.max.bytes")),
-    ("cleanup.policy", Only(&["delete"], "proglog has no compaction")),
-    ("compression.type", Only(&["uncompressed", "producer"], "records are stored uncompressed")),
-    ("message.timestamp.type", Only(&["CreateTime"], "clients see the producer's timestamp")),
-    ("message.timestamp.before.max.ms", NO_TIMESTAMP_LIMIT),
-    ("message.timestamp.difference.max.ms", NO_TIMESTAMP_LIMIT),
-    ("message.timestamp.after.max.ms", TimestampAhead),
-    ("unclean.leader.election.enable", Only(&["false"], "a leader has all committed records")),
-    ("remote.storage.enable", Only(&["false"], "proglog has no tiered storage")),
-    ("min.insync.replicas", UpToQuorum),
-    ("flush.messages", IfSynced),
-    ("flush.ms", IfSynced),
-    ("segment.ms", Harmless),
-    ("segment.jitter.ms", Harmless),
-    ("segment.index.bytes", Harmless),
-    ("index.interval.bytes", Harmless),
-    ("preallocate", Harmless),
-    ("file.delete.delay.ms", Harmless),
-    ("delete.retention.ms", Harmless),
-    ("min.compaction.lag.ms", Harmless),
-    ("max.compaction.lag.ms", Harmless),
-    ("min.cleanable.dirty.ratio", Harmless),
-    ("compression.gzip.level", Harmless),
-    ("compression.lz4.level", Harmless),
-    ("compression.zstd.level", Harmless),
-    ("local.retention.ms", Harmless),
-    ("local.retention.bytes", Harmless),
-    ("remote.log.copy.disable", Harmless),
-    ("remote.log.delete.on.disable", Harmless),
-    ("message.format.version", Harmless),
-    ("message.downconversion.enable", Harmless),
-    ("leader.replication.throttled.replicas", Harmless),
-    ("follower.replication.throttled.replicas", Harmless),
+const TABLE: &[(&str, Kind, Rule)] = &[
+    ("retention.ms", Long, Honoured(0, "log.retention.ms")),
+    ("retention.bytes", Long, Honoured(1, "log.retention.bytes")),
+    ("segment.bytes", Long, Honoured(2, "log.segment.bytes")),
+    ("max.message.bytes", Int, Honoured(3, "message.max.bytes")),
+    ("cleanup.policy", List, Only(&["delete"], "proglog has no compaction")),
+    (
+        "compression.type",
+        Text,
+        Only(&["uncompressed", "producer"], "records are stored uncompressed"),
+    ),
+    ("message.timestamp.type", Text, Only(&["CreateTime"], "clients see the producer's timestamp")),
+    ("message.timestamp.before.max.ms", Long, NO_TIMESTAMP_LIMIT),
+    ("message.timestamp.difference.max.ms", Long, NO_TIMESTAMP_LIMIT),
+    ("message.timestamp.after.max.ms", Long, TimestampAhead),
+    (
+        "unclean.leader.election.enable",
+        Boolean,
+        Only(&["false"], "a leader has all committed records"),
+    ),
+    ("remote.storage.enable", Boolean, Only(&["false"], "proglog has no tiered storage")),
+    ("min.insync.replicas", Int, UpToQuorum),
+    ("flush.messages", Long, IfSynced),
+    ("flush.ms", Long, IfSynced),
+    ("segment.ms", Long, Harmless),
+    ("segment.jitter.ms", Long, Harmless),
+    ("segment.index.bytes", Int, Harmless),
+    ("index.interval.bytes", Int, Harmless),
+    ("preallocate", Boolean, Harmless),
+    ("file.delete.delay.ms", Long, Harmless),
+    ("delete.retention.ms", Long, Harmless),
+    ("min.compaction.lag.ms", Long, Harmless),
+    ("max.compaction.lag.ms", Long, Harmless),
+    ("min.cleanable.dirty.ratio", Double, Harmless),
+    ("compression.gzip.level", Int, Harmless),
+    ("compression.lz4.level", Int, Harmless),
+    ("compression.zstd.level", Int, Harmless),
+    ("local.retention.ms", Long, Harmless),
+    ("local.retention.bytes", Long, Harmless),
+    ("remote.log.copy.disable", Boolean, Harmless),
+    ("remote.log.delete.on.disable", Boolean, Harmless),
+    ("message.format.version", Text, Harmless),
+    ("message.downconversion.enable", Boolean, Harmless),
+    ("leader.replication.throttled.replicas", List, Harmless),
+    ("follower.replication.throttled.replicas", List, Harmless),
 ];
 
 /// The operations of IncrementalAlterConfigs. The last two are for lists.
@@ -85,10 +106,23 @@ const SET_FOR_TOPIC: i8 = 1;
 const SET_FOR_BROKER: i8 = 4;
 pub(super) const DEFAULT: i8 = 5;
 
+impl Kind {
+    /// `None` if the value is of this type.
+    fn expected_instead_of(self, value: &str) -> Option<&'static str> {
+        match self {
+            Boolean if value.to_ascii_lowercase().parse::<bool>().is_err() => Some("true or false"),
+            Int | Long if value.parse::<i64>().is_err() => Some("a whole number"),
+            Double if value.parse::<f64>().is_err() => Some("a number"),
+            _ => None,
+        }
+    }
+}
+
 /// A setting as clients are shown it.
 #[derive(Clone)]
 pub(super) struct Config {
     pub(super) name: &'static str,
+    pub(super) kind: Kind,
     pub(super) value: String,
     pub(super) source: i8,
     pub(super) is_read_only: bool,
@@ -97,9 +131,9 @@ pub(super) struct Config {
 }
 
 impl Config {
-    fn fixed(name: &'static str, value: impl ToString, is_default: bool) -> Config {
+    fn fixed(name: &'static str, kind: Kind, value: impl ToString, is_default: bool) -> Config {
         let source = if is_default { DEFAULT } else { SET_FOR_BROKER };
-        Config { name, value: value.to_string(), source, is_read_only: true, fallback: None }
+        Config { name, kind, value: value.to_string(), source, is_read_only: true, fallback: None }
     }
 }
 
@@ -146,18 +180,24 @@ impl TopicSettings {
 
     /// The error says why the setting is rejected.
     fn add(&self, config: &ConfigChange, change: &mut SettingsChange) -> Result<(), String> {
-        let found = TABLE.iter().find(|(name, _)| *name == config.name);
-        let &(name, rule) = found.ok_or("Kafka's topics have no such setting")?;
-        let is_list = name == "cleanup.policy" || name.ends_with(".throttled.replicas");
+        let found = TABLE.iter().find(|(name, ..)| *name == config.name);
+        let &(name, kind, rule) = found.ok_or("Kafka's topics have no such setting")?;
         let value = match (config.operation, config.value.as_deref().map(str::trim)) {
             (DELETE, _) => None,
             (SET, Some(value)) => Some(value),
-            (APPEND, Some(value)) if is_list => Some(value),
-            (SUBTRACT, Some(value)) if is_list && !value.contains("delete") => None,
-            (SUBTRACT, Some(_)) if is_list => Some(""),
+            (APPEND, Some(value)) if kind == List => Some(value),
+            (SUBTRACT, Some(value)) if kind == List => match rule {
+                Only(values, _) if value.contains(values[0]) => {
+                    return Err(format!("{} can't be removed", values[0]));
+                }
+                _ => None,
+            },
             (SET, None) => return Err("it needs a value".to_owned()),
             _ => return Err("it can only be set or deleted".to_owned()),
         };
+        if let Some(expected) = value.and_then(|value| kind.expected_instead_of(value)) {
+            return Err(format!("use {expected}"));
+        }
         if let Honoured(position, _) = rule {
             change.0[position] = Some(value.map(|value| number(name, value)).transpose()?);
         }
@@ -167,16 +207,16 @@ impl TopicSettings {
     /// Why the server wouldn't do what a value asks for.
     fn objection(&self, rule: Rule, value: &str) -> Option<String> {
         match rule {
-            Only(values, reason) if !values.contains(&value) => {
+            Only(values, reason) if !values.iter().any(|it| it.eq_ignore_ascii_case(value)) => {
                 Some(format!("{reason}; use {}", values[0]))
             }
-            UpToQuorum if !value.parse().is_ok_and(|count: usize| count <= self.quorum) => {
+            UpToQuorum if !value.parse().is_ok_and(|count| (1..=self.quorum).contains(&count)) => {
                 Some(format!("an append waits for {} nodes", self.quorum))
             }
             IfSynced if !self.defaults.syncs_appends && value != UNLIMITED => {
                 Some("this needs a server with --fsync always".to_owned())
             }
-            TimestampAhead if ![UNLIMITED, &self.max_ahead_ms()].contains(&value) => {
+            TimestampAhead if value != self.max_ahead_ms() => {
                 Some(format!("--max-timestamp-ahead is {} ms for all topics", self.max_ahead_ms()))
             }
             _ => None,
@@ -189,23 +229,24 @@ impl TopicSettings {
 
     /// The settings of a topic. Harmless ones are left out: no value would say what the server does.
     pub(super) fn of_topic(&self, own: LogSettings) -> Vec<Config> {
-        let config = |&(name, rule): &(&'static str, Rule)| match rule {
+        let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| match rule {
             Honoured(position, of_broker) => {
-                let fallback = self.default_of(position, of_broker);
+                let fallback = self.default_of(position, of_broker, kind);
                 let own = own.to_numbers()[position];
                 Some(Config {
                     name,
+                    kind,
                     value: own.map_or_else(|| fallback.value.clone(), text),
                     source: own.map_or(fallback.source, |_| SET_FOR_TOPIC),
                     is_read_only: false,
                     fallback: Some(Box::new(fallback)),
                 })
             }
-            Only(values, _) => Some(Config::fixed(name, values[0], true)),
-            UpToQuorum => Some(Config::fixed(name, self.quorum, true)),
+            Only(values, _) => Some(Config::fixed(name, kind, values[0], true)),
+            UpToQuorum => Some(Config::fixed(name, kind, self.quorum, true)),
             TimestampAhead => {
                 let is_default = self.max_timestamp_ahead == DEFAULT_TIMESTAMP_AHEAD;
-                Some(Config::fixed(name, self.max_ahead_ms(), is_default))
+                Some(Config::fixed(name, kind, self.max_ahead_ms(), is_default))
             }
             Harmless | IfSynced => None,
         };
@@ -218,21 +259,21 @@ impl TopicSettings {
         let mut configs = Vec::from_iter(of_logs.into_iter().filter_map(|it| Some(*it.fallback?)));
         let TopicDefaults { n_partitions, auto_create, .. } = self.defaults;
         configs.extend([
-            Config::fixed("num.partitions", n_partitions, n_partitions == 1),
-            Config::fixed("auto.create.topics.enable", auto_create, auto_create),
-            Config::fixed("delete.topic.enable", true, true),
-            Config::fixed("default.replication.factor", self.n_voters, true),
-            Config::fixed("min.insync.replicas", self.quorum, true),
+            Config::fixed("num.partitions", Int, n_partitions, n_partitions == 1),
+            Config::fixed("auto.create.topics.enable", Boolean, auto_create, auto_create),
+            Config::fixed("delete.topic.enable", Boolean, true, true),
+            Config::fixed("default.replication.factor", Int, self.n_voters, true),
+            Config::fixed("min.insync.replicas", Int, self.quorum, true),
         ]);
         configs
     }
 
     /// The server's value for the log's setting at this position.
-    fn default_of(&self, position: usize, name: &'static str) -> Config {
+    fn default_of(&self, position: usize, name: &'static str, kind: Kind) -> Config {
         let LogConfig { segment_bytes, max_record_bytes, .. } = LogConfig::default();
         let built_in = [u64::MAX, u64::MAX, segment_bytes, max_record_bytes][position];
         let value = self.defaults.settings.to_numbers()[position].unwrap_or(built_in);
-        Config::fixed(name, text(value), value == built_in)
+        Config::fixed(name, kind, text(value), value == built_in)
     }
 }
 
@@ -260,7 +301,7 @@ mod tests {
             listed.extend(names.split(", ").map(|name| (name.trim_matches('`'), outcome)));
         }
         assert_eq!(listed.len(), TABLE.len());
-        for ((listed, outcome), (name, rule)) in listed.into_iter().zip(TABLE) {
+        for ((listed, outcome), (name, _, rule)) in listed.into_iter().zip(TABLE) {
             let wanted = match rule {
                 Honoured(..) => "honoured".to_owned(),
                 Harmless => "accepted and ignored".to_owned(),

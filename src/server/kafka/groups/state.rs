@@ -59,6 +59,8 @@ pub(in crate::server::kafka) struct Joined {
     pub(in crate::server::kafka) leader: String,
     /// Only for the leader: all members with their subscriptions.
     pub(in crate::server::kafka) members: Vec<(MemberId, Vec<u8>)>,
+    /// Whether the leader has been restarted, and the assignments stay as they are.
+    pub(in crate::server::kafka) skips_assignment: bool,
 }
 
 /// A JoinGroup request.
@@ -69,6 +71,8 @@ pub(in crate::server::kafka) struct Joiner {
     pub(in crate::server::kafka) is_new: bool,
     /// Whether a new member repeats the request with its id. A client that retries then doesn't join twice.
     pub(in crate::server::kafka) requires_known_id: bool,
+    /// Whether the client understands [`Joined::skips_assignment`].
+    pub(in crate::server::kafka) can_skip_assignment: bool,
     pub(in crate::server::kafka) protocol_type: String,
     pub(in crate::server::kafka) metadata: MemberMetadata,
 }
@@ -112,7 +116,8 @@ impl<T> Group<T> {
     }
 
     pub(in crate::server::kafka) fn join(&mut self, joiner: Joiner, request: T, now: Instant) {
-        let Joiner { id, is_new, requires_known_id, protocol_type, metadata } = joiner;
+        let Joiner { id, is_new, requires_known_id, can_skip_assignment, protocol_type, metadata } =
+            joiner;
         let replaced =
             metadata.instance.as_deref().filter(|_| is_new).and_then(|it| self.id_of(it)).cloned();
         let known = MemberId { id: id.clone(), instance: metadata.instance.clone() };
@@ -152,14 +157,19 @@ impl<T> Group<T> {
         let assignment = old.map(|old| old.assignment).unwrap_or_default();
         self.members.insert(id.clone(), Member { assignment, ..Member::new(metadata, now) });
         if keeps_generation {
-            // A restarted leader is told of its old id, so that it computes no assignments.
-            self.replies.push((request, Reply::Joined(self.joined(&id))));
+            // An older client that leads is told of its old id, so that it computes no assignments. But then no member
+            // watches for new partitions.
+            let mut joined = self.joined(&id);
             if let Some(replaced) = replaced {
-                self.leader =
-                    if self.leader == replaced { id } else { mem::take(&mut self.leader) };
+                if self.leader == replaced {
+                    self.leader = id;
+                    if can_skip_assignment {
+                        joined = Joined { skips_assignment: true, ..self.joined(&self.leader) };
+                    }
+                }
                 self.unstored = Some(self.encode());
             }
-            return;
+            return self.replies.push((request, Reply::Joined(joined)));
         }
         self.rebalance(now);
         self.members.entry(id).and_modify(|member| member.waiting = Some(request));

@@ -72,7 +72,7 @@ pub(crate) enum Other {
     /// Partitions, each with an offset.
     DeleteRecords(Topics<(i32, i64)>),
     DescribeConfigs {
-        /// With the names of the settings to show; none stands for all.
+        /// With the names of the settings to show; an empty list stands for all.
         resources: Vec<ConfigResource<String>>,
         with_synonyms: bool,
     },
@@ -163,9 +163,9 @@ pub(crate) struct TopicRef {
     pub(crate) id: u128,
 }
 
+/// An empty list stands for all.
 #[derive(Debug, Default)]
 pub(crate) struct GroupFilter {
-    /// None stands for all.
     pub(crate) states: Vec<String>,
     pub(crate) types: Vec<String>,
 }

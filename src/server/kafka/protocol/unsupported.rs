@@ -1,9 +1,9 @@
-//! Rejects the APIs that Kafka has for clients and that aren't offered, with `UNSUPPORTED_VERSION`.
+//! Rejects the APIs that Kafka 4.1 has for clients and that aren't offered, with `UNSUPPORTED_VERSION`.
 //!
 //! Each response has a layout of its own. Where only its elements have an error code, they repeat those of the request.
 
 use super::error_code::{Failure, UNSUPPORTED_VERSION};
-use super::reader::{Decoded, Malformed, Reader};
+use super::reader::{Decoded, Malformed, Reader, Topics};
 use super::request::Header;
 use super::writer::Writer;
 
@@ -16,6 +16,7 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (24, "AddPartitionsToTxn", 5, 3, add_partitions_to_txn),
     (25, "AddOffsetsToTxn", 4, 3, |_, to| done(to.after_throttle())),
     (26, "EndTxn", 5, 3, |_, to| done(to.after_throttle().since(5, |out| out.i64(-1).i16(-1)))),
+    (27, "WriteTxnMarkers", 1, 1, write_txn_markers),
     (28, "TxnOffsetCommit", 5, 3, txn_offset_commit),
     (29, "DescribeAcls", 3, 2, |_, to| done(to.explained().count(0))),
     (30, "CreateAcls", 3, 2, |r, to| acls(r, to, |out| out)),
@@ -46,8 +47,15 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (75, "DescribeTopicPartitions", 0, 0, describe_topic_partitions),
     (76, "ShareGroupHeartbeat", 1, 0, group_heartbeat),
     (77, "ShareGroupDescribe", 1, 0, describe_groups),
+    (78, "ShareFetch", 1, 0, |_, to| {
+        done(to.explained().since(1, |it| it.i32(0)).count(0).count(0))
+    }),
+    (79, "ShareAcknowledge", 1, 0, |_, to| done(to.explained().count(0).count(0))),
     (80, "AddRaftVoter", 1, 0, |_, to| done(to.explained())),
     (81, "RemoveRaftVoter", 0, 0, |_, to| done(to.explained())),
+    (90, "DescribeShareGroupOffsets", 0, 0, describe_share_group_offsets),
+    (91, "AlterShareGroupOffsets", 0, 0, |_, to| done(to.explained().count(0))),
+    (92, "DeleteShareGroupOffsets", 0, 0, |_, to| done(to.explained().count(0))),
 ];
 
 /// Fails if the API or its version is unknown, since no response can be written then.
@@ -95,30 +103,65 @@ impl Rejection {
     }
 
     /// An array of structures, each of which has the code.
-    fn each<T>(&mut self, elements: Vec<T>, write: impl Fn(&mut Rejection, T) -> &mut Writer) {
+    fn each<T>(
+        &mut self,
+        elements: Vec<T>,
+        write: impl Fn(&mut Rejection, T) -> &mut Writer,
+    ) -> &mut Writer {
         self.out.count(elements.len());
         for element in elements {
             write(self, element).end();
         }
+        &mut self.out
     }
 
     /// Topics with their partitions. `write` adds the fields that follow a partition's number.
-    fn partitions(
-        &mut self,
-        topics: Option<Vec<(String, Vec<i32>)>>,
-        write: fn(&mut Rejection) -> &mut Writer,
-    ) -> Decoded<()> {
-        self.out.throttle(0);
+    fn partitions(&mut self, topics: Option<Topics<i32>>, write: Finish) -> &mut Writer {
         self.each(topics.unwrap_or_default(), |to, (name, numbers)| {
             to.out.string(&name);
             to.each(numbers, |to, number| {
                 to.out.i32(number);
                 write(to)
-            });
-            &mut to.out
-        });
-        Ok(())
+            })
+        })
     }
+
+    /// A response that only has the throttle time, and topics with their partitions.
+    fn of_partitions(&mut self, topics: Option<Topics<i32>>, write: Finish) -> Decoded<()> {
+        self.out.throttle(0);
+        done(self.partitions(topics, write))
+    }
+}
+
+/// Writes the last fields of an element.
+type Finish = fn(&mut Rejection) -> &mut Writer;
+
+/// A field that no response repeats.
+enum Skipped {
+    I8,
+    I16,
+    I32,
+    I64,
+    Text,
+    Blob,
+}
+
+use Skipped::{Blob, I8, I16, I32, I64, Text};
+
+fn skip(r: &mut Reader, fields: &[Skipped]) -> Decoded<()> {
+    fields.iter().try_for_each(|field| match field {
+        I8 => r.i8().map(drop),
+        I16 => r.i16().map(drop),
+        I32 => r.i32().map(drop),
+        I64 => r.i64().map(drop),
+        Text => r.string().map(drop),
+        Blob => r.bytes().map(drop),
+    })
+}
+
+/// Returns the key with which a structure begins, and skips its other fields.
+fn key<T>(key: T, r: &mut Reader, others: &[Skipped]) -> Decoded<T> {
+    skip(r, others).map(|()| key)
 }
 
 const fn done(_: &mut Writer) -> Decoded<()> {
@@ -127,12 +170,12 @@ const fn done(_: &mut Writer) -> Decoded<()> {
 
 fn offset_for_leader_epoch(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     let _replica = r.since(3, Reader::i32)?;
-    let topics = r.topics(|r| Ok((r.i32()?, r.since(2, Reader::i32)?, r.i32()?).0))?;
+    let epochs: &[Skipped] = if r.version < 2 { &[I32] } else { &[I32, I32] };
+    let topics = r.topics(|r| key(r.i32()?, r, epochs))?;
     to.out.throttle(2);
     to.each(topics, |to, (name, numbers)| {
         to.out.string(&name);
-        to.each(numbers, |to, number| to.code().i32(number).since(1, |out| out.i32(-1)).i64(-1));
-        &mut to.out
+        to.each(numbers, |to, number| to.code().i32(number).since(1, |out| out.i32(-1)).i64(-1))
     });
     Ok(())
 }
@@ -141,22 +184,35 @@ fn add_partitions_to_txn(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     if r.version >= 4 {
         return done(to.after_throttle().count(0));
     }
-    let _producer = (r.string()?, r.i64()?, r.i16()?);
-    to.partitions(r.partition_numbers()?, Rejection::code)
+    skip(r, &[Text, I64, I16])?;
+    to.of_partitions(r.partition_numbers()?, Rejection::code)
+}
+
+fn write_txn_markers(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let markers = r.array(|r| {
+        let producer = key(r.i64()?, r, &[I16, I8])?;
+        let topics = key(r.partition_numbers()?, r, &[I32])?;
+        Ok((producer, topics))
+    })?;
+    done(to.each(markers, |to, (producer, topics)| {
+        to.out.i64(producer);
+        to.partitions(topics, Rejection::code)
+    }))
 }
 
 fn txn_offset_commit(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    let _producer = (r.string()?, r.string()?, r.i64()?, r.i16()?);
-    let _member = r.since(3, |r| Ok((r.i32()?, r.string()?, r.string()?)))?;
-    let topics = r.topics(|r| Ok((r.i32()?, r.i64()?, r.since(2, Reader::i32)?, r.string()?).0))?;
-    to.partitions(Some(topics), Rejection::code)
+    skip(r, &[Text, Text, I64, I16])?;
+    r.since(3, |member| skip(member, &[I32, Text, Text]))?;
+    let commit: &[Skipped] = if r.version < 2 { &[I64, Text] } else { &[I64, I32, Text] };
+    let topics = r.topics(|r| key(r.i32()?, r, commit))?;
+    to.of_partitions(Some(topics), Rejection::code)
 }
 
 fn acls(r: &mut Reader, to: &mut Rejection, rest: fn(&mut Writer) -> &mut Writer) -> Decoded<()> {
     let rules = r.array(|r| {
-        let _resource = (r.i8()?, r.string()?, r.since(1, Reader::i8)?);
-        let _permission = (r.string()?, r.string()?, r.i8()?, r.i8()?);
-        Ok(())
+        skip(r, &[I8, Text])?;
+        let _pattern_type = r.since(1, Reader::i8)?;
+        skip(r, &[Text, Text, I8, I8])
     })?;
     to.out.throttle(0);
     to.each(rules, |to, ()| rest(to.code_and_message()));
@@ -164,8 +220,8 @@ fn acls(r: &mut Reader, to: &mut Rejection, rest: fn(&mut Writer) -> &mut Writer
 }
 
 fn alter_replica_log_dirs(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    let by_directory = r.array(|r| Ok((r.string()?, r.partition_numbers()?).1))?;
-    to.partitions(Some(by_directory.into_iter().flatten().flatten().collect()), Rejection::code)
+    let by_directory = r.array(|r| skip(r, &[Text]).and_then(|()| r.partition_numbers()))?;
+    to.of_partitions(Some(by_directory.into_iter().flatten().flatten().collect()), Rejection::code)
 }
 
 fn create_delegation_token(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
@@ -175,7 +231,7 @@ fn create_delegation_token(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
 
 fn elect_leaders(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     match r.version {
-        0 => to.partitions(r.partition_numbers()?, Rejection::code_and_message),
+        0 => to.of_partitions(r.partition_numbers()?, Rejection::code_and_message),
         _ => done(to.after_throttle().count(0)),
     }
 }
@@ -188,7 +244,7 @@ fn alter_partition_reassignments(_: &mut Reader, to: &mut Rejection) -> Decoded<
 fn alter_client_quotas(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     let entities = r.array(|r| {
         let entity = r.array(|r| Ok((r.string()?, r.nullable_string()?)))?;
-        let _changes = r.array(|r| Ok((r.string()?, r.i64()?, r.bool()?)))?;
+        let _changes = r.array(|r| skip(r, &[Text, I64, I8]))?;
         Ok(entity)
     })?;
     to.out.throttle(0);
@@ -200,8 +256,8 @@ fn alter_client_quotas(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
 }
 
 fn alter_user_scram_credentials(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    let mut users = r.array(|r| Ok((r.string()?, r.i8()?).0))?;
-    users.extend(r.array(|r| Ok((r.string()?, r.i8()?, r.i32()?, r.bytes()?, r.bytes()?).0))?);
+    let mut users = r.array(|r| key(r.string()?, r, &[I8]))?;
+    users.extend(r.array(|r| key(r.string()?, r, &[I8, I32, Blob, Blob]))?);
     users.sort_unstable();
     users.dedup();
     to.out.throttle(0);
@@ -225,7 +281,7 @@ fn update_features(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
 }
 
 fn describe_producers(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    to.partitions(r.partition_numbers()?, |to| to.code_and_message().count(0))
+    to.of_partitions(r.partition_numbers()?, |to| to.code_and_message().count(0))
 }
 
 fn describe_transactions(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
@@ -261,4 +317,17 @@ fn describe_topic_partitions(r: &mut Reader, to: &mut Rejection) -> Decoded<()> 
         to.code().string(&name).uuid(0).bool(false).count(0).i32(i32::MIN)
     });
     done(to.out.i8(-1))
+}
+
+fn describe_share_group_offsets(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
+    let groups = r.array(|r| {
+        let group = r.string()?;
+        let _topics = r.partition_numbers()?;
+        Ok(group)
+    })?;
+    to.out.throttle(0);
+    done(to.each(groups, |to, group| {
+        to.out.string(&group).count(0);
+        to.code_and_message()
+    }))
 }

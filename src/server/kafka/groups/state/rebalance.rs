@@ -80,7 +80,13 @@ impl<T> Group<T> {
         );
         let protocol = self.protocol.clone();
         let leader = self.leader.clone();
-        Joined { generation: self.generation, protocol, leader, members: members.collect() }
+        Joined {
+            generation: self.generation,
+            protocol,
+            leader,
+            members: members.collect(),
+            skips_assignment: false,
+        }
     }
 
     pub(super) fn finish_syncing(&mut self, assignments: Vec<(String, Vec<u8>)>, now: Instant) {

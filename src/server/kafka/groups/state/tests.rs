@@ -77,7 +77,14 @@ impl World {
         };
         let request = self.request(client, id.clone());
         self.group.join(
-            Joiner { id, is_new, requires_known_id, protocol_type: "consumer".into(), metadata },
+            Joiner {
+                id,
+                is_new,
+                requires_known_id,
+                can_skip_assignment: requires_known_id,
+                protocol_type: "consumer".into(),
+                metadata,
+            },
             request,
             self.now,
         );
