@@ -37,6 +37,8 @@
 //!
 //! Helpers: `support`; frames in `stored_record`; the file systems `disk`, with `disk_call`, `after_power_cut` and
 //! `gate`, and `memory`.
+//!
+//! The sanitizers build this suite without the feature `program`.
 
 mod after_power_cut;
 mod api;
@@ -54,6 +56,7 @@ mod for_sanitizers;
 mod format;
 mod gate;
 mod go_original;
+#[cfg(feature = "program")]
 mod log_set;
 mod machines;
 mod many_segments;
@@ -63,11 +66,13 @@ mod memory;
 mod model;
 mod power_cuts;
 mod preallocation;
+#[cfg(feature = "program")]
 mod producers;
 mod read_ahead;
 mod repair;
 mod replaced;
 mod resume;
+#[cfg(feature = "program")]
 mod saved_producers;
 mod stored_record;
 mod support;
