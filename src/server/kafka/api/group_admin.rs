@@ -3,18 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::metadata::NO_OPERATIONS;
-use super::offsets::catalog_for;
+use super::offsets::{CONSUMER, catalog_for};
 use crate::log::OffsetUpdate;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::groups::state::{Group, Phase};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::request::{GroupFilter, MemberId, Membership};
+use crate::server::kafka::protocol::request::{GroupFilter, MemberId};
 use crate::server::kafka::protocol::writer::Writer;
-
-/// The protocol type of a group without members.
-const CONSUMER: &str = "consumer";
 
 /// The state of a group that only has offsets.
 const EMPTY: &str = "Empty";
@@ -109,8 +106,8 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
 /// A deletion is a commit from outside the group, so it succeeds only while there are no members.
 async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
     call.check_group(group)?;
-    let claim = Membership { group: group.to_owned(), generation: -1, member: MemberId::default() };
-    match call.broker.groups.commit(&claim, deletion(call, group)).await {
+    let claim = (&MemberId::default(), -1);
+    match call.broker.groups.commit(group, Some(claim), deletion(call, group)).await {
         Err(failure) if failure.code == code::UNKNOWN_MEMBER_ID => {
             Err(code::NON_EMPTY_GROUP.into())
         }

@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::log::{
-    Catalog, Change, Cursor, CursorUpdate, GroupChange, LogName, Offset, OffsetUpdate,
-};
+use crate::log::{Catalog, Cursor, CursorUpdate, LogName, Offset, OffsetUpdate};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
@@ -13,6 +11,9 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::Topics;
 use crate::server::kafka::protocol::request::{Commit, Membership};
 use crate::server::kafka::protocol::writer::Writer;
+
+/// The protocol type of consumers, and of a group without members.
+pub(super) const CONSUMER: &str = "consumer";
 
 /// The catalog, if the caller may use the group, and this server is its coordinator.
 pub(super) async fn catalog_for(call: &Call<'_>, group: &str) -> Result<Arc<Catalog>, Failure> {
@@ -35,7 +36,10 @@ pub(super) async fn commit(
     let committed = async {
         call.check_group(&claim.group)?;
         let change = change_for(call, &claim.group, &topics, &mut checked);
-        call.broker.groups.commit(claim, change).await
+        call.broker
+            .groups
+            .commit(&claim.group, Some((&claim.member, claim.generation)), change)
+            .await
     };
     let committed = committed.await;
     let group = Resource::Group(&claim.group);
@@ -179,7 +183,12 @@ fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
 
 /// The partitions without a failure of their own lose their offsets together.
 pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, out: &mut Writer) {
-    let deleted = delete_offsets(call, group, topics).await;
+    let mut checked = Vec::new();
+    let deleted = async {
+        call.check_group(group)?;
+        call.broker.groups.commit(group, None, deletions(call, group, topics, &mut checked)).await
+    };
+    let deleted = deleted.await.map(|()| checked);
     let group = Resource::Group(group);
     out.outcome(group, &deleted).throttle(0);
     let results = topics.iter().zip(deleted.unwrap_or_default());
@@ -191,26 +200,25 @@ pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, o
     });
 }
 
-/// Returns the result of each partition, by topic.
-async fn delete_offsets(
+/// Adds the results of each topic's partitions to `checked`.
+async fn deletions(
     call: &Call<'_>,
     group: &str,
     topics: &Topics<i32>,
-) -> Result<Vec<Vec<Result<(), Failure>>>, Failure> {
-    let catalog = catalog_for(call, group).await?;
-    let term = call.broker.groups.term().await?;
+    checked: &mut Vec<Vec<Result<(), Failure>>>,
+) -> Result<Vec<OffsetUpdate>, Failure> {
+    let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
     let stored = catalog.members(group);
-    let consumed = stored.topics();
     match stored.members.is_empty() {
         true if catalog.logs_with_cursor(group).next().is_none() => {
             return Err(code::GROUP_ID_NOT_FOUND.into());
         }
-        // The members are no consumers, so their topics are unknown.
-        false if consumed.is_empty() => return Err(code::NON_EMPTY_GROUP.into()),
+        // Only the topics of consumers are known.
+        false if stored.protocol_type != CONSUMER => return Err(code::NON_EMPTY_GROUP.into()),
         _ => {}
     }
+    let consumed = stored.topics();
     let mut deletions = BTreeMap::new();
-    let mut results = Vec::new();
     for (name, indexes) in topics {
         let topic = call.existing_topic(name, Action::Consume);
         let delete = |index: &i32| {
@@ -222,12 +230,7 @@ async fn delete_offsets(
             deletions.insert(log.id, (log.name.clone(), log.id, None));
             Ok(())
         };
-        results.push(indexes.iter().map(delete).collect());
+        checked.push(indexes.iter().map(delete).collect());
     }
-    if !deletions.is_empty() {
-        let updates = deletions.into_values().collect();
-        let change = GroupChange::Commit { updates, needs_members: false };
-        call.broker.groups.store(term, Change::Group(group.to_owned(), change)).await?;
-    }
-    Ok(results)
+    Ok(deletions.into_values().collect())
 }

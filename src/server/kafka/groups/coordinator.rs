@@ -25,7 +25,7 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::request::Membership;
+use crate::server::kafka::protocol::request::MemberId;
 use crate::service::LogRegistry;
 
 /// The memory for the members of one group, and of all groups.
@@ -245,10 +245,12 @@ impl Coordinator {
         Ok(groups.map(|(name, entry)| (name.clone(), described(&entry.group))).collect())
     }
 
-    /// Changes cursors, if the member may commit. `updates` is awaited only then.
+    /// Changes cursors, if the member may commit; without a `claim`, whatever members there are. `updates` is awaited
+    /// only then, and no generation begins meanwhile.
     pub(in crate::server::kafka) async fn commit(
         self: &Arc<Self>,
-        Membership { group, generation, member }: &Membership,
+        group: &str,
+        claim: Option<(&MemberId, i32)>,
         updates: impl Future<Output = Result<Vec<OffsetUpdate>, Failure>>,
     ) -> Result<(), Failure> {
         let term = self.term().await?;
@@ -256,9 +258,11 @@ impl Coordinator {
             self.state_in(term)?.groups.get(group).map(|entry| Arc::clone(&entry.signals));
         let signals = signals.unwrap_or_default();
         let _writing = signals.writing.read().await;
-        let checked = self
-            .with(group, |group| group.check_commit(member, *generation, Instant::now()))
-            .await?;
+        let check = |group: &mut Group<_>| match claim {
+            Some((member, generation)) => group.check_commit(member, generation, Instant::now()),
+            None => Ok(()),
+        };
+        let checked = self.with(group, check).await?;
         checked.map_err(|error| match error {
             code::REBALANCE_IN_PROGRESS => error.because("partitions are being assigned anew"),
             _ => error.into(),
@@ -267,16 +271,12 @@ impl Coordinator {
         if updates.is_empty() {
             return Ok(());
         }
-        let change = GroupChange::Commit { updates, needs_members: *generation >= 0 };
-        self.store(term, Change::Group(group.clone(), change)).await
+        let needs_members = claim.is_some_and(|(_, generation)| generation >= 0);
+        let change = GroupChange::Commit { updates, needs_members };
+        self.store(term, Change::Group(group.to_owned(), change)).await
     }
 
-    /// Fails unless this server still coordinates in `term`.
-    pub(in crate::server::kafka) async fn store(
-        &self,
-        term: u64,
-        change: Change,
-    ) -> Result<(), Failure> {
+    async fn store(&self, term: u64, change: Change) -> Result<(), Failure> {
         let set = self.logs.set().map_err(of_coordinator)?;
         set.backend.commit_as_leader(term, change).await.map_err(of_coordinator)
     }
