@@ -173,8 +173,6 @@ impl TopicSettings {
                 code::INVALID_CONFIG.because(format!("{setting} isn't supported: {reason}"))
             })?;
         }
-        let validated = change.settings().validate();
-        validated.map_err(|error| code::INVALID_CONFIG.because(error.to_string()))?;
         Ok(change)
     }
 
@@ -200,6 +198,7 @@ impl TopicSettings {
         }
         if let Honoured(position, _) = rule {
             change.0[position] = Some(value.map(|value| number(name, value)).transpose()?);
+            change.settings().validate().map_err(|error| error.to_string())?;
         }
         value.and_then(|value| self.objection(rule, value)).map_or(Ok(()), Err)
     }
