@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::net::TcpStream;
-use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::kafka::{Commit, Connection, Fields, Member, api, code};
-use crate::servers::{Servers, proglog};
-use crate::support::{Broker, GROUP, TOPIC, block_on, until};
+use crate::kafka::{Commit, Connection, Member, code};
+use crate::servers::proglog;
+use crate::support::{Broker, GROUP, Guarded, TOPIC, block_on, until};
 
 /// Runs a command whose words have no spaces, and returns its output with single spaces.
 fn run(command: &str) -> Result<String, String> {
@@ -153,40 +152,24 @@ const POLICY: &str = "p, root, *, admin\np, root, *, consume\np, root, *, produc
 
 #[test]
 fn changing_an_offset_needs_the_permission_of_its_group() {
-    let files = tempfile::tempdir().expect("a directory");
-    let write = |name: &str, text: &str| {
-        let path = files.path().join(name);
-        fs::write(&path, text).expect("written");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("private");
-        path.display().to_string()
-    };
-    let key = write("key", "0f4e9a1c7b3d58e2a6c0f91d4b7e3a85c2d6f0b9e8a14c73");
-    let flags = ["--token-key", &key, "--acl-policy-file", &write("policy", POLICY)];
-    let server = block_on(Servers::standalone(&flags));
-    let token =
-        |who| run(&format!("token issue --sub {who} --ttl 1h --key {key}")).expect("a token");
-    let [root, ann, bob] = ["root", "ann", "bob"]
-        .map(|who| format!("--server {} --token-file {}", server.grpc[0], write(who, &token(who))));
-    let login = |who| {
-        let mut connection = Connection::to(&server.kafka[0]);
-        connection.call(api::SASL_HANDSHAKE, 1, &Fields::default().string("PLAIN"));
-        let plain = Fields::default().bytes(format!("\0\0{}", token(who)).as_bytes());
-        assert_eq!(connection.call(api::SASL_AUTHENTICATE, 0, &plain).outcome(), Ok(()));
-        connection
-    };
+    let guarded = Guarded::start(POLICY);
+    let [root, ann, bob] = ["root", "ann", "bob"].map(|who| guarded.flags(who));
+    let login = |who| guarded.login(who);
     for topic in [TOPIC, "secret"] {
         login("root").create_topic(topic, 2, &[]).expect("created");
     }
     assert_eq!(login("bob").commit(&Member::outside("bob"), Commit::new(TOPIC, 0, 0)), Ok(()));
 
-    let headers =
-        format!("Authorization: Bearer {}\r\nContent-Type: application/json\r\n", token("ann"));
+    let headers = format!(
+        "Authorization: Bearer {}\r\nContent-Type: application/json\r\n",
+        guarded.token("ann")
+    );
     for line in [
         "PUT /v1/logs/t/cursors/bob",
         "PUT /v1/logs/t~1/cursors/bob",
         "DELETE /v1/logs/t/cursors/bob",
     ] {
-        let response = block_on(server.call(0, line, &headers, r#"{"offset":0}"#));
+        let response = block_on(guarded.servers.call(0, line, &headers, r#"{"offset":0}"#));
         assert_eq!(response.expect("a response").0, 403, "{line} without the permission");
     }
     for command in [
@@ -200,8 +183,8 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
     ] {
         assert_fails(&format!("{command} {ann}"), "permission");
     }
-    let headers = format!("Authorization: Bearer {}\r\n", token("root"));
-    let appended = block_on(server.call(0, "POST /v1/logs/t/records", &headers, "a"));
+    let headers = format!("Authorization: Bearer {}\r\n", guarded.token("root"));
+    let appended = block_on(guarded.servers.call(0, "POST /v1/logs/t/records", &headers, "a"));
     assert_eq!(appended.expect("a response").0, 201);
     assert_delivers_nothing(&format!("--cursor bob {ann}"), "permission");
     assert_eq!(run(&format!("groups list --output json {ann}")).as_deref(), Ok(""));

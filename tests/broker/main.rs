@@ -4,14 +4,20 @@
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
 //! - `restarts`: groups and offsets after a kill, a failover, and the return of a deposed coordinator
-//! - `requests`: every version of every API, whole, truncated, and with lengths that lie
+//! - `conformance`: every version of every API against the crate kafka-protocol
+//! - `settings`: changing the settings of topics, and those that are rejected
+//! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
+//! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
+//! - `requests`: every version of every API, truncated, and with lengths that lie
 //! - `batches`: record batches with each codec, and damaged ones
 //!
-//! `layouts` has the messages, in the notation of `schema`, and `support` the broker and its consumers.
+//! `layouts` has requests in the notation of `schema`, `wire` the connection for the crate, and `support` the broker
+//! and its consumers.
 
 mod administration;
 mod batches;
 mod commits;
+mod conformance;
 mod coordinator;
 #[path = "../support/kafka/mod.rs"]
 mod kafka;
@@ -19,9 +25,13 @@ mod layouts;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../support/nodes.rs"]
 mod nodes;
+mod operations;
 mod requests;
 mod restarts;
 mod schema;
 #[path = "../support/servers.rs"]
 mod servers;
+mod settings;
 mod support;
+mod unsupported;
+mod wire;

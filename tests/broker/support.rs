@@ -1,11 +1,14 @@
 //! A broker, and consumers that take the steps of the group protocol one by one.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use tempfile::TempDir;
 
-use crate::kafka::{Commit, Connection, Join, Joined, Member, Outcome, code};
-use crate::servers::Servers;
+use crate::kafka::{Commit, Connection, Fields, Join, Joined, Member, Outcome, api, code};
+use crate::servers::{Servers, proglog};
 
 pub(crate) const GROUP: &str = "g";
 
@@ -63,6 +66,51 @@ impl Broker {
     pub(crate) fn assert_no_panic(mut self) {
         assert!(self.0.end(0, Signal::TERM), "the server ends well");
         assert!(!self.0.said(0).contains("panicked"), "the server has panicked");
+    }
+}
+
+/// A standalone server that demands tokens, and has an ACL.
+pub(crate) struct Guarded {
+    pub(crate) servers: Servers,
+    files: TempDir,
+}
+
+/// Writes a file that only its owner may read, and returns its path.
+fn write_private(dir: &TempDir, name: &str, text: &str) -> String {
+    let path = dir.path().join(name);
+    fs::write(&path, text).expect("written");
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("private");
+    path.display().to_string()
+}
+
+impl Guarded {
+    pub(crate) fn start(policy: &str) -> Guarded {
+        let files = tempfile::tempdir().expect("a directory");
+        let key = write_private(&files, "key", "0f4e9a1c7b3d58e2a6c0f91d4b7e3a85c2d6f0b9e8a14c73");
+        let policy = write_private(&files, "policy", policy);
+        let flags = ["--token-key", &key, "--acl-policy-file", &policy];
+        Guarded { servers: block_on(Servers::standalone(&flags)), files }
+    }
+
+    /// Issues a token that lasts for an hour.
+    pub(crate) fn token(&self, who: &str) -> String {
+        let key = self.files.path().join("key").display().to_string();
+        let issue = ["token", "issue", "--sub", who, "--ttl", "1h", "--key", &key];
+        block_on(proglog(&issue)).expect("a token").trim().to_owned()
+    }
+
+    /// Returns the flags with which a command logs in.
+    pub(crate) fn flags(&self, who: &str) -> String {
+        let file = write_private(&self.files, who, &self.token(who));
+        format!("--server {} --token-file {file}", self.servers.grpc[0])
+    }
+
+    pub(crate) fn login(&self, who: &str) -> Connection {
+        let mut connection = Connection::to(&self.servers.kafka[0]);
+        connection.call(api::SASL_HANDSHAKE, 1, &Fields::default().string("PLAIN"));
+        let plain = Fields::default().bytes(format!("\0\0{}", self.token(who)).as_bytes());
+        assert_eq!(connection.call(api::SASL_AUTHENTICATE, 0, &plain).outcome(), Ok(()));
+        connection
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! - `fields`: the fields of requests and responses
 //! - `records`: record batches
-//! - `topics` and `groups`: the calls, in the newest versions that are offered
+//! - `topics` and `groups`: the calls, in the last versions before the flexible encoding
 #![allow(dead_code, unused_imports, reason = "no test binary needs all of it")]
 
 mod fields;
@@ -65,23 +65,34 @@ pub(crate) mod code {
     pub(crate) const UNKNOWN_MEMBER_ID: i16 = 25;
     pub(crate) const INVALID_SESSION_TIMEOUT: i16 = 26;
     pub(crate) const REBALANCE_IN_PROGRESS: i16 = 27;
+    pub(crate) const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
     pub(crate) const GROUP_AUTHORIZATION_FAILED: i16 = 30;
+    pub(crate) const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
+    pub(crate) const UNSUPPORTED_VERSION: i16 = 35;
     pub(crate) const TOPIC_ALREADY_EXISTS: i16 = 36;
     pub(crate) const INVALID_PARTITIONS: i16 = 37;
+    pub(crate) const INVALID_REPLICATION_FACTOR: i16 = 38;
+    pub(crate) const INVALID_REPLICA_ASSIGNMENT: i16 = 39;
     pub(crate) const INVALID_CONFIG: i16 = 40;
+    pub(crate) const INVALID_REQUEST: i16 = 42;
     pub(crate) const UNSUPPORTED_FOR_MESSAGE_FORMAT: i16 = 43;
     pub(crate) const POLICY_VIOLATION: i16 = 44;
     pub(crate) const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
     pub(crate) const INVALID_PRODUCER_EPOCH: i16 = 47;
+    pub(crate) const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
+    pub(crate) const SASL_AUTHENTICATION_FAILED: i16 = 58;
     pub(crate) const UNKNOWN_PRODUCER_ID: i16 = 59;
     pub(crate) const NON_EMPTY_GROUP: i16 = 68;
     pub(crate) const GROUP_ID_NOT_FOUND: i16 = 69;
     pub(crate) const MEMBER_ID_REQUIRED: i16 = 79;
     pub(crate) const FENCED_INSTANCE_ID: i16 = 82;
+    pub(crate) const GROUP_SUBSCRIBED_TO_TOPIC: i16 = 86;
     pub(crate) const INVALID_RECORD: i16 = 87;
+    pub(crate) const UNKNOWN_TOPIC_ID: i16 = 100;
+    pub(crate) const MISMATCHED_ENDPOINT_TYPE: i16 = 114;
 }
 
-const CORRELATION_ID: i32 = 7;
+pub(crate) const CORRELATION_ID: i32 = 7;
 
 /// The time after which a wait for a response fails.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -112,8 +123,8 @@ impl Connection {
         self.send_frame(&request(api, version, body))
     }
 
-    /// Waits for the next response; `None` if the broker closes the connection instead.
-    pub(crate) fn try_receive(&mut self) -> Option<Response> {
+    /// Waits for the next response, with its header; `None` if the broker closes the connection instead.
+    pub(crate) fn try_receive_frame(&mut self) -> Option<bytes::Bytes> {
         let mut length = [0; 4];
         match self.0.read_exact(&mut length).map_err(|error| error.kind()) {
             Err(ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => return None,
@@ -121,7 +132,12 @@ impl Connection {
         }
         let mut bytes = vec![0; u32::from_be_bytes(length) as usize];
         self.0.read_exact(&mut bytes).expect("a whole response");
-        let mut response = Response(bytes.into());
+        Some(bytes.into())
+    }
+
+    /// Like [`Connection::try_receive_frame`], without the correlation id.
+    pub(crate) fn try_receive(&mut self) -> Option<Response> {
+        let mut response = Response(self.try_receive_frame()?);
         assert_eq!(response.i32(), CORRELATION_ID);
         Some(response)
     }

@@ -1,0 +1,223 @@
+//! Kafka's APIs that aren't offered, and its internal topics.
+
+use std::fmt::Debug;
+
+use kafka_protocol::messages::ApiKey::*;
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::*;
+use kafka_protocol::protocol::{Decodable, Encodable};
+
+use crate::conformance::offered;
+use crate::kafka::{Batch, Record, code};
+use crate::support::{Broker, TOPIC};
+use crate::wire::{Wire, message, only, text};
+
+/// The name of a topic, a group or a user.
+const NAME: &str = "orders";
+
+/// Sends the default request of an API in each version from the given one on, all on one connection.
+macro_rules! assert_unsupported {
+    ($broker:expr; $($api:ident, $since:literal: $request:ty => $response:ty,)*) => {
+        let offered = offered($broker);
+        let mut wire = Wire::new($broker.connect(), 0).with_tags(true);
+        $(for version in $since..=ApiKey::$api.valid_versions().max {
+            let api = ApiKey::$api;
+            assert!(!offered.contains_key(&(api as i16)), "{api:?} is offered");
+            wire.version = version;
+            let body = wire.exchange(api, &<$request>::default());
+            let body = body.unwrap_or_else(|| panic!("{api:?} {version} closes the connection"));
+            let response: $response = wire.decode(api, body);
+            assert_eq!(response.error_code, code::UNSUPPORTED_VERSION, "{api:?} {version}");
+        })*
+        assert_eq!(wire.into_connection().topics(), [TOPIC]);
+    };
+}
+
+/// These are all APIs of clients whose response has an error code of its own.
+#[test]
+fn an_api_that_is_not_offered_gets_an_error_and_the_connection_stays_usable() {
+    let broker = Broker::start();
+    assert_unsupported! {
+        &broker;
+        AddPartitionsToTxn, 4: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse,
+        AddOffsetsToTxn, 0: AddOffsetsToTxnRequest => AddOffsetsToTxnResponse,
+        EndTxn, 0: EndTxnRequest => EndTxnResponse,
+        DescribeAcls, 0: DescribeAclsRequest => DescribeAclsResponse,
+        CreateDelegationToken, 0: CreateDelegationTokenRequest => CreateDelegationTokenResponse,
+        RenewDelegationToken, 0: RenewDelegationTokenRequest => RenewDelegationTokenResponse,
+        ExpireDelegationToken, 0: ExpireDelegationTokenRequest => ExpireDelegationTokenResponse,
+        DescribeDelegationToken, 0: DescribeDelegationTokenRequest => DescribeDelegationTokenResponse,
+        ElectLeaders, 1: ElectLeadersRequest => ElectLeadersResponse,
+        AlterPartitionReassignments, 0: AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse,
+        ListPartitionReassignments, 0: ListPartitionReassignmentsRequest => ListPartitionReassignmentsResponse,
+        DescribeClientQuotas, 0: DescribeClientQuotasRequest => DescribeClientQuotasResponse,
+        DescribeUserScramCredentials, 0: DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse,
+        DescribeQuorum, 0: DescribeQuorumRequest => DescribeQuorumResponse,
+        UpdateFeatures, 0: UpdateFeaturesRequest => UpdateFeaturesResponse,
+        UnregisterBroker, 0: UnregisterBrokerRequest => UnregisterBrokerResponse,
+        ListTransactions, 0: ListTransactionsRequest => ListTransactionsResponse,
+        ConsumerGroupHeartbeat, 0: ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse,
+        GetTelemetrySubscriptions, 0: GetTelemetrySubscriptionsRequest => GetTelemetrySubscriptionsResponse,
+        PushTelemetry, 0: PushTelemetryRequest => PushTelemetryResponse,
+        ListClientMetricsResources, 0: ListClientMetricsResourcesRequest => ListClientMetricsResourcesResponse,
+        AddRaftVoter, 0: AddRaftVoterRequest => AddRaftVoterResponse,
+        RemoveRaftVoter, 0: RemoveRaftVoterRequest => RemoveRaftVoterResponse,
+    }
+    broker.assert_no_panic();
+}
+
+/// Sends a request about two things in each version up to `last`. Both have to get the error, and the response has to
+/// repeat `name`.
+fn check<Response: Decodable + Debug, Request: Encodable>(
+    broker: &Broker,
+    api: ApiKey,
+    last: i16,
+    name: &str,
+    request: impl Fn(&Wire) -> Request,
+) {
+    let mut wire = Wire::new(broker.connect(), 0).with_tags(true);
+    for version in 0..=last {
+        wire.version = version;
+        let body = wire.exchange(api, &request(&wire));
+        let body = body.unwrap_or_else(|| panic!("{api:?} {version} closes the connection"));
+        let shown = format!("{:?}", wire.decode::<Response>(api, body));
+        let n_errors =
+            shown.matches(&format!("error_code: {},", code::UNSUPPORTED_VERSION)).count();
+        assert!(n_errors == 2 && shown.contains(name), "{api:?} {version}: {shown}");
+    }
+    assert_eq!(wire.into_connection().topics(), [TOPIC]);
+}
+
+#[test]
+fn a_request_about_partitions_that_is_not_offered_gets_an_error_for_each() {
+    use alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+    use offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+
+    let broker = &Broker::start();
+    check::<OffsetForLeaderEpochResponse, _>(
+        broker,
+        OffsetForLeaderEpoch,
+        4,
+        "partition: 9",
+        |wire| {
+            let partitions = [4, 9]
+                .map(|partition| message!(wire, OffsetForLeaderPartition { partition }))
+                .into();
+            let topic = message!(wire, OffsetForLeaderTopic { topic: text(NAME), partitions });
+            message!(wire, OffsetForLeaderEpochRequest { topics: vec![topic] })
+        },
+    );
+    check::<AlterReplicaLogDirsResponse, _>(broker, AlterReplicaLogDirs, 2, NAME, |wire| {
+        let topic =
+            message!(wire, AlterReplicaLogDirTopic { name: text(NAME), partitions: vec![4, 9] });
+        let dir = message!(wire, AlterReplicaLogDir { path: text("/data"), topics: vec![topic] });
+        message!(wire, AlterReplicaLogDirsRequest { dirs: vec![dir] })
+    });
+    check::<ElectLeadersResponse, _>(broker, ElectLeaders, 0, NAME, |wire| {
+        let topic = message!(
+            wire,
+            elect_leaders_request::TopicPartitions { topic: text(NAME), partitions: vec![4, 9] }
+        );
+        message!(wire, ElectLeadersRequest { topic_partitions: Some(vec![topic]) })
+    });
+    check::<DescribeProducersResponse, _>(broker, DescribeProducers, 0, NAME, |wire| {
+        let topic = message!(
+            wire,
+            describe_producers_request::TopicRequest {
+                name: text(NAME),
+                partition_indexes: vec![4, 9]
+            }
+        );
+        message!(wire, DescribeProducersRequest { topics: vec![topic] })
+    });
+    check::<DescribeTopicPartitionsResponse, _>(broker, DescribeTopicPartitions, 0, NAME, |wire| {
+        let topic = |name| {
+            message!(wire, describe_topic_partitions_request::TopicRequest { name: text(name) })
+        };
+        message!(wire, DescribeTopicPartitionsRequest { topics: vec![topic(TOPIC), topic(NAME)] })
+    });
+}
+
+#[test]
+fn transactions_and_new_groups_get_an_error_for_each_element() {
+    use add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+    use txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
+
+    let broker = &Broker::start();
+    check::<AddPartitionsToTxnResponse, _>(broker, AddPartitionsToTxn, 3, NAME, |wire| {
+        let topic =
+            message!(wire, AddPartitionsToTxnTopic { name: text(NAME), partitions: vec![4, 9] });
+        message!(wire, AddPartitionsToTxnRequest { v3_and_below_topics: vec![topic] })
+    });
+    check::<TxnOffsetCommitResponse, _>(broker, TxnOffsetCommit, 4, NAME, |wire| {
+        let partition =
+            |partition_index| message!(wire, TxnOffsetCommitRequestPartition { partition_index });
+        let topic = message!(
+            wire,
+            TxnOffsetCommitRequestTopic {
+                name: text(NAME),
+                partitions: vec![partition(4), partition(9)]
+            }
+        );
+        message!(wire, TxnOffsetCommitRequest { group_id: text("g"), topics: vec![topic] })
+    });
+    check::<DescribeTransactionsResponse, _>(broker, DescribeTransactions, 0, NAME, |wire| {
+        message!(
+            wire,
+            DescribeTransactionsRequest { transactional_ids: vec![text("a"), text(NAME)] }
+        )
+    });
+    check::<ConsumerGroupDescribeResponse, _>(broker, ConsumerGroupDescribe, 0, NAME, |wire| {
+        message!(wire, ConsumerGroupDescribeRequest { group_ids: vec![text("a"), text(NAME)] })
+    });
+}
+
+#[test]
+fn acls_quotas_and_credentials_get_an_error_for_each_element() {
+    use alter_client_quotas_request::{EntityData, EntryData, OpData};
+    use alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
+
+    let broker = &Broker::start();
+    check::<CreateAclsResponse, _>(broker, CreateAcls, 3, "offer CreateAcls", |wire| {
+        let rule = message!(wire, create_acls_request::AclCreation { principal: text("User:ann") });
+        message!(wire, CreateAclsRequest { creations: vec![rule; 2] })
+    });
+    check::<DeleteAclsResponse, _>(broker, DeleteAcls, 3, "offer DeleteAcls", |wire| {
+        let filter = message!(wire, delete_acls_request::DeleteAclsFilter { host_filter: None });
+        message!(wire, DeleteAclsRequest { filters: vec![filter; 2] })
+    });
+    check::<AlterClientQuotasResponse, _>(broker, AlterClientQuotas, 1, NAME, |wire| {
+        let entity =
+            message!(wire, EntityData { entity_type: text("user"), entity_name: Some(text(NAME)) });
+        let change = message!(wire, OpData { key: text("producer_byte_rate"), value: 1e6 });
+        let entry = message!(wire, EntryData { entity: vec![entity], ops: vec![change] });
+        message!(wire, AlterClientQuotasRequest { entries: vec![entry; 2] })
+    });
+    check::<AlterUserScramCredentialsResponse, _>(
+        broker,
+        AlterUserScramCredentials,
+        0,
+        NAME,
+        |wire| {
+            let deletions = vec![message!(wire, ScramCredentialDeletion { name: text("ann") })];
+            let upsertions = vec![message!(wire, ScramCredentialUpsertion { name: text(NAME) })];
+            message!(wire, AlterUserScramCredentialsRequest { deletions, upsertions })
+        },
+    );
+}
+
+#[test]
+fn the_topic_of_offsets_is_never_created() {
+    const OFFSETS: &str = "__consumer_offsets";
+    let broker = Broker::start();
+    let mut client = broker.connect();
+    for version in [1, 9] {
+        let wire = Wire::new(broker.connect(), version);
+        let topic = message!(wire, MetadataRequestTopic { name: Some(text(OFFSETS)) });
+        let response = wire.call(&message!(wire, MetadataRequest { topics: Some(vec![topic]) }));
+        assert_ne!(only(&response.topics).error_code, 0);
+    }
+    assert!(client.create_topic(OFFSETS, 1, &[]).is_err());
+    assert!(client.produce(OFFSETS, &Batch::of(&[Record::of(b"a")]).encode()).is_err());
+    assert_eq!(client.topics(), [TOPIC]);
+}
