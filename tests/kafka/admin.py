@@ -1,12 +1,25 @@
 """Managing topics and groups, and what is rejected."""
 
+import contextlib
 import json
 import time
+import warnings
 from collections.abc import Callable
 
 import confluent_kafka as ck
-from broker import WAIT, admin_client, consume, expect_error, produce, result, server, settings
-from confluent_kafka.admin import ConfigResource, NewPartitions, NewTopic
+import kafka
+from broker import (
+    WAIT,
+    admin_client,
+    consume,
+    expect_error,
+    on_one_server_and_three_nodes,
+    produce,
+    result,
+    server,
+    settings,
+)
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
 from programs import GRPC, KAFKA, run
 
 
@@ -29,6 +42,50 @@ def check_topics_grow_and_lose_old_records() -> None:
         assert groups() == ["mailer"]
         result(admin.delete_consumer_groups(["mailer"]))
         assert groups() == []
+
+
+def change_settings(address: str) -> None:
+    def change(name: str, value: str | None) -> None:
+        operation = AlterConfigOpType.DELETE if value is None else AlterConfigOpType.SET
+        entries = [ConfigEntry(name, value, incremental_operation=operation)]
+        result(admin.incremental_alter_configs([ConfigResource("topic", "orders", incremental_configs=entries)]))
+
+    def own_settings() -> dict[str, str]:
+        described = result(admin.describe_configs([ConfigResource("topic", "orders")]))
+        return {name: entry.value for name, entry in described.items() if not entry.is_default}
+
+    admin = admin_client(bootstrap_servers=address)
+    result(admin.create_topics([NewTopic("orders", 2)]))
+    change("retention.ms", "86400000")
+    change("retention.bytes", "1000000")
+    assert own_settings() == {"retention.ms": "86400000", "retention.bytes": "1000000"}
+    change("retention.ms", None)
+    expect_error("INVALID_CONFIG", lambda: change("cleanup.policy", "compact"), "cleanup.policy")
+    assert own_settings() == {"retention.bytes": "1000000"}
+    # AlterConfigs is deprecated, but older tools have nothing else.
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        result(admin.alter_configs([ConfigResource("topic", "orders", {"retention.ms": "3600000"})]))
+    assert own_settings() == {"retention.ms": "3600000"}
+
+
+def delete_an_offset(address: str) -> None:
+    admin = admin_client(bootstrap_servers=address)
+    result(admin.create_topics([NewTopic("mails", 2)]))
+    offsets = [ck.TopicPartition("mails", index, 0) for index in (0, 1)]
+    result(admin.alter_consumer_group_offsets([ck.ConsumerGroupTopicPartitions("mailer", offsets)]))
+    # confluent-kafka has no call for OffsetDelete.
+    with contextlib.closing(kafka.KafkaAdminClient(bootstrap_servers=address)) as other:
+        other.delete_group_offsets("mailer", [kafka.TopicPartition("mails", 0)])
+    left = result(admin.list_consumer_group_offsets([ck.ConsumerGroupTopicPartitions("mailer")]))
+    assert [offset.partition for offset in left.topic_partitions] == [1]
+
+
+def check_settings_and_offsets_can_be_changed() -> None:
+    def check(address: str) -> None:
+        change_settings(address)
+        delete_an_offset(address)
+
+    on_one_server_and_three_nodes(check)
 
 
 def check_a_creation_leaves_no_logs_and_deletes_none() -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 import confluent_kafka as ck
 import programs
 from confluent_kafka.admin import AdminClient
-from nodes import wait_until
+from nodes import cluster, wait_until
 from programs import KAFKA
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -21,6 +21,15 @@ WAIT = 60
 
 def server(flags: str = "") -> contextlib.AbstractContextManager[subprocess.Popen[bytes]]:
     return programs.server(f"--kafka-addr {KAFKA} {flags}")
+
+
+def on_one_server_and_three_nodes(check: Callable[[str], None]) -> None:
+    """Calls `check` with the address of a standalone server, and then with that of a follower."""
+    with server():
+        check(KAFKA)
+    with cluster("proglog", "--kafka-addr={kafka}") as nodes:
+        leader = nodes.leader()
+        check(nodes.address(next(name for name in nodes.processes if name != leader), "kafka"))
 
 
 def settings(more: dict[str, object]) -> dict[str, object]:

@@ -6,7 +6,7 @@ import textwrap
 from pathlib import Path
 
 import aiokafka
-from broker import NODE_FLAGS, ROOT, SHARED, consume, server
+from broker import NODE_FLAGS, ROOT, SHARED, consume, on_one_server_and_three_nodes, server
 from nodes import cluster, wait_until
 from programs import GRPC, HTTP, KAFKA, background, listens, run
 
@@ -44,6 +44,11 @@ def check_kafkajs() -> None:
     with server():
         print(run(f"NODE_PATH={ROOT}/target/node/node_modules node {ROOT}/tests/kafka/kafkajs.cjs {KAFKA}"), end="")
         assert "100" in run(f"proglog --log orders cursors list --server {GRPC} | grep mailer")
+
+
+def check_platformatic() -> None:
+    node = f"NODE_PATH={ROOT}/target/node/node_modules {ROOT}/target/node24/bin/node"
+    on_one_server_and_three_nodes(lambda address: run(f"{node} {ROOT}/tests/kafka/platformatic.cjs {address}"))
 
 
 def check_aiokafka() -> None:
