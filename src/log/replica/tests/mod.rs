@@ -23,4 +23,5 @@ mod producers;
 #[path = "../../../../tests/support/random.rs"]
 mod random;
 mod snapshots;
+#[cfg(feature = "directory")]
 mod topics;
