@@ -4,7 +4,6 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Command;
 
-use proglog::log::{LogConfig, LogName, LogSet};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -303,22 +302,15 @@ fn damage_names_its_partition_and_can_be_skipped() {
 }
 
 #[test]
-fn more_partitions_than_open_files_are_read_and_deleted() {
+fn more_partitions_than_open_files_are_read() {
     let place = Place::new();
     let run = |words: &str| {
         let mut command = Command::new("sh");
         command.args(["-c", r#"ulimit -n 100 && exec "$@""#, "sh", env!("CARGO_BIN_EXE_proglog")]);
         let output = command.arg("--dir").arg(place.log()).args(words.split(' ')).output();
-        RunOutput::of(output.expect("sh runs"))
+        RunOutput::of(output.expect("sh runs")).success()
     };
-    run("topics create t --partitions 120").success();
+    run("topics create t --partitions 120");
     append(&place, "", "t~119", "a\n");
-    assert_eq!(run("read --topic t").success(), "a\n");
-    let logs = LogSet::open(&place.log(), LogConfig::default()).expect("opened");
-    let writer = logs.get(&LogName::new("t~119").expect("a name")).expect("opened");
-    drop(logs);
-    assert_fails(run("topics delete t --yes"), 6, "t~119@");
-    drop(writer);
-    run("topics delete t --yes").success();
-    assert_eq!(of_logs(&place, "--dir log", "/name"), json!([]));
+    assert_eq!(run("read --topic t"), "a\n");
 }

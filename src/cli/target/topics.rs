@@ -8,7 +8,6 @@ use super::directory::Directory;
 #[cfg(feature = "program")]
 use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::file_limit;
 #[cfg(feature = "program")]
 use crate::client::{Client, RetryConfig};
 use crate::log::{
@@ -174,7 +173,6 @@ impl Directory {
             self.logs_of_topic(name)?;
         }
         let change = TopicChange::new(name, action);
-        let max_locks = file_limit::readers(file_limit::raise());
-        self.change(None, |logs| logs.with_max_logs(max_logs).change_topic(&change, max_locks))
+        self.change(None, |logs| logs.with_max_logs(max_logs).change_topic(&change))
     }
 }

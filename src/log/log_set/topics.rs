@@ -17,27 +17,21 @@ const MAX_THREADS: usize = 8;
 
 impl LogSet {
     /// Changes a topic durably. Other processes may use the directory meanwhile, but none may write a log to delete.
-    /// Up to `max_locks` of those stay locked meanwhile. Each lock takes open files, so the others are only probed.
-    pub(crate) fn change_topic(
-        &self,
-        change: &TopicChange,
-        max_locks: usize,
-    ) -> Result<(), LogError> {
+    pub(crate) fn change_topic(&self, change: &TopicChange) -> Result<(), LogError> {
         // Locking creates the folder `logs/`, which a rejected change must not.
         self.plan(change)?;
-        let changed = self.change_topic_locked(change, max_locks);
+        let changed = self.change_topic_locked(change);
         changed.and(self.remove_deleted())
     }
 
     /// Holds the catalog's lock throughout, so that no other process takes the marks for those of deleted logs.
-    fn change_topic_locked(&self, change: &TopicChange, max_locks: usize) -> Result<(), LogError> {
+    fn change_topic_locked(&self, change: &TopicChange) -> Result<(), LogError> {
         let mut transaction = self.file().begin()?;
         let plan = transaction.catalog().plan(change, self.max_logs)?;
         let mut writer_locks = Vec::new();
         for change in &plan {
             if let Change::Delete { name, id } = change {
                 writer_locks.push(self.exclude_writer(name, *id)?);
-                writer_locks.truncate(max_locks);
             }
         }
         self.execute(&plan, |change| transaction.commit(&change))

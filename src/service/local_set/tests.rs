@@ -95,7 +95,7 @@ fn a_crash_of_a_command_leaves_a_topic_whole_or_absent() {
     assert_whole_after_each_call(|disk, n_calls| {
         let logs = open(disk);
         disk.end_after(n_calls);
-        changes().iter().take_while(|change| logs.change_topic(change, usize::MAX).is_ok()).count()
+        changes().iter().take_while(|change| logs.change_topic(change).is_ok()).count()
     });
 }
 
