@@ -171,6 +171,7 @@ impl GlobalArgs {
             dir: home::directory(&self.dir),
             root: home::directory(&self.dir),
             log: self.log.clone().unwrap_or_default(),
+            place_flags: String::new(),
             output: self.output,
             progress: !self.no_progress && !self.quiet,
             quiet: self.quiet,

@@ -24,7 +24,7 @@ use super::reporting::failure::Failure;
 use super::reporting::logging;
 use super::reporting::output::OutputFormat;
 use super::reporting::streams::{print_of_clap, stderr, stdout};
-use super::reporting::topic_notes::note_one_partition;
+use super::reporting::topic_notes::{note_one_partition, place_flags};
 use super::system::{file_limit, log_dir, log_files, named_log, signals};
 use crate::text::printable::Escaping;
 
@@ -189,7 +189,7 @@ fn output_format(words: &[OsString]) -> OutputFormat {
 }
 
 fn run(mut cli: Cli, words: &[OsString]) -> Exit {
-    let mut context = cli.global.context();
+    let mut context = Context { place_flags: place_flags(words), ..cli.global.context() };
     let located =
         if cli.command.uses_segments() { named_log::locate(&mut context) } else { Ok(()) };
     if log_files::written_by(io::stderr(), &context.dir).is_some() {

@@ -50,7 +50,7 @@ fn a_topic_is_created_grown_and_deleted() {
         assert_fails(run("topics create t"), 5, "exists already");
         assert_fails(run("topics create u~1"), 2, "names one partition");
         assert_fails(run("topics create u --partitions 10001"), 2, "1 to 10000 partitions");
-        assert_fails(run("topics set t --partitions 2"), 2, "never removed");
+        assert_fails(run("topics set t --partitions 2"), 2, "removes none");
         assert_fails(run("topics set u --partitions 2"), 5, "no topic `u`");
         assert_fails(run("topics delete t"), 2, "--yes");
         run("topics set t --partitions 4").success();
@@ -142,7 +142,7 @@ fn a_command_for_one_log_says_that_the_topic_has_more() {
         let run = |words: &str| place.run(&format!("{words}{to}"));
         fill(place, to);
         for command in ["read --key k", "info", "append", "cursors list", "truncate --before 0"] {
-            assert_notes(run(&format!("--log t {command}")), "`proglog read --topic t`");
+            assert_notes(run(&format!("--log t {command}")), "`proglog read --topic t -");
         }
         run("topics create single").success();
         for words in ["--log t~1 read", "--log single read", "--log t read --quiet"] {
@@ -169,7 +169,7 @@ fn a_hole_is_reported_and_can_be_filled() {
             assert_notes(run(words), hole);
         }
         assert_eq!(assert_notes(run("read --topic t"), hole), "a\nb\nc\ne\n");
-        assert_fails(run("topics set t --partitions 4"), 5, "`proglog logs create t~1`");
+        assert_fails(run("topics set t --partitions 4"), 5, &format!("{to}` fills the hole"));
         assert_notes(run("logs set t --retain-age 8d"), hole);
         assert_eq!(run("logs create t~1").stderr, "");
         assert_eq!(of_logs(place, target(to), "/settings/retain_age"), json!(["8d", "8d", "8d"]));

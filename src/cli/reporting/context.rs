@@ -30,6 +30,8 @@ pub(crate) struct Context {
     /// The directory that `--dir` names.
     pub(crate) root: PathBuf,
     pub(crate) log: LogName,
+    /// The flags that were typed to name a directory or a server, each after a space. Suggested commands need them, too.
+    pub(crate) place_flags: String,
     pub(crate) output: OutputFormat,
     /// Whether progress bars are allowed. They also need a terminal.
     pub(crate) progress: bool,

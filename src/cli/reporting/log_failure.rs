@@ -89,7 +89,7 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
                 .into(),
         ),
         "topic_exists" => Some("`proglog topics set` changes its partitions and settings".into()),
-        "bad_partitions" => Some("partitions can be added, but never removed".into()),
+        "bad_partitions" => Some("choose a number in that range; `proglog topics set` adds partitions, and removes none".into()),
         "no_such_cursor" => Some("`proglog cursors list` shows those of the log".into()),
         "cursor_mismatch" => {
             Some("another reader has changed it; `proglog cursors list` shows where it is".into())

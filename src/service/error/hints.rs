@@ -22,14 +22,16 @@ pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
             "delete a log, or start the server with a greater --max-logs"
         }
         CatalogError::BadTopicName { .. } => {
-            "choose another name; for one partition, use the request for a log"
+            "choose another name; one with ~N is that of a log, not of a topic"
         }
         CatalogError::NoSuchTopic { .. } => "list the topics, or create it",
         CatalogError::TopicExists { .. } => "use it, change it, or choose another name",
         CatalogError::TopicHasHole { .. } => {
             "create the missing partition's log, or delete the logs behind it, or the topic"
         }
-        CatalogError::BadPartitions { .. } => "partitions can be added, but never removed",
+        CatalogError::BadPartitions { .. } => {
+            "choose a number in that range; a change adds partitions, and removes none"
+        }
         CatalogError::TooManyPartitions { .. } => {
             "ask for fewer, delete a topic, or start the server with a greater --max-logs"
         }

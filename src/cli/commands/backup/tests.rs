@@ -56,7 +56,15 @@ fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
     let root = dir.to_owned();
     let log = LogName::default();
     let output = OutputFormat::default();
-    let context = &Context { dir: root.clone(), root, log, output, progress: false, quiet: true };
+    let context = &Context {
+        dir: root.clone(),
+        root,
+        log,
+        place_flags: String::new(),
+        output,
+        progress: false,
+        quiet: true,
+    };
     let source = &Target::directory(dir);
     let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));

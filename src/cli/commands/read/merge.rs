@@ -241,6 +241,7 @@ mod tests {
             dir: dir.path().to_owned(),
             root: dir.path().to_owned(),
             log: LogName::default(),
+            place_flags: String::new(),
             output: OutputFormat::Text,
             progress: false,
             quiet: true,
