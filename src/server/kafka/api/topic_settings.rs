@@ -209,7 +209,7 @@ impl TopicSettings {
             Only(values, reason) if !values.iter().any(|it| it.eq_ignore_ascii_case(value)) => {
                 Some(format!("{reason}; use {}", values[0]))
             }
-            UpToQuorum if !value.parse().is_ok_and(|count| (1..=self.quorum).contains(&count)) => {
+            UpToQuorum if !value.parse().is_ok_and(|count: usize| count <= self.quorum) => {
                 Some(format!("an append waits for {} nodes", self.quorum))
             }
             IfSynced if !self.defaults.syncs_appends && value != UNLIMITED => {

@@ -246,7 +246,7 @@ impl Coordinator {
     }
 
     /// Changes cursors, if the member may commit; without a `claim`, whatever members there are. `updates` is awaited
-    /// only then, and no generation begins meanwhile.
+    /// only then. A group that has members begins no generation meanwhile.
     pub(in crate::server::kafka) async fn commit(
         self: &Arc<Self>,
         group: &str,
