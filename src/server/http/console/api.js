@@ -137,6 +137,8 @@ export async function request(path, { method = "GET", query = {}, body, signal }
     const hint = method === "GET" ? "" : "the change may have been made: look before you repeat it";
     throw new ApiError(0, { detail: "the server doesn't respond", hint });
   }
+  // A complete body is delivered even after an abort, and its error would replace the next view.
+  signal?.throwIfAborted();
   if (response.ok) return content;
   const error = new ApiError(response.status, content?.detail ? content : { detail: `HTTP status ${response.status}` });
   if (error.status === 401) dispatchEvent(new Event("unauthenticated"));
