@@ -163,7 +163,7 @@ fn the_first_mark_waits_for_a_node_that_is_down_and_says_so() {
 
 #[test]
 fn an_idle_group_expires_on_all_nodes_and_one_with_members_stays() {
-    let (servers, coordinator) = start_cluster(&["--group-retention", "1s"]);
+    let (servers, coordinator) = start_cluster(&["--group-retention=1s", "--election-timeout=4s"]);
     let mut consumer = Consumer::new(&servers.kafka[coordinator]);
     consumer.settle_alone();
     let idle = Member::outside("idle");

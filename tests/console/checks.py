@@ -100,6 +100,7 @@ def check_changes_behind_a_prefix() -> None:
     with server(), background(f"/usr/sbin/nginx -p {Path.cwd()} -e errors -c nginx.conf"):
         wait_until("nginx listens", lambda: listens(proxy))
         with visit(f"http://{proxy}/tools/log/console/") as page:
+            expect(page.locator(".tile").first).to_be_visible()
             press(page, "Create topic")
             page.get_by_label("Name").fill("jobs")
             page.get_by_label("Partitions").fill("2")

@@ -52,6 +52,7 @@ def check_a_group_shows_its_lag_and_is_reset_and_deleted() -> None:
         billing()
         page.get_by_role("link", name="Overview").click()
         expect(cells(page, "billing")).to_have_text(["billing", "orders", "stable", "1", "660"])
+        expect(page.locator(".tile").first).to_be_visible()
         look(page, "group-lags")
         page.get_by_role("link", name="orders").last.click()
         expect(values(page).first).to_contain_text('"order": 3599')
@@ -97,6 +98,7 @@ def check_groups_that_retention_has_passed_come_first() -> None:
         with visit(CONSOLE, **PHONE) as page:
             lagging = page.locator(".card", has_text="Groups that lag").locator("td:first-child a")
             expect(lagging).to_have_text([odd, "team-00"])
+            expect(page.locator(".tile").first).to_be_visible()
             look(page, "phone-overview")
             lagging.last.click()
             expect(page.get_by_text("0 members · lag 3,600")).to_be_visible()
@@ -124,7 +126,7 @@ def check_a_follower_shows_and_changes_what_the_acl_allows() -> None:
     rules += [f"ann, {name}, consume" for name in ("orders", "group:mine", "group:audit")]
     Path("policy.csv").write_text("".join(f"p, {rule}\n" for rule in rules))
     run("umask 077; openssl rand -hex 32 >key; proglog token issue --sub root --ttl 1h --key key >root")
-    with cluster("proglog", "--token-key=key", "--acl-policy-file=policy.csv") as nodes:
+    with cluster("proglog", "--token-key=key", "--acl-policy-file=policy.csv", "--election-timeout=4s") as nodes:
         to = f"--server {nodes.all('grpc')} --token-file root"
         for topic in "orders", "secrets":
             run(f"proglog topics create {topic} --partitions 3 {to}; seq 4 | proglog --log {topic}~2 append {to}")
@@ -150,6 +152,7 @@ def check_a_follower_shows_and_changes_what_the_acl_allows() -> None:
             page.goto(f"{console}#/groups/mine")
             press(page, "Reset offsets")
             page.get_by_label("Continue at").select_option("end")
+            expect(page.get_by_text("will have 0 records to read")).to_be_visible()
             press(page, "Reset")
             expect(page.get_by_text("0 members · lag 0")).to_be_visible()
             run(f"proglog logs delete orders~1 --yes {to}")

@@ -40,6 +40,7 @@ def check_partitions_are_merged_by_time() -> None:
             produce("orders", partition, records)
         with visit(CONSOLE) as page:
             expect(page.get_by_role("row").last.get_by_role("cell")).to_contain_text(["orders", "5", "135"])
+            expect(page.locator(".tile").first).to_be_visible()
             page.get_by_role("link", name="orders").click()
             walk(page, "Older", in_pages(oldest_first[::-1]))
             walk(page, "Newer", in_pages(oldest_first[::-1])[::-1])

@@ -27,7 +27,7 @@ def on_one_server_and_three_nodes(check: Callable[[str], None]) -> None:
     """Calls `check` with the address of a standalone server, and then with that of a follower."""
     with server():
         check(KAFKA)
-    with cluster("proglog", "--kafka-addr={kafka}") as nodes:
+    with cluster("proglog", "--kafka-addr={kafka}", "--election-timeout=4s") as nodes:
         leader = nodes.leader()
         check(nodes.address(next(name for name in nodes.processes if name != leader), "kafka"))
 

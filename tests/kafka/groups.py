@@ -72,6 +72,7 @@ def check_a_consumer_continues_where_its_group_was_reset() -> None:
                 member.subscribe(["orders"])
                 assert [message.offset() for message in take(member, 3)] == [0, 1, 2]
                 assert "has 1 member" in run(f"! {reset} 2>&1")
+            wait_until("it has left", lambda: not describe()["assignments"])
             assert describe()["lag"] == 0
             run(reset)
 

@@ -2,7 +2,7 @@
 const assert = require("node:assert");
 const { Admin, Consumer, Producer, stringDeserializers, stringSerializers } = require("@platformatic/kafka");
 
-const common = { clientId: "check", bootstrapBrokers: [process.argv[2]] };
+const common = { clientId: "check", bootstrapBrokers: [process.argv[2]], retries: 30 };
 const admin = new Admin(common);
 const producer = new Producer({ ...common, serializers: stringSerializers, autocreateTopics: true });
 

@@ -36,7 +36,7 @@ def main(usage: str, modules: list[str], only_if_named: str) -> None:
     if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(checks):
         sys.exit(f"{usage}\nChecks: {' '.join(checks)}")
     logging.disable()
-    names = sys.argv[2:] or [name for name in checks if name != only_if_named]
+    names = sys.argv[2:] or [name for name in checks if name not in only_if_named.split()]
     results = [passes(name, checks[name], os.path.realpath(sys.argv[1])) for name in names]
     print(f"{sum(results)} passed, {results.count(False)} failed", flush=True)
     # Without waiting for clients that a failed check has left behind.
