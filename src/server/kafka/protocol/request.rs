@@ -182,7 +182,7 @@ pub(crate) struct ConfigResource<T> {
 #[derive(Debug)]
 pub(crate) struct ConfigChange {
     pub(crate) name: String,
-    /// Its code in IncrementalAlterConfigs. Other APIs only have 0, which sets a value.
+    /// The operation's code in IncrementalAlterConfigs. Other APIs only have 0, which sets a value.
     pub(crate) operation: i8,
     pub(crate) value: Option<String>,
 }
