@@ -37,7 +37,7 @@
 //! `text`, `fuzzing`, `shuttle` and `simulation` are for the project's own tests and promise nothing.
 //!
 //! To append to the log of a server, start at [`client`]. [`server`] serves a log over HTTP and gRPC, and [`cluster`]
-//! replicates one with Raft.
+//! replicates one with Raft. Kafka's protocol is served only by the program, with `proglog serve --kafka-addr`.
 
 // The simulated disk of the integration tests serves unit tests, too.
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The tables of errors in docs/http.md and docs/grpc.md list what a server returns, no more and no less.
+//! The table in docs/errors.md lists the errors that a server returns, no more and no less.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -65,7 +65,7 @@ impl Server {
     }
 }
 
-/// The row of docs/grpc.md for a reason.
+/// The table's columns for a reason of gRPC.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct GrpcRow {
     code: String,
@@ -84,25 +84,32 @@ fn screaming(name: &str) -> String {
     screaming
 }
 
-/// Returns the codes in docs/http.md, each with its status.
+/// Returns the codes that the table lists for HTTP, each with its statuses.
 fn http_rows() -> BTreeSet<(String, u16)> {
-    let rows = Page::read("docs/http.md").rows("Errors");
-    let codes = |row: &Vec<String>| {
-        let status = row[1].parse().expect("a status");
-        row[0].split(", ").map(|code| (code.to_owned(), status)).collect::<Vec<_>>()
-    };
-    rows.iter().flat_map(codes).collect()
+    let mut codes = BTreeSet::new();
+    for row in Page::read("docs/errors.md").rows("Codes") {
+        for status in items(&row[1]) {
+            let status = status.parse().expect("a status");
+            codes.extend(items(&row[0]).map(|code| (code.to_owned(), status)));
+        }
+    }
+    codes
 }
 
-/// Returns the rows of docs/grpc.md by reason.
+/// Returns the rows that the table has for gRPC, by reason.
 fn grpc_rows() -> BTreeMap<String, GrpcRow> {
-    let rows = Page::read("docs/grpc.md").rows("Errors");
+    let rows = Page::read("docs/errors.md").rows("Codes");
     let reasons = |row: &Vec<String>| {
-        let numbers = row[2].split(", ").filter(|name| !name.is_empty()).map(str::to_owned);
-        let documented = GrpcRow { code: row[1].clone(), numbers: numbers.collect() };
-        row[0].split(", ").map(|name| (name.to_owned(), documented.clone())).collect::<Vec<_>>()
+        let numbers = items(&row[3]).map(str::to_owned).collect();
+        let documented = GrpcRow { code: row[2].clone(), numbers };
+        items(&row[0]).map(|name| (name.to_uppercase(), documented.clone())).collect::<Vec<_>>()
     };
-    rows.iter().flat_map(reasons).collect()
+    rows.iter().filter(|row| !row[2].is_empty()).flat_map(reasons).collect()
+}
+
+/// Returns the items of a cell, which may be empty.
+fn items(cell: &str) -> impl Iterator<Item = &str> {
+    cell.split(", ").filter(|item| !item.is_empty())
 }
 
 #[tokio::test]
@@ -112,9 +119,9 @@ async fn each_failure_of_a_log_is_reported_as_documented() {
     for failure in failures::all() {
         let server = Server::rejecting_with(failure).await;
         let response = server.http_error().await;
-        assert!(http.contains(&response), "docs/http.md has no row for {response:?}");
+        assert!(http.contains(&response), "docs/errors.md has no row for {response:?}");
         let (reason, row) = server.grpc_error().await;
-        assert_eq!(grpc.get(&reason), Some(&row), "docs/grpc.md, {reason}");
+        assert_eq!(grpc.get(&reason), Some(&row), "docs/errors.md, {reason}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Requests of log shippers with the settings of `docs/log-shippers.md`: each event becomes a record, byte for byte.
+//! Requests of log shippers with the settings of `examples/shippers`: each event becomes a record, byte for byte.
 
 use std::io::Write;
 
@@ -199,7 +199,11 @@ fn transient_errors_get_a_status_that_shippers_retry() {
 
 /// The number that stands after a setting of the manual.
 fn setting(name: &str) -> usize {
-    let (_, rest) = include_str!("../../docs/log-shippers.md").split_once(name).expect(name);
+    let settings = concat!(
+        include_str!("../../examples/shippers/vector.toml"),
+        include_str!("../../examples/shippers/fluentd.conf")
+    );
+    let (_, rest) = settings.split_once(name).expect(name);
     let mut numbers = rest.split(|c: char| !c.is_ascii_digit()).filter(|word| !word.is_empty());
     numbers.next().expect("a number").parse().expect("a number")
 }

@@ -2,7 +2,6 @@
 
 import asyncio
 import re
-import textwrap
 from pathlib import Path
 
 import aiokafka
@@ -81,12 +80,13 @@ def check_rsyslog() -> None:
 
 
 def check_manual() -> None:
-    """Runs the five-minute start at addresses of its own."""
+    """Runs the manual's server and the example in Python, at addresses of their own."""
     section = (ROOT / "docs/kafka.md").read_text().split("## Start\n")[1].split("\n## ")[0]
-    section = section.replace("127.0.0.1:9092", KAFKA).replace("127.0.0.1:8400", GRPC)
-    serve, kcat, python, cli = map(textwrap.dedent, re.findall(r"^    .*\n(?:\n*    .*\n)*", section, re.M))
+    (serve,) = re.findall(r"^    .*", section.replace("127.0.0.1:9092", KAFKA), re.M)
+    python = (ROOT / "examples/python/kafka_group.py").read_text().replace("127.0.0.1:9092", KAFKA)
     with background(f"{serve.strip()} --http-addr {HTTP} --grpc-addr {GRPC} >served 2>&1"):
         wait_until("the server listens", lambda: listens(KAFKA))
-        assert run(kcat) == "one\ntwo\n"
+        run(f"kcat -b {KAFKA} -P -t orders", "one\ntwo\n")
         assert run("python", python) == "0 b'one'\n1 b'two'\n2 b'three'\n"
-        assert re.fullmatch(r"one\ntwo\nthree\n.*\nmailer +3 .*\n", run(cli))
+        printed = run("proglog --log orders read; proglog --log orders cursors list")
+        assert re.fullmatch(r"one\ntwo\nthree\n.*\nmailer +3 .*\n", printed)

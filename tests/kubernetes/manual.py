@@ -14,13 +14,18 @@ TIMEOUT_SECONDS = 300
 
 
 def blocks(heading: str) -> list[str]:
-    """The code blocks under a heading, fenced or indented."""
+    """The indented code blocks under a heading."""
     page = (ROOT / "docs/kubernetes.md").read_text()
     section = re.search(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", page, re.M | re.S)
     assert section, f"the manual has no heading {heading!r}"
-    found = re.findall(r"^```\w+\n((?s:.*?))^```|((?:^    .*\n)+)", section[1], re.M)
+    found = re.findall(r"(?:^    .*\n)+", section[1], re.M)
     assert found, f"the manual has no command under {heading!r}"
-    return [fenced or textwrap.dedent(indented) for fenced, indented in found]
+    return [textwrap.dedent(block) for block in found]
+
+
+def example(name: str) -> str:
+    """A manifest that the manual links to."""
+    return (ROOT / "examples/kubernetes" / name).read_text()
 
 
 def run(script: str, stdin: str = "") -> str:

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import placement
 from clients import TEST_RECORD, Clients
-from manual import ROOT, blocks, expect_failure, port_forward, run, wait_until
+from manual import ROOT, blocks, example, expect_failure, port_forward, run, wait_until
 from pods import Pods
 
 # Bounds while one node at a time stops. A leadership transfer takes under a second, an election a few.
@@ -215,9 +215,9 @@ class Scenarios:
 
     def recover(self, claim: str, more_args: str) -> None:
         """Stops all nodes, and makes a new cluster from one claim."""
-        stop, pod, run_pod, _ = blocks(RECOVERY)
+        stop, run_pod, _ = blocks(RECOVERY)
         run(stop)
-        pod = pod.replace("data-proglog-1", claim)
+        pod = example("recover.yaml").replace("data-proglog-1", claim)
         Path("recover.yaml").write_text(pod)
         assert "last entry" in run(run_pod)
         Path("recover.yaml").write_text(pod.replace("recover]", f"recover, --accept-loss, --yes{more_args}]"))
@@ -247,13 +247,14 @@ class Scenarios:
 
     def backup(self) -> None:
         """Backs up by the CronJob, loses all volumes, and restores them."""
-        claim, values, first = blocks("Backup and restore")
-        Path("backup.yaml").write_text(claim)
+        values, first = blocks("Backup and restore")
+        Path("backup.yaml").write_text(example("backup.yaml"))
         self.set_values(values.replace("}", ", tokenSecret: log-test}") if self._credentials else values)
         assert "records copied" in run(first)
         old = self.pods.uids()
         run("".join(blocks("Uninstall")))
-        job, restore, install = blocks("Restore a backup")
+        job = example("restore.yaml")
+        restore, install = blocks("Restore a backup")
         Path("restore.yaml").write_text(job.replace("/backup/log", "/backup/missing"))
         expect_failure(restore, "/backup/missing")
         run("kubectl delete job restore --cascade=foreground")
@@ -266,7 +267,7 @@ class Scenarios:
 
     def stuck_backup(self) -> None:
         """A job whose pod can't start fails at its deadline, and the manual's wait ends with it."""
-        *_, create, wait, _, check = blocks("Backup and restore")[2].replace("first-backup", "stuck").splitlines()
+        *_, create, wait, _, check = blocks("Backup and restore")[1].replace("first-backup", "stuck").splitlines()
         run(f"{UPGRADE} --set backup.claimName=missing,backup.activeDeadlineSeconds=3")
         run(f"{create}\n{wait}")
         expect_failure(check, "timed out")
@@ -303,15 +304,22 @@ class Scenarios:
         placement.check()
 
     def migration(self) -> None:
-        """Copies a standalone server's log to a cluster, in a namespace of its own."""
+        """Restores a standalone server's backup as a cluster, in a namespace of its own."""
         run("kubectl create namespace other; kubectl config set-context --current --namespace other")
         run("helm install proglog deploy/helm/proglog --set replicas=1 --wait; helm test proglog; helm test proglog")
-        install, copy = blocks("Migrate from one replica to three")
-        run(install)
-        assert "appended 2 records at offsets 0 to 1" in run(copy)
+        for name in ("backup.yaml", "restore.yaml"):
+            Path(name).write_text(example(name))
+        values, back_up = blocks("Backup and restore")
+        Path("log.yaml").write_text(f"{values}replicas: 1")
+        run(back_up)
+        Path("log.yaml").write_text(f"{values}replicas: 3")
+        run("".join(blocks("Uninstall") + blocks("Restore a backup")))
+        assert "appended 1 record at offset 2" in run("helm test proglog --logs")
         run("".join(blocks("Uninstall")))
         assert "data-proglog-0" not in run("kubectl get pvc")
-        run("helm uninstall new; kubectl config set-context --current --namespace default")
+        run("kubectl config set-context --current --namespace default")
+        # Later scenarios need the values of the default namespace again.
+        self.set_values("")
 
 
 QUICK = ["rolling_upgrade", "lost_volume"]

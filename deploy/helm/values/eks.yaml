@@ -1,6 +1,6 @@
 # Amazon Elastic Kubernetes Service, with the EBS CSI driver and the AWS load balancer controller.
 storage:
-  # EKS has no storage class for gp3: docs/kubernetes.md has one.
+  # EKS has no storage class for gp3: examples/kubernetes/gp3.yaml has one.
   className: gp3
   size: 50Gi
 

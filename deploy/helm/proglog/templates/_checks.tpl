@@ -57,7 +57,7 @@
 {{- fail (printf "tls, auth: these values turn off TLS or authentication: for that, uninstall the release, which keeps the volumes, and install it again. %s" $hint) -}}
 {{- end -}}
 {{- if ne $isCluster (contains "--node-name" $installed) -}}
-{{- fail (printf "replicas: a standalone server can't become a cluster, nor the reverse: install another release and copy the log (docs/kubernetes.md, \"Migrate from one replica to three\"). %s" $hint) -}}
+{{- fail (printf "replicas: a standalone server can't become a cluster, nor the reverse: back it up, and restore it to a new installation (docs/kubernetes.md, \"Migrate from one replica to three\"). %s" $hint) -}}
 {{- end -}}
 {{- if and $isCluster (ne (include "proglog.peerTlsSecret" $ | empty | not) (contains "--peer-tls-cert" $installed)) -}}
 {{- fail (printf "peerTls: nodes with and without it can't talk to each other: uninstall the release, which keeps the volumes, and install it again. %s" $hint) -}}
