@@ -1,12 +1,14 @@
 //! The documentation is true: what it names exists, and what exists is listed.
 //!
-//! - `errors`: the tables of errors of both interfaces
+//! - `commands`: the commands and flags that pages and hints name
+//! - `errors`: the table of errors of HTTP and gRPC
 //! - `limits`: the limits of docs/reliability.md, tried on a server
 //! - here: subcommands, pages, flags, links, source files, the README's example, the length of lines
 //!
 //! `page` reads the documentation. `failures` and `rejecting_log` provoke every error. `recording_log` and
 //! `nodes` are logs for `limits`.
 
+mod commands;
 mod errors;
 mod failures;
 #[allow(dead_code, reason = "the README's example: that it compiles is what counts")]
@@ -24,15 +26,15 @@ use std::process::Command;
 
 use page::{Page, root};
 
-/// Returns the standard output of `proglog` with one argument.
-fn proglog(argument: &str) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_proglog")).arg(argument).output();
+/// Returns the standard output of `proglog` with these arguments.
+fn proglog(arguments: &[&str]) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_proglog")).args(arguments).output();
     String::from_utf8(output.expect("proglog runs").stdout).expect("text")
 }
 
 #[test]
 fn the_readme_lists_every_subcommand() {
-    let help = proglog("--help");
+    let help = proglog(&["--help"]);
     let (_, commands) = help.split_once("\nCommands:\n").expect("a list of commands");
     let commands = commands.lines().take_while(|line| !line.is_empty());
     let names = commands.filter_map(|line| line.split_whitespace().next());
@@ -59,7 +61,7 @@ fn the_readme_has_the_example_that_compiles() {
 
 #[test]
 fn flags_that_are_named_exist() {
-    let manual = proglog("man").replace("\\-", "-");
+    let manual = proglog(&["man"]).replace("\\-", "-");
     let known: BTreeSet<_> = flags(&manual, "--").collect();
     assert!(known.contains("dir"), "{known:?}");
     for page in Page::all() {
@@ -111,4 +113,11 @@ fn prose_has_lines_of_up_to_120_characters() {
         let long = page.prose().find(|line| line.chars().count() > 120);
         assert_eq!(long, None, "{}", page.path.display());
     }
+}
+
+#[test]
+fn the_manual_has_up_to_4000_lines() {
+    let pages = Page::in_docs().into_iter().map(Page::read);
+    let n_lines: usize = pages.map(|page| page.text.lines().count()).sum();
+    assert!(n_lines <= 4000, "docs/ has {n_lines} lines: remove what is double, stale or wordy");
 }

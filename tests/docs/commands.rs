@@ -1,0 +1,108 @@
+//! Every command that the manual or a hint names exists, and has the flags that are named with it.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use crate::page::{Page, root};
+
+/// A command, as its help describes it.
+struct Help {
+    /// Whether each flag takes a value.
+    flags: BTreeMap<String, bool>,
+    subcommands: BTreeMap<String, Help>,
+}
+
+impl Help {
+    fn of(path: &[&str]) -> Help {
+        let text = crate::proglog(&[path, &["--help"]].concat());
+        let mut flags = BTreeMap::new();
+        for line in text.lines().filter(|it| it.starts_with("  -") || it.starts_with("      --")) {
+            let names = line.split([' ', ',', '.', '[']).filter(|word| word.starts_with('-'));
+            flags.extend(names.map(|name| (name.to_owned(), line.contains(" <"))));
+        }
+        let list = text.split_once("\nCommands:\n").map_or("", |(_, list)| list);
+        let rows = list.lines().take_while(|line| !line.is_empty());
+        let names = rows.filter_map(|row| row.get(2..)?.split(' ').next());
+        let names = names.filter(|name| !["", "help"].contains(name));
+        let below = |name: &str| (name.to_owned(), Help::of(&[path, &[name]].concat()));
+        Help { flags, subcommands: names.map(below).collect() }
+    }
+
+    /// Returns the first of the words after `proglog` that is an unknown subcommand or flag.
+    fn unknown<'a>(&self, arguments: &'a str) -> Option<&'a str> {
+        let mut command = self;
+        let is_name = |word: &str| word.chars().all(|c| c.is_ascii_lowercase() || c == '-');
+        let ends = ["|", "&&", "--", "#", ">", "help"];
+        let mut words = arguments.split_whitespace().take_while(|word| !ends.contains(word));
+        while let Some(word) = words.next() {
+            let name = word.split('=').next().unwrap_or(word);
+            if name.len() > 1 && name.starts_with('-') && is_name(name) {
+                let Some(&has_value) = command.flags.get(name) else { return Some(name) };
+                if has_value && name == word {
+                    words.next();
+                }
+            } else if is_name(word) && !command.subcommands.is_empty() {
+                let Some(below) = command.subcommands.get(word) else { return Some(word) };
+                command = below;
+            }
+        }
+        None
+    }
+
+    /// Returns the commands of a text that name something unknown: those in backticks, and indented ones.
+    fn mistakes(&self, text: &str) -> Vec<String> {
+        let text = text.replace("\\\n", "");
+        let mut mistakes = Vec::new();
+        for (start, _) in text.match_indices("proglog ") {
+            let (before, command) = text.split_at(start);
+            let (_, line) = before.rsplit_once('\n').unwrap_or_default();
+            let is_typed = ["$ ", "| ", "&& ", "-- "].iter().any(|mark| line.ends_with(mark));
+            let command = if line.ends_with('`') {
+                command.split(['`', '"']).next()
+            } else if line.starts_with("  ") && (is_typed || line.trim().is_empty()) {
+                // Two spaces begin the comment of an example in the help.
+                command.split(['\n', ';', '`']).next().and_then(|line| line.split("  ").next())
+            } else {
+                None
+            };
+            let arguments = command.and_then(|it| it.strip_prefix("proglog ")).unwrap_or_default();
+            mistakes.extend(self.unknown(arguments).map(|word| format!("{word} in `{arguments}`")));
+        }
+        mistakes
+    }
+}
+
+/// Adds the product's source files to `pages`, without their tests.
+fn add_sources(folder: &Path, pages: &mut Vec<Page>) {
+    for entry in fs::read_dir(root().join(folder)).expect("a folder") {
+        let path = folder.join(entry.expect("an entry").file_name());
+        if path.file_stem().is_some_and(|stem| stem == "tests") {
+            continue;
+        }
+        if root().join(&path).is_dir() {
+            add_sources(&path, pages);
+        } else if let Ok(mut text) = fs::read_to_string(root().join(&path)) {
+            text.truncate(text.find("#[cfg(test)]\nmod tests {").unwrap_or(text.len()));
+            // Comments name wrong commands on purpose, such as the guesses that get a suggestion.
+            let code = text.lines().filter(|line| !line.trim_start().starts_with("// "));
+            let code = code.filter(|line| !line.starts_with("//!"));
+            pages.push(Page { path, text: code.collect::<Vec<_>>().join("\n") });
+        }
+    }
+}
+
+#[test]
+fn commands_of_the_manual_and_of_hints_exist() {
+    let help = Help::of(&[]);
+    let wrong = "\n`proglog repair --server a`, `proglog -d x cluster fly`\n    $ proglog reed\n";
+    assert_eq!(help.mistakes(wrong).len(), 3);
+    let mut pages = Page::all();
+    pages.retain(|page| !page.path.ends_with("CHANGELOG.md"));
+    for folder in ["src", "deploy", "examples"] {
+        add_sources(Path::new(folder), &mut pages);
+    }
+    let found = pages.iter().map(|page| (&page.path, help.mistakes(&page.text)));
+    let found: Vec<_> = found.filter(|(_, mistakes)| !mistakes.is_empty()).collect();
+    assert!(found.is_empty(), "{found:#?}");
+}
