@@ -42,6 +42,9 @@ impl Help {
                 if has_value && name == word {
                     words.next();
                 }
+            } else if word.starts_with("{command") {
+                // The subcommand of this hint is known only at run time.
+                return None;
             } else if is_name(word) && !command.subcommands.is_empty() {
                 let Some(below) = command.subcommands.get(word) else { return Some(word) };
                 command = below;
@@ -84,10 +87,11 @@ fn add_sources(folder: &Path, pages: &mut Vec<Page>) {
             add_sources(&path, pages);
         } else if let Ok(mut text) = fs::read_to_string(root().join(&path)) {
             text.truncate(text.find("#[cfg(test)]\nmod tests {").unwrap_or(text.len()));
-            // Comments name wrong commands on purpose, such as the guesses that get a suggestion.
-            let code = text.lines().filter(|line| !line.trim_start().starts_with("// "));
-            let code = code.filter(|line| !line.starts_with("//!"));
-            pages.push(Page { path, text: code.collect::<Vec<_>>().join("\n") });
+            // The comments of `guesses` name wrong commands on purpose. Other comments may be help texts.
+            let has_guesses = path.to_string_lossy().contains("/guesses");
+            let code = text.lines().filter(|it| !has_guesses || !it.trim_start().starts_with("//"));
+            let text = code.collect::<Vec<_>>().join("\n");
+            pages.push(Page { path, text });
         }
     }
 }
