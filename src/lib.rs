@@ -68,6 +68,8 @@ mod locks;
 pub mod log;
 #[cfg(feature = "program")]
 mod net;
+#[cfg_attr(feature = "shuttle", allow(dead_code, reason = "the scheduler replaces the futex"))]
+mod platform;
 #[cfg(feature = "program")]
 pub mod security;
 #[cfg(feature = "program")]

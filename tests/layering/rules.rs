@@ -2,9 +2,10 @@
 
 use super::source::Source;
 
-/// What each module at the top of the crate may import from its siblings, besides `locks`.
-const LAYERS: [(&str, &[&str]); 14] = [
+/// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
+const LAYERS: [(&str, &[&str]); 15] = [
     ("locks", &[]),
+    ("platform", &[]),
     ("log", &[]),
     ("encoding", &[]),
     ("net", &[]),
@@ -48,7 +49,7 @@ pub(crate) fn upward_imports(source: &Source) -> Vec<String> {
     let mut violations = Vec::new();
     for at in 0..source.tokens.len() {
         for target in targets(source, at) {
-            if target != layer && target != "locks" && !allowed.contains(&target) {
+            if ![layer, "locks", "platform"].contains(&target) && !allowed.contains(&target) {
                 violations.push(format!("{}: {layer} must not use {target}", source.place(at)));
             }
         }

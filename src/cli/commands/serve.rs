@@ -25,7 +25,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 use tokio::runtime::Runtime;
 use tokio::task::{JoinError, JoinHandle};
 
@@ -50,6 +49,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::{file_limit, log_dir};
 use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
+use crate::platform;
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig, Shutdown};
 use crate::service::{self, DiskWatch, LocalLog, LogRegistry, ProgressNote, ServiceError};
@@ -322,7 +322,7 @@ fn keep_out_of_core_dumps(protection: &Protection) {
     if !has_secrets {
         return;
     }
-    if let Err(error) = set_dumpable_behavior(DumpableBehavior::NotDumpable) {
+    if let Err(error) = platform::disable_core_dumps() {
         tracing::warn!(%error, "if the process crashes, its keys may be in a core dump");
     }
 }

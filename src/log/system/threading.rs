@@ -22,44 +22,33 @@ mod scheduled {
     crate::locks::mutex_and_condvar!(shuttle);
 }
 
-/// Blocks while the word is `expected`, until it's woken. May return early.
-#[cfg(not(feature = "shuttle"))]
-pub(in crate::log) fn wait_while(word: &Word, expected: u32) {
-    use rustix::thread::futex;
-    // The caller checks the word again, however the call ends.
-    let _ = futex::wait(&word.value, futex::Flags::PRIVATE, expected, None);
-}
-
-/// Wakes up to `n_threads` threads that wait for the word.
-#[cfg(not(feature = "shuttle"))]
-pub(in crate::log) fn wake(word: &Word, n_threads: u32) {
-    use rustix::thread::futex;
-    // The call fails only for an invalid address.
-    let _ = futex::wake(&word.value, futex::Flags::PRIVATE, n_threads);
-}
-
-/// A number that threads can wait for, as with a futex.
+/// A number that threads can wait for: with a futex, or where there is none with a condition variable.
 #[derive(Debug, Default)]
 pub(in crate::log) struct Word {
     pub(in crate::log) value: AtomicU32,
-    #[cfg(feature = "shuttle")]
     waiting: Mutex<()>,
-    #[cfg(feature = "shuttle")]
     woken: Condvar,
 }
 
-#[cfg(feature = "shuttle")]
+/// Blocks while the word is `expected`, until it's woken. May return early.
 pub(in crate::log) fn wait_while(word: &Word, expected: u32) {
+    #[cfg(not(feature = "shuttle"))]
+    if crate::platform::futex_wait(&word.value, expected).is_ok() {
+        return;
+    }
     let waiting = word.waiting.lock();
     if word.value.load(std::sync::atomic::Ordering::SeqCst) == expected {
         drop(word.woken.wait(waiting));
     }
 }
 
-#[cfg(feature = "shuttle")]
+/// Wakes `n_threads` threads that wait for the word, or all if there are fewer. May wake more.
 pub(in crate::log) fn wake(word: &Word, n_threads: u32) {
-    drop(word.waiting.lock());
-    for _ in 0..n_threads.min(64) {
-        word.woken.notify_one();
+    #[cfg(not(feature = "shuttle"))]
+    if crate::platform::futex_wake(&word.value, n_threads).is_ok() {
+        return;
     }
+    // A thread that has seen the old value holds the lock until it waits.
+    drop(word.waiting.lock());
+    if n_threads == 1 { word.woken.notify_one() } else { word.woken.notify_all() }
 }

@@ -17,8 +17,8 @@ use tokio::time::{sleep, timeout};
 
 use super::address_slots::AddressSlots;
 use super::connection_slots::{ConnectionSlot, ConnectionSlots, SlotClaim};
-use super::peer::has_hung_up;
 use super::slot_holder::SlotHolder;
+use crate::platform::has_hung_up;
 use crate::server::limits::warnings::LimitWarnings;
 use crate::server::{ServerConfig, Shutdown};
 use crate::telemetry::ConnectionMetrics;

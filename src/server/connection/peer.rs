@@ -9,9 +9,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
+
+use crate::platform::has_hung_up;
 
 /// A TCP stream. It is closed when this and all its [`Peer`]s are dropped.
 #[derive(Debug)]
@@ -47,13 +48,6 @@ impl Peer {
             pending::<()>().await;
         }
     }
-}
-
-/// Whether a client has half-closed, even if an unread request precedes the end.
-pub(crate) fn has_hung_up(socket: &TcpStream) -> bool {
-    let no_wait = Timespec { tv_sec: 0, tv_nsec: 0 };
-    poll(&mut [PollFd::new(socket, PollFlags::RDHUP)], Some(&no_wait))
-        .is_ok_and(|n_ready| n_ready > 0)
 }
 
 /// Waits until the client has disconnected. Never returns if `peer` is `None`.

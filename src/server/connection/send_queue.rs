@@ -4,12 +4,12 @@ use std::io;
 use std::task::{Context, Poll, ready};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use socket2::SockRef;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
 use super::peer::PeerStream;
+use crate::platform;
 
 /// A stream that runs over a TCP socket.
 pub(crate) trait TcpTransport {
@@ -31,8 +31,7 @@ impl TcpTransport for TlsStream<TcpStream> {
 /// Ready once the socket's send queue is empty. The queue holds little from then on, which makes writes slow, so this
 /// is for a socket that is about to close.
 pub(crate) fn poll_sent(socket: &TcpStream, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-    // With this option the socket is writable only when all is sent.
-    SockRef::from(socket).set_tcp_notsent_lowat(1)?;
+    platform::hold_writes_until_sent(socket)?;
     loop {
         ready!(socket.poll_write_ready(context))?;
         // The runtime may have cached that the socket was writable before the option was set. So ask the kernel.

@@ -1,6 +1,6 @@
 //! The metrics of the process, with the names that all Prometheus clients use. Only Linux has them all.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 use std::{fmt, fs};
 
 use prometheus_client::collector::Collector;
@@ -10,6 +10,7 @@ use rustix::process::{Resource, getrlimit};
 
 use super::collectors::{counter, gauge};
 use crate::locks::Mutex;
+use crate::platform::uptime;
 
 /// Reads the metrics of this process.
 #[derive(Debug, Default)]
@@ -83,19 +84,6 @@ impl ProcessCollector {
         }
         *shown
     }
-}
-
-/// Returns the system's uptime. It comes from a clock, since a service manager may hide `/proc/stat` and
-/// `/proc/uptime`.
-#[cfg(target_os = "linux")]
-fn uptime() -> Option<Duration> {
-    use rustix::time::{ClockId, clock_gettime};
-    clock_gettime(ClockId::Boottime).try_into().ok()
-}
-
-#[cfg(not(target_os = "linux"))]
-fn uptime() -> Option<Duration> {
-    None
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@
 
 use std::convert::Infallible;
 use std::ffi::OsStr;
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
@@ -17,6 +16,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::log::RecoveryProgress;
+use crate::platform;
 use crate::service::ProgressNote;
 
 /// How often the progress of recovery is reported.
@@ -153,7 +153,7 @@ impl Notifier {
 impl Manager {
     fn new(name: &OsStr, watchdog: Option<Duration>) -> io::Result<Manager> {
         let address = match name.as_bytes() {
-            [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
+            [b'@', name @ ..] => platform::abstract_address(name)?,
             [b'/', ..] => SocketAddr::from_pathname(name)?,
             _ => return Err(io::Error::other("it is neither an absolute path nor @name")),
         };
@@ -177,5 +177,5 @@ fn watchdog_from_env() -> Option<Duration> {
     period.map(Duration::from_micros)
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests;

@@ -6,12 +6,13 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{AtFlags, FallocateFlags, FlockOperation, OFlags, renameat, unlinkat};
+use rustix::fs::{AtFlags, FlockOperation, OFlags, renameat, unlinkat};
 
 use super::interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 use super::ownership::Ownership;
 use super::place::Place;
 use crate::log::system::mmap::{MappedFile, Mapping};
+use crate::platform;
 
 /// The file system of the operating system.
 ///
@@ -26,7 +27,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn create_dir_for(&self, log: &Path, dir: &Path, is_private: bool) -> io::Result<()> {
-        let ownership = Ownership::of(&Place::of(log)?.open(OFlags::PATH | OFlags::DIRECTORY)?)?;
+        let ownership = Ownership::of(&Place::of(log)?.open(platform::base_dir_flags())?)?;
         let ownership = if is_private { ownership.private() } else { ownership };
         ownership.create_dir(&Place::of(dir)?)
     }
@@ -89,7 +90,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        File::open(dir)?.sync_all()
+        platform::sync_all(&File::open(dir)?)
     }
 
     fn lock_dir(&self, dir: &Path, kind: LockKind) -> io::Result<Option<DirLock>> {
@@ -102,7 +103,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn needs_file_lock(&self, dir: &Path) -> io::Result<bool> {
-        Ok(HAVE_ONLY_FILE_LOCKS.contains(&(rustix::fs::statfs(dir)?.f_type as u32)))
+        platform::has_only_file_locks(dir)
     }
 
     fn lock_file(&self, file: &Path) -> io::Result<Option<DirLock>> {
@@ -110,11 +111,6 @@ impl FileSystem for OsFileSystem {
         try_lock(Place::of(file)?.open(OFlags::RDWR)?.into(), LockKind::Exclusive)
     }
 }
-
-/// The file systems whose locks on files hold on every machine, but whose locks on directories hold
-/// on one only: NFS and FUSE, by their numbers in Linux. A FUSE file system without locks of its
-/// own keeps both to the machine.
-const HAVE_ONLY_FILE_LOCKS: [u32; 2] = [0x6969, 0x6573_5546];
 
 fn try_lock(handle: File, kind: LockKind) -> io::Result<Option<DirLock>> {
     let locked = match kind {
@@ -159,26 +155,23 @@ impl StorageFile for OsFile {
     }
 
     fn reserve(&self, len: u64) -> io::Result<()> {
-        Ok(rustix::fs::fallocate(&self.file, FallocateFlags::empty(), 0, len)?)
+        platform::allocate(&self.file, len)
     }
 
     fn reserve_ahead(&self, end: u64) -> io::Result<()> {
-        Ok(rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, end)?)
+        platform::allocate_ahead(&self.file, end)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
+        platform::sync_data(&self.file)
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        self.file.sync_all()
+        platform::sync_all(&self.file)
     }
 
     fn is_overwritten_in_place(&self) -> bool {
-        // XFS isn't listed, since it writes shared blocks of reflinked copies to a new place.
-        const EXT: u64 = 0xEF53;
-        const TMPFS: u64 = 0x0102_1994;
-        rustix::fs::fstatfs(&self.file).is_ok_and(|fs| [EXT, TMPFS].contains(&(fs.f_type as u64)))
+        platform::is_overwritten_in_place(&self.file)
     }
 
     fn map(&self, position: u64, n_bytes: usize, access: Access) -> io::Result<Mapping> {

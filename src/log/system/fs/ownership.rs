@@ -7,8 +7,8 @@ use std::io::{self, ErrorKind};
 use std::os::fd::{AsFd, OwnedFd};
 
 use rustix::fs::{
-    AtFlags, Dir, FileType, Gid, Mode, OFlags, Stat, Uid, fchmod, fchown, fstat, mkdirat, openat,
-    statat, unlinkat,
+    AtFlags, Dir, FileType, Gid, Mode, OFlags, RawMode, Stat, Uid, fchmod, fchown, fstat, mkdirat,
+    openat, statat, unlinkat,
 };
 use rustix::process::geteuid;
 
@@ -19,8 +19,8 @@ use super::place::Place;
 pub(super) struct Ownership {
     user: u32,
     group: u32,
-    file_mode: u32,
-    dir_mode: u32,
+    file_mode: RawMode,
+    dir_mode: RawMode,
     has_store: bool,
 }
 
@@ -74,7 +74,7 @@ impl Ownership {
     }
 
     /// Changes owner and group as far as this process may. Returns whether the owner is the log's.
-    fn apply(self, new: &OwnedFd, mode: u32) -> io::Result<bool> {
+    fn apply(self, new: &OwnedFd, mode: RawMode) -> io::Result<bool> {
         let created = fstat(new)?;
         let has_group = created.st_gid == self.group
             || fchown(new, None, Some(Gid::from_raw(self.group))).is_ok();

@@ -13,6 +13,8 @@ use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Stat, fstat, openat, stat
 use rustix::io::Errno;
 use rustix::process::geteuid;
 
+use crate::platform;
+
 /// Where a file or a directory is, or will be.
 pub(super) struct Place<'a> {
     pub(super) dir: OwnedFd,
@@ -27,7 +29,7 @@ impl Place<'_> {
             _ => (path, OsStr::new(".")),
         };
         // `components` removes a slash at the end, which would make the system follow a link.
-        let dir = open_at(CWD, dir.components().as_path(), OFlags::PATH | OFlags::DIRECTORY)?;
+        let dir = open_at(CWD, dir.components().as_path(), platform::base_dir_flags())?;
         Ok(Place { dir, name })
     }
 

@@ -1,5 +1,6 @@
 //! Tests the notifications to a service manager, and that they never block.
 
+use std::os::linux::net::SocketAddrExt;
 use std::sync::atomic::AtomicU32;
 
 use super::*;

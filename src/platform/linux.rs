@@ -1,0 +1,95 @@
+//! The forms of the calls for Linux.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use std::sync::atomic::AtomicU32;
+
+use rustix::fs::{FallocateFlags, OFlags, fallocate, fstatfs, statfs};
+use rustix::thread::futex;
+
+#[cfg(feature = "program")]
+pub(super) use self::server::*;
+
+pub(super) fn base_dir_flags() -> OFlags {
+    OFlags::PATH | OFlags::DIRECTORY
+}
+
+pub(super) fn allocate(file: &File, len: u64) -> io::Result<()> {
+    Ok(fallocate(file, FallocateFlags::empty(), 0, len)?)
+}
+
+pub(super) fn allocate_ahead(file: &File, end: u64) -> io::Result<()> {
+    Ok(fallocate(file, FallocateFlags::KEEP_SIZE, 0, end)?)
+}
+
+pub(super) fn sync_data(file: &File) -> io::Result<()> {
+    file.sync_data()
+}
+
+pub(super) fn sync_all(file: &File) -> io::Result<()> {
+    file.sync_all()
+}
+
+pub(super) fn has_only_file_locks(dir: &Path) -> io::Result<bool> {
+    const NFS: u32 = 0x6969;
+    // A FUSE file system without locks of its own keeps both kinds to the machine.
+    const FUSE: u32 = 0x6573_5546;
+    Ok([NFS, FUSE].contains(&(statfs(dir)?.f_type as u32)))
+}
+
+pub(super) fn is_overwritten_in_place(file: &File) -> bool {
+    // XFS isn't listed, since it writes shared blocks of reflinked copies to a new place.
+    const EXT: u64 = 0xEF53;
+    const TMPFS: u64 = 0x0102_1994;
+    fstatfs(file).is_ok_and(|fs| [EXT, TMPFS].contains(&(fs.f_type as u64)))
+}
+
+pub(super) fn futex_wait(word: &AtomicU32, expected: u32) -> io::Result<()> {
+    // The caller checks the word again, however the call ends.
+    let _ = futex::wait(word, futex::Flags::PRIVATE, expected, None);
+    Ok(())
+}
+
+pub(super) fn futex_wake(word: &AtomicU32, n_threads: u32) -> io::Result<()> {
+    // The call fails only for an invalid address.
+    let _ = futex::wake(word, futex::Flags::PRIVATE, n_threads);
+    Ok(())
+}
+
+#[cfg(feature = "program")]
+mod server {
+    use std::io;
+    use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::net::SocketAddr;
+    use std::time::Duration;
+
+    use rustix::event::{PollFd, PollFlags, Timespec, poll};
+    use rustix::process::{DumpableBehavior, set_dumpable_behavior};
+    use rustix::time::{ClockId, clock_gettime};
+    use socket2::SockRef;
+    use tokio::net::TcpStream;
+
+    pub(in crate::platform) fn has_hung_up(socket: &TcpStream) -> bool {
+        let no_wait = Timespec { tv_sec: 0, tv_nsec: 0 };
+        poll(&mut [PollFd::new(socket, PollFlags::RDHUP)], Some(&no_wait))
+            .is_ok_and(|n_ready| n_ready > 0)
+    }
+
+    pub(in crate::platform) fn hold_writes_until_sent(socket: &TcpStream) -> io::Result<()> {
+        SockRef::from(socket).set_tcp_notsent_lowat(1)
+    }
+
+    pub(in crate::platform) fn abstract_address(name: &[u8]) -> io::Result<SocketAddr> {
+        SocketAddr::from_abstract_name(name)
+    }
+
+    pub(in crate::platform) fn disable_core_dumps() -> io::Result<()> {
+        Ok(set_dumpable_behavior(DumpableBehavior::NotDumpable)?)
+    }
+
+    /// Reads a clock, since a service manager may hide `/proc/stat` and `/proc/uptime`.
+    pub(in crate::platform) fn uptime() -> Option<Duration> {
+        clock_gettime(ClockId::Boottime).try_into().ok()
+    }
+}
