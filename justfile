@@ -7,9 +7,9 @@ _default:
 check:
     .ci/check
 
-# What CI runs: the gate, end-to-end checks, kills, power cuts, failing calls, fuzzing. `just ci release`: with the release binary, and most harnesses.
-ci *PROFILE:
-    .ci/run {{ PROFILE }}
+# What CI runs: the gate and the end-to-end checks, or only the jobs named. `just ci release` adds kills, power cuts, failing calls and fuzzing.
+ci *JOBS:
+    .ci/run {{ JOBS }}
 
 # Formats the code and applies clippy's suggestions.
 fix:
@@ -34,7 +34,7 @@ bench *ARGS:
 peers *ARGS:
     benches/peers/run {{ ARGS }}
 
-# Packs dist/proglog-VERSION-TARGET.tar.gz; a static one: `just dist x86_64-unknown-linux-musl`.
+# Builds a release in dist/: the archive with a static binary, the image, and their checksums.
 dist *TARGET:
     deploy/dist {{ TARGET }}
 
