@@ -36,6 +36,7 @@ impl Client {
             next: Offset(response.next_offset),
             starts_segment: response.starts_segment,
             previous_tag: response.previous_tag,
+            ..Frames::default()
         })
     }
 }

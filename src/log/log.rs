@@ -2,6 +2,7 @@
 
 mod committed_log;
 mod open;
+mod packs;
 mod removal;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node applies entries"))]
 mod replica_access;
@@ -57,6 +58,8 @@ pub struct Log {
     /// Locked during a sync that [`Log::sync`] has asked for, so that all callers that wait share
     /// the next one.
     syncing: Mutex<()>,
+    /// Held during a pass. Locked before `removing`.
+    packing: Mutex<()>,
     recovery: Recovery,
     tailing_readers: Arc<TailingReaders>,
     background_sync: Mutex<Option<BackgroundSync>>,
@@ -164,8 +167,8 @@ impl Log {
     /// Reads one record.
     ///
     /// # Errors
-    /// `OutOfRange`, `Corrupt` if its bytes aren't what was written, `Lost` if a repair discarded the record, or a
-    /// failed read.
+    /// `OutOfRange`, `Corrupt` if its bytes aren't what was written, `Lost` if a repair discarded the record,
+    /// `Compacted`, or a failed read.
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
         self.view.read(offset)
     }
@@ -331,12 +334,19 @@ impl Log {
             return Ok(());
         }
         let committing = self.committing.lock();
-        let committed = self.committed_offset();
+        let committed = self.committed_offset().max(self.packed_end());
         if offset < committed {
             return Err(LogError::Committed { offset, committed });
         }
         self.dir.remove_producers()?;
         writer.truncate_after(offset, committing)
+    }
+
+    /// Records below this offset are in packs or have superseded others, so they were committed.
+    fn packed_end(&self) -> Offset {
+        let segments = self.view.segments();
+        let heads = segments.iter().filter_map(|segment| segment.pack.as_ref());
+        heads.map(|head| head.end.max(head.compacted_to)).max().unwrap_or_default()
     }
 
     /// Blocks until the log holds `offset`, and returns `true`. Returns `false` if the timeout ends

@@ -15,6 +15,7 @@
 //! reading    all segments as readers see them
 //! opening    crash recovery
 //! writing    group commit, syncs, new segments, tail truncation
+//! packing    compression and compaction of sealed segments
 //! catalog    named logs, their settings, and cursors; a node's checkpoint
 //! checking   verify, repair, dump
 //! ```
@@ -23,11 +24,11 @@
 //! `replica.rs` put them together.
 //!
 //! Invariants
-//! - Offsets are dense: a log holds every offset from its lowest up to its next one.
+//! - Offsets are dense: a log holds every offset from its lowest up to its next one, unless compaction has removed it.
 //! - A record is returned only if its frame is whole, its checksum holds and its offset is the one asked for.
 //! - A record is visible only once it has the durability of the log's [`SyncPolicy`].
-//! - What was acknowledged is removed by [`Log::truncate_before`], [`Log::truncate_after`], [`LogSet::delete`] and
-//!   [`repair`] with consent, and by nothing else.
+//! - What was acknowledged is removed by [`Log::truncate_before`], [`Log::truncate_after`], [`LogSet::delete`],
+//!   compaction by [`Log::pack`] and [`repair`] with consent, and by nothing else.
 //! - Only `system/fs` calls the file system. Only `system/mmap.rs` and `format/checksum/lanes.rs` hold unsafe code.
 
 #[cfg(feature = "directory")]
@@ -43,6 +44,7 @@ pub mod member;
 #[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers have many open logs"))]
 pub(crate) mod open_logs;
 mod opening;
+mod packing;
 #[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers know producers"))]
 pub(crate) mod producers;
 mod raft;
@@ -92,6 +94,7 @@ pub use catalog::{
 };
 pub use catalog_reader::CatalogReader;
 pub use checking::dump::{DumpedEntry, EntryState, dump_index};
+pub use checking::dump_blocks::{DumpedBlock, dump_blocks};
 pub use checking::finding::{Finding, FindingKind};
 pub use checking::repair::{
     Consent, Repaired, plan_repair, repair, repair_on, repair_with_quarantine,
@@ -102,9 +105,11 @@ pub use format::headers::{Header, Headers};
 pub use format::record::{NewRecord, Record, RecordRef, TYPE_DATA, TYPE_LOST};
 pub use log::{CommittedLog, Log};
 pub use log_set::LogSet;
+pub use packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, PackOptions, PackProgress, Packed};
 pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};
 pub use reading::frames::Frames;
+pub use reading::pack_status::PackStatus;
 pub use reading::scan::Scan;
 pub use reading::view::SegmentInfo;
 pub use system::fs;

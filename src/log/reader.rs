@@ -21,6 +21,7 @@ use crate::locks::Mutex;
 use crate::log::format::record::Record;
 use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;
+use crate::log::reading::pack_status::PackStatus;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::time_search::offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
@@ -158,6 +159,12 @@ impl LogReader {
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.view.size_bytes()
+    }
+
+    /// How much of the log was packed when the directory was last examined.
+    #[must_use]
+    pub fn pack_status(&self) -> PackStatus {
+        PackStatus::of(&self.view)
     }
 
     /// The timestamps and checksums of the oldest and the newest record.

@@ -17,6 +17,7 @@ const FOLDERS: [(&str, &str, &[&str]); 27] = [
     ("log", "reading", &["types", "system", "format", "segments"]),
     ("log", "opening", &["types", "system", "format", "segments", "reading"]),
     ("log", "writing", &["types", "system", "format", "segments", "reading"]),
+    ("log", "packing", &["types", "system", "format", "segments", "reading"]),
     ("log", "catalog", &["types", "system", "format", "raft", "reading"]),
     (
         "log",

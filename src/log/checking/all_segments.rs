@@ -1,11 +1,13 @@
 //! Checks the segments of a log, several at a time.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::thread;
 
 use super::segment_check::{SegmentCheck, check_segment};
 use crate::locks::Mutex;
-use crate::log::opening::examine::OtherWriter;
+use crate::log::opening::examine::{self, OtherWriter};
+use crate::log::opening::segment_state::State;
 use crate::log::segments::processor_slot::ProcessorSlot;
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::types::LogError;
@@ -28,8 +30,12 @@ pub(super) fn check_all(
         while let Some(files) = pop(&unchecked) {
             let is_live = live_writer && Some(files.base) == newest;
             let other_writer = if is_live { OtherWriter::Live } else { OtherWriter::None };
-            let check = check_segment(dir, files, other_writer, progress);
-            checks.lock().push((files.base, check));
+            if live_writer && is_covered(&checks.lock(), files) {
+                continue;
+            }
+            let check = |files| check_segment(dir, files, other_writer, progress);
+            let check = examine::or_its_pack(dir, files, check);
+            checks.lock().push(check);
         }
     };
     thread::scope(|scope| {
@@ -40,13 +46,27 @@ pub(super) fn check_all(
         work();
     });
     let mut checks = checks.into_inner();
-    checks.sort_by_key(|(base, _)| *base);
-    checks
-        .into_iter()
-        .map(|(_, check)| check)
-        // A live writer may have removed an old segment after it was listed.
-        .filter(|check| !(live_writer && check.as_ref().is_err_and(LogError::is_not_found)))
-        .collect()
+    // A live writer may have removed an old segment after it was listed.
+    checks.retain(|check| !(live_writer && check.as_ref().is_err_and(LogError::is_not_found)));
+    let mut checks = checks.into_iter().collect::<Result<Vec<_>, _>>()?;
+    checks.sort_by_key(|SegmentCheck { examined, .. }| {
+        (examined.base(), examined.pack.is_none(), Reverse(examined.next()))
+    });
+    for SegmentCheck { examined, .. } in checks.iter_mut().filter(|_| live_writer) {
+        // The writer is about to replace the index.
+        if let State::StalePack { has_intact_outline: true } = examined.state {
+            examined.state = State::Clean;
+        }
+    }
+    Ok(checks)
+}
+
+/// Whether a pack that was checked has taken the segment's place.
+fn is_covered(checks: &[Result<SegmentCheck, LogError>], files: SegmentFiles) -> bool {
+    // Segments are checked in order, so only the newest checks can cover it.
+    let recent = checks.iter().rev().take(16).flatten();
+    let mut heads = recent.filter_map(|check| check.examined.pack.as_ref());
+    heads.any(|head| (head.base..head.end).contains(&files.base))
 }
 
 fn pop(unchecked: &Mutex<VecDeque<SegmentFiles>>) -> Option<SegmentFiles> {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::frame_reader::FrameReader;
 use crate::log::segments::index::{Entry, EntryReader};
+use crate::log::segments::pack::Pack;
 use crate::log::segments::window::SCAN_BLOCK_BYTES;
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{Access, OsFileSystem, StorageFile};
@@ -47,7 +48,7 @@ pub enum EntryState {
 
 /// Calls `on_entry` for each entry of all segments, or of the segment with base offset `only`,
 /// until it returns `Break`. Records after the last entry are passed to it as well, as
-/// [`EntryState::Missing`].
+/// [`EntryState::Missing`]. Packs have no entries; see [`dump_blocks`](crate::log::dump_blocks).
 ///
 /// # Errors
 /// `NoSuchLog`, `NotADirectory`, `NoSuchSegment`, or an I/O error.
@@ -82,6 +83,10 @@ fn dump_segment(
     let open = |there: bool, path| there.then(|| dir.open_file(path, Access::Read)).transpose();
     let frames = match open(files.has_store, &store_path)? {
         Some(store) => {
+            let pack = Pack::open(&store, files.base);
+            if pack.map_err(|error| LogError::io("read", &store_path, error))?.is_some() {
+                return Ok(ControlFlow::Continue(()));
+            }
             let len = store.len().map_err(|error| LogError::io("stat", &store_path, error))?;
             Some(Frames { reader: FrameReader::new(store, SCAN_BLOCK_BYTES), len })
         }

@@ -9,6 +9,7 @@ use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
 use crate::log::reading::view::View;
 use crate::log::segments::frame_cursor::RecordPosition;
 use crate::log::segments::frame_error::FrameError;
+use crate::log::segments::pack::Pack;
 use crate::log::segments::segment::{Lookup, read_frame_at};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::Access;
@@ -150,7 +151,7 @@ fn last_batch(view: &View) -> Result<Option<EntryId>, LogError> {
     let id =
         |record: &RecordRef<'_>| EntryId { index: record.batch().raft_index, term: record.term };
     match view.with_record(Offset(view.next().0 - 1), id) {
-        Err(LogError::Corrupt(_) | LogError::Lost { .. }) => Ok(None),
+        Err(LogError::Corrupt(_) | LogError::Lost { .. } | LogError::Compacted { .. }) => Ok(None),
         id => id.map(Some),
     }
 }
@@ -164,11 +165,15 @@ fn ends_with_cluster_record(dir: &LogDir) -> Result<bool, LogError> {
         let store = dir.open_file(&path, Access::Read)?;
         let end = store.len().map_err(failed)?.min(MAX_FRAME_BYTES);
         let first = RecordPosition { offset: files.base, position: Position(0) };
-        match read_frame_at(&store, first, end, |record| record.batch().raft_index) {
+        let is_standalone = match Pack::open(&store, files.base).map_err(failed)? {
+            Some(_) => Ok(false),
+            None => read_frame_at(&store, first, end, |record| record.batch().raft_index == 0),
+        };
+        match is_standalone {
             Err(FrameError::Corrupt(_)) => {}
             Err(FrameError::Io(error)) => return Err(failed(error)),
-            Ok(0) => break,
-            Ok(_) => {
+            Ok(true) => break,
+            Ok(false) => {
                 return match view(dir) {
                     Err(LogError::Corrupt(_)) => Ok(true),
                     view => Ok(last_batch(&view?)?.is_some_and(|id| id.index > 0)),

@@ -3,6 +3,7 @@
 
 mod all_segments;
 pub(in crate::log) mod dump;
+pub(in crate::log) mod dump_blocks;
 mod entries;
 mod entry_order;
 pub(in crate::log) mod finding;

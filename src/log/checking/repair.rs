@@ -130,6 +130,7 @@ fn repair_segments(
     let mut quarantine = Quarantine::create(dir, quarantine)?;
     // The table may list records that are about to be discarded.
     dir.remove_producers()?;
+    recover::remove_shadowed(dir, &mut planned)?;
     // Empty segments go before anything is rewritten: after a tombstone they would look as if records were missing.
     for files in planned.leftovers.drain(..) {
         dir.remove_segment(files)?;

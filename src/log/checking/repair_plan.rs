@@ -135,6 +135,9 @@ pub(super) fn plan(planned: &RecoveryPlan) -> Vec<RepairStep> {
             steps.extend(torn_tail.clone().map(RepairStep::CutTornTail));
             steps.push(RepairStep::RebuildIndex { segment: segment.base() });
         }
+        if matches!(segment.state, State::StalePack { .. }) && lossy.is_empty() {
+            steps.push(RepairStep::RebuildIndex { segment: segment.base() });
+        }
         steps.extend(lossy);
     }
     steps

@@ -12,6 +12,7 @@ use crate::log::opening::segment_state::{Files, SegmentReport, State};
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::Index;
+use crate::log::segments::pack::{self, Pack};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{Access, StorageFile, write_full};
 use crate::log::types::{LogError, Offset, Position};
@@ -70,7 +71,7 @@ fn rewrites(planned: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
         }
         let end = gap.map_or(segment.next(), |gap| gap.end);
         let n_lost = end.since(segment.next());
-        if n_lost > MAX_TOMBSTONES {
+        if n_lost > MAX_TOMBSTONES && segment.compacted_to() < end {
             return Err(LogError::GapTooWide { segment: segment.base(), next: end, n_lost });
         }
         rewrites.push(Rewrite { segment, offsets: first_visible..end, previous });
@@ -102,6 +103,11 @@ fn write_store(
     let has_store = segment.files.has_store;
     let files = has_store.then(|| Files::open(dir, segment.files, Access::Read)).transpose()?;
     let written = dir.replace_file(&dir.store_path(offsets.start), |file| {
+        if let Some(files) = &files
+            && let Some(pack) = Pack::open(&files.store, segment.base())?
+        {
+            return pack::rewrite::rewrite(&pack, offsets, file);
+        }
         let file = Arc::clone(file);
         let buffer = Vec::new();
         let mut output = StoreWriter { file, buffer, position: 0, has_checksum: false, previous };

@@ -227,7 +227,10 @@ impl Checker {
         // A segment that wasn't closed may lack entries. `examined` says that it wasn't closed.
         let was_closed = examined.was_closed();
         let absent = if was_closed { self.absent } else { EntryCount::default() };
-        if let Some(at) = self.wrong.first.or(absent.first) {
+        self.counts.n_lost += examined.n_in_lost_blocks;
+        self.counts.n_records += examined.n_in_lost_blocks;
+        // A pack has no index entries.
+        if let Some(at) = self.wrong.first.or(absent.first).filter(|_| examined.pack.is_none()) {
             let message = format!(
                 "{} of {} entries don't lead to their records, the first is that of offset {}, in {}",
                 self.wrong.count + absent.count,
@@ -262,6 +265,6 @@ fn mark_stale(examined: &mut SegmentReport) {
             let doubtful = Position(examined.extent.end);
             examined.state = State::Unclean { sparse, stale, doubtful, torn_tail: None };
         }
-        State::Live | State::Damaged { .. } => {}
+        State::Live | State::Damaged { .. } | State::StalePack { .. } => {}
     }
 }

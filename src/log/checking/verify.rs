@@ -95,6 +95,7 @@ pub fn verify_on(
         live_writer = !live_writer;
         checks = check_all(&dir, live_writer, progress)?;
     }
+    checks.dedup_by(|later, earlier| earlier.examined.shadows(&later.examined));
     let mut findings = findings_between_segments(&dir, &checks);
     let node = node_with_wal(&dir)?;
     let of_node = match node {
@@ -232,9 +233,13 @@ fn planned_findings(dir: &LogDir, planned: &RecoveryPlan) -> Vec<Finding> {
         ),
     }));
     for segment in &planned.kept {
-        let State::Unclean { torn_tail: None, .. } = segment.state else { continue };
-        let index_path = dir.index_path(segment.base());
-        let (kind, what) = if !segment.files.has_index {
+        let mut path = dir.index_path(segment.base());
+        let (kind, what) = if let State::StalePack { has_intact_outline: false } = segment.state {
+            path = dir.store_path(segment.base());
+            (FindingKind::StaleIndex, "a head or the table of the pack is damaged, but no record")
+        } else if !segment.needs_only_index() {
+            continue;
+        } else if !segment.files.has_index {
             (FindingKind::MissingIndex, "the index is missing and has to be rebuilt")
         } else {
             (FindingKind::StaleIndex, "the segment was not closed or its index is stale")
@@ -244,7 +249,7 @@ fn planned_findings(dir: &LogDir, planned: &RecoveryPlan) -> Vec<Finding> {
             segment: segment.base(),
             offset: segment.next(),
             position: Position(segment.extent.end),
-            message: format!("{what}: {}", index_path.display()),
+            message: format!("{what}: {}", path.display()),
         });
     }
     findings

@@ -4,11 +4,13 @@
 //! It uses no files.
 
 pub(in crate::log) mod checksum;
+pub(in crate::log) mod compression;
 pub(in crate::log) mod frame;
 pub(in crate::log) mod frame_search;
 pub(in crate::log) mod headers;
 pub(in crate::log) mod item;
 pub(in crate::log) mod message;
+pub(in crate::log) mod pack;
 pub(in crate::log) mod producer;
 pub(in crate::log) mod protobuf;
 pub(in crate::log) mod record;

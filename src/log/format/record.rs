@@ -104,7 +104,7 @@ pub struct RecordRef<'a> {
     pub checksum: Option<u32>,
     /// Base offset of the segment.
     pub segment: Offset,
-    /// Where the frame starts in the store.
+    /// Where the frame starts in the store; in a pack, where it starts in its decoded block.
     pub position: Position,
     /// Length of the frame in bytes, with the length prefix.
     pub frame_bytes: u64,

@@ -5,7 +5,7 @@
 //! Invariant: only the exact bytes that [`Reserved::append_to`] writes have a meaning. Any others stay plain headers.
 
 use super::headers::Header;
-use super::record::NewRecord;
+use super::record::{NewRecord, RecordRef};
 
 const NULL_HEADERS: &str = "proglog-null-headers";
 const NULL_VALUE: &str = "proglog-null-value";
@@ -67,6 +67,15 @@ impl Reserved {
         if let Some(created_ms) = self.created_ms {
             add(CREATED_MS, created_ms.to_string());
         }
+    }
+}
+
+impl RecordRef<'_> {
+    /// Whether the record deletes its key: it has one, and a null value.
+    pub(crate) fn is_delete_marker(&self) -> bool {
+        self.value.is_empty()
+            && self.key.is_some()
+            && Reserved::take(self.value, &mut self.headers.iter().collect()).is_value_null
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::tailing_readers::TailingReaders;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
+use crate::log::reading::pack_status::PackStatus;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::time_search::offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
@@ -75,6 +76,18 @@ impl CommittedLog {
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.view.size_bytes()
+    }
+
+    /// How much of the log is packed. Reads no file.
+    #[must_use]
+    pub fn pack_status(&self) -> PackStatus {
+        PackStatus::of(&self.view)
+    }
+
+    /// See [`Log::pack_timestamp_us`](crate::log::Log::pack_timestamp_us).
+    #[cfg(feature = "program")]
+    pub(crate) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
+        self.view.pack_timestamp_us(base)
     }
 
     /// The timestamps and checksums of the oldest and the newest committed record.

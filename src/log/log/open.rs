@@ -101,6 +101,7 @@ impl Log {
             },
             committing: Mutex::default(),
             syncing: Mutex::default(),
+            packing: Mutex::default(),
             view,
             group_commit,
             config,
@@ -174,8 +175,11 @@ fn sync_names(dir: &LogDir, config: &LogConfig, plan: &RecoveryPlan) -> Result<(
 
 fn resume(plan: &RecoveryPlan) -> ResumePoint {
     let last_timestamp_us = plan.kept.iter().map(|segment| segment.last.timestamp_us).max();
-    let (extent, index_len) =
-        plan.kept.last().map(|last| (last.extent, last.index_len)).unwrap_or_default();
+    // An intact log that ends in a pack continues in a new segment.
+    let is_continued =
+        |last: &&SegmentReport| last.pack.is_none() || !plan.recovery.damage.is_empty();
+    let last = plan.kept.last().filter(is_continued);
+    let (extent, index_len) = last.map(|last| (last.extent, last.index_len)).unwrap_or_default();
     ResumePoint { extent, index_len, last_timestamp_us: last_timestamp_us.unwrap_or(0) }
 }
 
@@ -191,7 +195,13 @@ fn open_view(dir: &LogDir, config: &LogConfig, plan: RecoveryPlan) -> Result<Vie
     let view = plan.into_view(dir, || Lookup::Mapped);
     let mut segments = (*view.segments()).clone();
     if let Some(last) = segments.pop().filter(|_| is_intact) {
-        segments.push(writer::reopen_active(dir, config, &last)?);
+        if last.pack.is_some() {
+            let active = writer::start_segment(dir, config, last.next())?;
+            segments.push(last);
+            segments.push(active);
+        } else {
+            segments.push(writer::reopen_active(dir, config, &last)?);
+        }
         view.set_segments(segments);
     }
     Ok(view)

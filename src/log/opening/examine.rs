@@ -6,12 +6,14 @@
 use std::sync::Arc;
 
 use super::damage::{Damage, DamagedRange};
+use super::examine_pack::{examine_blocks, examine_head};
 use super::recovery_scan::RecoveryScan;
 use super::segment_state::{Files, LastRecord, SegmentReport, State};
 use crate::log::format::record::RecordRef;
 use crate::log::segments::frame_cursor::RecordPosition;
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::{self, ENTRY_BYTES, SparseIndex};
+use crate::log::segments::pack::Pack;
 use crate::log::segments::segment::{SegmentExtent, corruption, read_frame_at};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{Access, StorageFile};
@@ -40,6 +42,12 @@ pub(in crate::log) fn examine(
     };
     let store_path = dir.store_path(report.base());
     let failed = |error| LogError::io("read", &store_path, error);
+    if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
+        if !examine_head(&mut report, &pack) {
+            examine_blocks(&mut report, &pack, &store_path, &mut |_| {}).map_err(failed)?;
+        }
+        return Ok(report);
+    }
     if examine_clean(&mut report, &files).map_err(failed)? {
         return Ok(report);
     }
@@ -67,6 +75,11 @@ pub(in crate::log) fn examine_fully(
     };
     let store_path = dir.store_path(report.base());
     let failed = |error| LogError::io("read", &store_path, error);
+    if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
+        examine_head(&mut report, &pack);
+        examine_blocks(&mut report, &pack, &store_path, on_record).map_err(failed)?;
+        return Ok(report);
+    }
     let is_clean = examine_clean(&mut report, &files).map_err(failed)?;
     let is_live = !is_clean
         && other_writer == OtherWriter::Live
@@ -87,6 +100,23 @@ pub(in crate::log) fn examine_fully(
     Ok(report)
 }
 
+/// Calls `examine` for a segment. If a writer has merged it into a pack since it was listed, calls it for that pack.
+pub(in crate::log) fn or_its_pack<T>(
+    dir: &LogDir,
+    mut files: SegmentFiles,
+    examine: impl Fn(SegmentFiles) -> Result<T, LogError>,
+) -> Result<T, LogError> {
+    loop {
+        match examine(files) {
+            Err(error) if error.is_not_found() => {
+                files =
+                    SegmentFiles::whole(Pack::covering(dir, files.base)?.ok_or(error)?.head.base);
+            }
+            examined => return examined,
+        }
+    }
+}
+
 /// The files of a segment that is about to be examined.
 enum OpenSegment {
     Whole(SegmentReport, Files),
@@ -105,6 +135,8 @@ fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogErr
         extent: SegmentExtent::default(),
         last: LastRecord::default(),
         state: State::Clean,
+        pack: None,
+        n_in_lost_blocks: 0,
     };
     if !files.has_store {
         return examine_storeless(dir, report).map(OpenSegment::Storeless);

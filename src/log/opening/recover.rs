@@ -19,6 +19,7 @@ use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::frame_run::FrameRun;
 use crate::log::segments::index::{ENTRY_BYTES, Entry, EntryWriter};
+use crate::log::segments::pack::{Pack, rewrite};
 use crate::log::segments::segment::{Lookup, corruption};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{self, Access, StorageFile};
@@ -33,6 +34,8 @@ pub(in crate::log) struct RecoveryPlan {
     pub(in crate::log) kept: Vec<SegmentReport>,
     /// Empty segments that have to be removed.
     pub(in crate::log) leftovers: Vec<SegmentFiles>,
+    /// Segments whose pack has taken their place. They have to be removed.
+    pub(in crate::log) shadowed: Vec<SegmentFiles>,
     /// For each kept segment, the first offset that is read from it.
     pub(in crate::log) first_visible: Vec<Offset>,
     pub(in crate::log) recovery: Recovery,
@@ -68,11 +71,16 @@ pub(in crate::log) fn make_plan(dir: &LogDir, segments: Vec<SegmentReport>) -> R
     let mut plan = RecoveryPlan {
         kept: Vec::new(),
         leftovers: Vec::new(),
+        shadowed: Vec::new(),
         first_visible: Vec::new(),
         recovery: Recovery::default(),
     };
     let mut next: Option<Offset> = None;
     for segment in segments {
+        if plan.kept.last().is_some_and(|before| before.shadows(&segment)) {
+            plan.shadowed.push(segment.files);
+            continue;
+        }
         let expected = next.unwrap_or(segment.base());
         if segment.is_empty() && is_leftover(&segment, expected, &plan.kept) {
             plan.recovery.removed_segments.push(segment.base());
@@ -127,6 +135,7 @@ fn misplaced(
 fn note_state(recovery: &mut Recovery, segment: &SegmentReport) {
     match &segment.state {
         State::Clean | State::Live => {}
+        State::StalePack { .. } => recovery.rebuilt_indexes.push(segment.base()),
         State::Unclean { torn_tail, .. } => {
             recovery.rebuilt_indexes.push(segment.base());
             recovery.torn_tails.extend(torn_tail.clone());
@@ -151,6 +160,7 @@ pub(in crate::log) fn apply(dir: &LogDir, plan: &mut RecoveryPlan) -> Result<(),
         );
     }
     dir.remove_unfinished()?;
+    remove_shadowed(dir, plan)?;
     for leftover in plan.leftovers.drain(..) {
         warn!(segment = leftover.base.0, "removing an empty segment that a crash left");
         dir.remove_segment(leftover)?;
@@ -164,9 +174,44 @@ pub(in crate::log) fn apply(dir: &LogDir, plan: &mut RecoveryPlan) -> Result<(),
                 write_again(dir, segment, &*files.store, doubtful.0..segment.extent.end)?;
                 close_cleanly(dir, segment, files, &stale)?;
             }
+            State::StalePack { has_intact_outline } => mend_pack(dir, segment, has_intact_outline)?,
             other => segment.state = other,
         }
     }
+    Ok(())
+}
+
+/// Finishes a swap, oldest first. The packer may have been killed before the pack's name was durable.
+pub(in crate::log) fn remove_shadowed(
+    dir: &LogDir,
+    plan: &mut RecoveryPlan,
+) -> Result<(), LogError> {
+    if !plan.shadowed.is_empty() {
+        dir.sync()?;
+    }
+    plan.shadowed.drain(..).try_for_each(|files| dir.remove_segment(files))
+}
+
+/// Gives a pack whose blocks are intact its index and, if need be, new heads and a new table.
+fn mend_pack(
+    dir: &LogDir,
+    segment: &mut SegmentReport,
+    has_intact_outline: bool,
+) -> Result<(), LogError> {
+    let base = segment.base();
+    if !has_intact_outline {
+        let store = dir.open_file(&dir.store_path(base), Access::Read)?;
+        dir.replace_file(&dir.store_path(base), |file| {
+            let pack = Pack::open(&store, base)?.ok_or(io::ErrorKind::InvalidData)?;
+            rewrite::rewrite(&pack, base..pack.head.end, file)
+        })?;
+    }
+    // The index must not be durable before the pack's name is.
+    dir.sync()?;
+    let index = [0; ENTRY_BYTES as usize];
+    dir.replace_file(&dir.index_path(base), |file| fs::write_full(&**file, &index, 0))?;
+    segment.index_len = ENTRY_BYTES;
+    segment.files.has_index = true;
     Ok(())
 }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::damage::Damage;
+use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
 use crate::log::segments::frame_run::FrameRun;
 use crate::log::segments::index::{self, ENTRY_BYTES, SparseIndex};
@@ -43,6 +44,10 @@ pub(in crate::log) struct SegmentReport {
     pub(in crate::log) extent: SegmentExtent,
     pub(in crate::log) last: LastRecord,
     pub(in crate::log) state: State,
+    /// The head, if the store is a pack.
+    pub(in crate::log) pack: Option<Arc<PackHead>>,
+    /// The offsets in a pack's lost blocks, if all blocks were read.
+    pub(in crate::log) n_in_lost_blocks: u64,
 }
 
 /// A reader's cached summary of a clean sealed segment, so that it needn't read the files again.
@@ -61,7 +66,8 @@ impl CleanSegment {
     pub(in crate::log) fn of(report: &SegmentReport) -> Option<CleanSegment> {
         let &SegmentReport { files, store_id, store_len, index_len, extent, last, .. } = report;
         let is_clean = matches!(report.state, State::Clean) && files.has_store && files.has_index;
-        let store_id = store_id.filter(|_| is_clean)?;
+        // A pack may be replaced by one with the same length and a reused inode, so its head is read again.
+        let store_id = store_id.filter(|_| is_clean && report.pack.is_none())?;
         Some(CleanSegment { base: files.base, store_id, store_len, index_len, extent, last })
     }
 
@@ -88,6 +94,8 @@ impl CleanSegment {
             extent,
             last,
             state,
+            pack: None,
+            n_in_lost_blocks: 0,
         })
     }
 }
@@ -129,6 +137,8 @@ pub(in crate::log) enum State {
         /// The bytes after the last record, unless they are all zeros.
         torn_tail: Option<TornTail>,
     },
+    /// All records of a pack are intact, but it still has its input's index, or a head or the table is damaged.
+    StalePack { has_intact_outline: bool },
     /// Records that were durable can't be read.
     Damaged {
         /// Positions of some records, among them the first one after each damaged range that is
@@ -185,7 +195,7 @@ impl SegmentReport {
     pub(in crate::log) fn damage(&self) -> Option<&Damage> {
         match &self.state {
             State::Damaged { damage, .. } => Some(damage),
-            State::Clean | State::Live | State::Unclean { .. } => None,
+            State::Clean | State::Live | State::Unclean { .. } | State::StalePack { .. } => None,
         }
     }
 
@@ -194,6 +204,22 @@ impl SegmentReport {
         if let State::Damaged { damage, .. } = &mut self.state {
             damage.limit(n_listed);
         }
+    }
+
+    /// Whether all that is wrong lies in the index.
+    pub(in crate::log) const fn needs_only_index(&self) -> bool {
+        matches!(self.state, State::Unclean { torn_tail: None, .. } | State::StalePack { .. })
+    }
+
+    /// The log once reached this offset, as far as a pack can tell.
+    pub(in crate::log) fn compacted_to(&self) -> Offset {
+        self.pack.as_ref().map_or(Offset(0), |head| head.compacted_to)
+    }
+
+    /// Whether this is a pack that has taken the place of a later segment.
+    pub(in crate::log) fn shadows(&self, later: &SegmentReport) -> bool {
+        let is_inside = later.base() < self.next() && later.next() <= self.next();
+        self.pack.is_some() && self.base() <= later.base() && is_inside
     }
 
     pub(in crate::log) fn is_empty(&self) -> bool {
@@ -205,10 +231,11 @@ impl SegmentReport {
         let base = self.base();
         let lookup = match self.state {
             State::Clean => intact,
-            State::Live => Lookup::Read,
+            State::Live | State::StalePack { .. } => Lookup::Read,
             State::Unclean { sparse, .. } | State::Damaged { sparse, .. } => Lookup::Sparse(sparse),
         };
-        let segment = || Segment::sealed(base, Arc::clone(dir), lookup, self.extent);
-        self.files.has_store.then(segment)
+        let mut segment = Segment::sealed(base, Arc::clone(dir), lookup, self.extent);
+        segment.pack = self.pack;
+        self.files.has_store.then_some(segment)
     }
 }

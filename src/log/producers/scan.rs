@@ -29,6 +29,8 @@ pub(super) fn read_saved(
         "it is ahead of the log"
     } else if saved.end < lowest {
         "records after it were removed"
+    } else if saved.end < log.view().segments().compacted_to() {
+        "records after it were compacted"
     } else if saved.end > lowest && tag_before(log.view(), saved.end)? != saved.tag {
         "it ends with another record than the log has there"
     } else {
@@ -45,9 +47,11 @@ pub(super) fn read_saved(
 pub(super) fn read_older(log: &Log, end: Offset, dedup_bytes: u64) -> Result<Older, LogError> {
     loop {
         let lowest = log.lowest_offset();
+        let compacted_to = log.view().segments().compacted_to();
         match read_once(log, end, dedup_bytes) {
-            // Retention has removed some of the frames meanwhile.
+            // Retention or compaction has removed some of the frames meanwhile.
             Err(_) if log.lowest_offset() > lowest => {}
+            _ if log.view().segments().compacted_to() > compacted_to => {}
             older => return older,
         }
     }
@@ -61,7 +65,9 @@ fn read_once(log: &Log, end: Offset, dedup_bytes: u64) -> Result<Older, LogError
         }
         discard(log.dir(), "records after it are damaged or lost")?;
     }
-    let start = offset_before(log, end, dedup_bytes)?;
+    // Compaction leaves parts of batches, which would pass for a producer's last ones.
+    let dense_from = log.view().segments().compacted_to().min(end);
+    let start = offset_before(log, end, dedup_bytes)?.max(dense_from);
     let mut table = ProducerTable::new(start);
     scan(log, start..end, &mut table)?;
     Ok(Older { table, has_file: false })

@@ -11,6 +11,7 @@ use crate::log::opening::segment_state::{CleanSegment, SegmentReport};
 use crate::log::raft::{CommittedFile, RaftDir};
 use crate::log::segments::index::Index;
 use crate::log::segments::segment::{Lookup, Segment};
+use crate::log::system::dir::SegmentFiles;
 use crate::log::system::fs::{Access, StorageFile, read_full};
 use crate::log::types::{LogError, Offset, Recovery};
 
@@ -194,9 +195,12 @@ impl LogReader {
     ) -> Result<Vec<SegmentReport>, LogError> {
         let segments = self.dir.list_for_reader(has_writer)?.segments;
         let newest = segments.last().map(|files| files.base);
-        let mut examined = Vec::new();
+        let mut examined: Vec<SegmentReport> = Vec::new();
         let mut n_listed = 0;
         for files in segments {
+            if examined.last().is_some_and(|it| it.pack.is_some() && files.base < it.next()) {
+                continue;
+            }
             let is_newest = Some(files.base) == newest;
             if !is_newest && let Some(unchanged) = CleanSegment::find(clean, &self.dir, files) {
                 examined.push(unchanged);
@@ -204,8 +208,9 @@ impl LogReader {
             }
             let other_writer =
                 if has_writer && is_newest { OtherWriter::Live } else { OtherWriter::None };
-            match examine::examine(&self.dir, files, other_writer, &mut |_, _| {}) {
+            match self.examine_or_pack(files, other_writer) {
                 Ok(mut segment) => {
+                    examined.truncate(examined.partition_point(|it| it.base() < segment.base()));
                     segment.limit_damage(&mut n_listed);
                     examined.push(segment);
                 }
@@ -220,6 +225,17 @@ impl LogReader {
             }
         }
         Ok(examined)
+    }
+
+    /// Examines a segment, or the pack into which it was merged after it was listed.
+    fn examine_or_pack(
+        &self,
+        files: SegmentFiles,
+        other_writer: OtherWriter,
+    ) -> Result<SegmentReport, LogError> {
+        examine::or_its_pack(&self.dir, files, |files| {
+            examine::examine(&self.dir, files, other_writer, &mut |_, _| {})
+        })
     }
 }
 

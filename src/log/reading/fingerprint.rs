@@ -3,7 +3,6 @@
 
 use crate::log::format::checksum;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
-use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::segment::Segment;
 use crate::log::segments::segment_list::SegmentList;
 use crate::log::types::{LogError, Offset};
@@ -44,13 +43,10 @@ impl Fingerprint {
     }
 
     fn read(segment: &Segment, offset: Offset) -> Result<Option<Fingerprint>, LogError> {
-        let files = segment.files()?;
-        let mut cursor = segment.cursor_at(&files, offset)?;
-        match cursor.next(segment.extent().end) {
-            Ok(record) if record.record_type == TYPE_LOST => Ok(None),
-            Ok(record) => Ok(Some(Fingerprint::of(&record))),
-            Err(FrameError::Corrupt(_)) => Ok(None),
-            Err(FrameError::Io(error)) => Err(segment.io(error)),
+        let of = |it: &RecordRef<'_>| (it.record_type != TYPE_LOST).then(|| Fingerprint::of(it));
+        match segment.with_record(offset, &of) {
+            Err(LogError::Corrupt(_) | LogError::Compacted { .. }) => Ok(None),
+            found => found,
         }
     }
 }

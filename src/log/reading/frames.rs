@@ -11,7 +11,7 @@ use crate::log::types::{LogError, Offset};
 /// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
 const READ_BYTES: usize = 2 << 20;
 
-/// Consecutive frames of one segment, tombstones too. Their checksums were verified.
+/// The frames of a range within one segment, tombstones too. Their checksums were verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Frames {
@@ -24,37 +24,57 @@ pub struct Frames {
     /// The tag of the record before them, unless that was removed, lost or damaged. It shows whether they continue a
     /// copy.
     pub previous_tag: Option<u64>,
+    /// 0 if each offset has a frame. Otherwise compaction may have removed records, even all, for successors below this
+    /// offset, and a copy is whole only once it reaches it.
+    pub compacted_to: Offset,
+    /// Delete markers from the start up to this offset may have been purged; 0 if none were. A copy that may still have
+    /// older values of their keys must not continue.
+    pub purged_to: Offset,
 }
 
 impl Frames {
-    /// The first frames of a range: at least one, unless the range is empty.
+    /// The first frames of a range. `next` is beyond its start, unless it is empty.
     pub(in crate::log) fn read(view: &Arc<View>, range: Range<Offset>) -> Result<Frames, LogError> {
         let mut scan = Scan::with_tombstones(view, range.start)?;
         let previous_tag = tag_before(view, range.start)?;
         let mut frames = Frames { next: range.start, previous_tag, ..Frames::default() };
-        while frames.next < range.end {
-            let record = scan.next_record().unwrap_or_else(|| Err(view.out_of_range(frames.next)));
-            let is_first = frames.bytes.is_empty();
-            let (n_bytes, has_more) = match record {
-                Ok(record) if is_first || record.offset != record.segment => {
-                    frames.starts_segment |= record.offset == record.segment;
-                    (record.frame_bytes, record.batch().has_more)
-                }
-                Err(error) if is_first => return Err(error),
-                // The next call begins with the next segment, or reports the error.
-                _ => break,
+        if range.is_empty() {
+            return Ok(frames);
+        }
+        // The numbers and the records have to come from the same file, so the scan stays in it.
+        let pinned = scan.pin_segment()?.ok_or_else(|| view.out_of_range(range.start))?;
+        frames.starts_segment = pinned.offsets.start == range.start;
+        frames.compacted_to = pinned.compacted_to;
+        frames.purged_to =
+            if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
+        match frames.fill(&mut scan, range.end.min(pinned.offsets.end)) {
+            // The next call reports the error.
+            _ if frames.next > range.start => Ok(frames),
+            Ok(()) => Err(view.out_of_range(range.start)),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn fill(&mut self, scan: &mut Scan, end: Offset) -> Result<(), LogError> {
+        while self.next < end {
+            let record = scan.next_record().transpose()?.filter(|record| record.offset < end);
+            let Some(record) = record else {
+                self.next = scan.position().min(end);
+                break;
             };
-            if is_first {
-                let n_expected = range.end.since(range.start).saturating_mul(n_bytes);
-                frames.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
+            let n_bytes = record.frame_bytes;
+            let has_more = record.batch().has_more;
+            if self.bytes.is_empty() {
+                let n_expected = end.since(self.next).saturating_mul(n_bytes);
+                self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
             }
-            frames.bytes.extend_from_slice(scan.last_frame(n_bytes));
-            frames.next = frames.next.next();
-            if frames.bytes.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
+            self.next = record.offset.next();
+            self.bytes.extend_from_slice(scan.last_frame(n_bytes));
+            if self.bytes.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
                 break;
             }
         }
-        Ok(frames)
+        Ok(())
     }
 }
 
@@ -63,7 +83,9 @@ pub(in crate::log) fn tag_before(view: &View, offset: Offset) -> Result<Option<u
     let Some(before) = offset.0.checked_sub(1).map(Offset) else { return Ok(None) };
     match view.with_record(before, |record| (record.record_type != TYPE_LOST).then(|| record.tag()))
     {
-        Err(LogError::OutOfRange { .. } | LogError::Corrupt(_)) => Ok(None),
+        Err(LogError::OutOfRange { .. } | LogError::Corrupt(_) | LogError::Compacted { .. }) => {
+            Ok(None)
+        }
         tag => tag,
     }
 }

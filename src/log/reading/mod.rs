@@ -3,6 +3,7 @@
 pub(in crate::log) mod ends;
 mod fingerprint;
 pub(in crate::log) mod frames;
+pub(in crate::log) mod pack_status;
 pub(in crate::log) mod scan;
 pub(in crate::log) mod time_search;
 pub(in crate::log) mod view;

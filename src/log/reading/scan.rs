@@ -8,6 +8,7 @@ use super::view::View;
 use crate::log::format::record::RecordRef;
 use crate::log::segments::frame_cursor::FrameCursor;
 use crate::log::segments::open_files::OpenFiles;
+use crate::log::segments::pack::cursor::{Found, PackCursor};
 use crate::log::segments::segment::Segment;
 use crate::log::segments::segment_list::SegmentList;
 use crate::log::types::{LogError, Offset, Position};
@@ -30,6 +31,15 @@ pub struct Scan {
     returns_tombstones: bool,
     /// The last record that was returned, or the one before the start of the scan.
     last: Option<Fingerprint>,
+    /// Whether the scan ends with the file that it is reading.
+    is_pinned: bool,
+}
+
+/// The file that a scan is pinned to.
+pub(super) struct Pinned {
+    pub(super) offsets: Range<Offset>,
+    pub(super) compacted_to: Offset,
+    pub(super) purged_to: Offset,
 }
 
 /// The position of a scan in its segment.
@@ -42,6 +52,8 @@ struct ScanPosition {
     /// Records below this offset can be read without loading the visible end again.
     until: Offset,
     end: u64,
+    /// In a pack: hands `cursor` one run of records after the other.
+    blocks: Option<PackCursor>,
 }
 
 impl Scan {
@@ -51,11 +63,16 @@ impl Scan {
             return Err(view.out_of_range(from));
         }
         let n_truncations = view.n_truncations();
-        let view = Arc::clone(view);
-        let current = None;
-        let lost = Vec::new();
-        let returns_tombstones = false;
-        Ok(Scan { view, at: from, current, n_truncations, lost, returns_tombstones, last: None })
+        Ok(Scan {
+            view: Arc::clone(view),
+            at: from,
+            current: None,
+            n_truncations,
+            lost: Vec::new(),
+            returns_tombstones: false,
+            last: None,
+            is_pinned: false,
+        })
     }
 
     /// A scan that returns tombstones like other records, for callers that need every frame.
@@ -76,9 +93,28 @@ impl Scan {
         Ok(())
     }
 
+    /// Opens the segment of the next offset, and lets the scan end with it. `None` at the end of the log.
+    pub(super) fn pin_segment(&mut self) -> Result<Option<Pinned>, LogError> {
+        let next = self.view.next();
+        if self.at >= next || !self.open_segment(next)? {
+            return Ok(None);
+        }
+        self.is_pinned = true;
+        Ok(self.current.as_ref().map(|current| {
+            let head = current.files.pack.as_ref().map(|pack| pack.head);
+            let plain = current.segment.base..current.segment.next();
+            Pinned {
+                offsets: head.map_or(plain, |head| head.base..head.end),
+                compacted_to: head.unwrap_or_default().compacted_to,
+                purged_to: head.unwrap_or_default().purged_to,
+            }
+        }))
+    }
+
     /// The next record; `None` at the end of the visible ones.
     ///
-    /// Skips the tombstones that a repair left for lost records; see [`Scan::take_lost`].
+    /// Skips the tombstones that a repair left for lost records; see [`Scan::take_lost`]. Offsets that
+    /// compaction has removed are skipped silently.
     ///
     /// # Errors
     /// - `Corrupt` at a damaged record, at every call until [`Scan::skip_corrupt`].
@@ -171,56 +207,82 @@ impl Scan {
         if !current.cursor.is_at_tombstone(current.end) || self.returns_tombstones {
             return false;
         }
-        match self.lost.last_mut() {
-            Some(range) if range.end == self.at => range.end = self.at.next(),
-            _ => self.lost.push(self.at..self.at.next()),
-        }
+        note_lost(&mut self.lost, self.at..self.at.next());
         self.at = self.at.next();
         current.cursor.next(current.end).is_ok()
     }
 
-    /// Moves to the record at `self.at`. Returns `false` if it isn't visible yet.
+    /// Moves to the first record from `self.at` on. Returns `false` if it isn't visible yet.
     fn advance(&mut self) -> Result<bool, LogError> {
-        let next = self.view.next();
-        if self.at > next && self.view.surely_ends_before(self.at, self.n_truncations) {
-            return Err(self.view.replaced(Offset(self.at.0 - 1)));
-        }
-        if self.at >= next {
-            return Ok(false);
-        }
-        if self.at < self.view.lowest() {
-            return Err(self.view.out_of_range(self.at));
-        }
-        if let Some(current) = &mut self.current {
-            let extent = current.segment.extent();
-            let until = current.segment.base.plus(extent.n_records).min(next);
-            if self.at < until && current.cursor.expected() == self.at {
-                current.until = until;
-                current.end = extent.end;
+        loop {
+            let next = self.view.next();
+            if self.at > next && self.view.surely_ends_before(self.at, self.n_truncations) {
+                return Err(self.view.replaced(Offset(self.at.0 - 1)));
+            }
+            if self.at >= next {
+                return Ok(false);
+            }
+            if self.at < self.view.lowest() {
+                return Err(self.view.out_of_range(self.at));
+            }
+            let continues = self.current.as_mut().is_some_and(|it| it.continues_at(self.at, next));
+            if !continues && (self.is_pinned || !self.open_segment(next)?) {
+                return Ok(false);
+            }
+            if self.seek_in_pack(next)? {
                 return Ok(true);
             }
         }
+    }
+
+    /// Opens the segment that holds `self.at`. Returns `false` if it has just been truncated.
+    fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
         self.current = None;
         let segments = self.view.segments();
         self.check_log(&segments)?;
         let Some(segment) = segments.holding(self.at) else {
             return Err(self.view.missing(&segments, self.at));
         };
-        let extent = segment.extent();
         let files = match segment.files() {
             // A tail truncation removed the segment after the list was loaded.
             Err(_) if self.at >= self.view.next() => return Ok(false),
             files => files.map_err(|error| self.view.unless_removed(self.at, error))?,
         };
-        let cursor = segment.cursor_at(&files, self.at);
-        self.current = Some(ScanPosition {
-            segment: Arc::clone(segment),
-            cursor: cursor.map_err(|error| self.view.unless_removed(self.at, error))?,
-            files,
-            until: segment.next().min(next),
-            end: extent.end,
-        });
+        if files.pack.as_ref().is_some_and(|pack| pack.head.end <= self.at) {
+            return Err(self.view.replaced(self.at));
+        }
+        let opened = ScanPosition::open(segment, files, self.at..next);
+        self.current = Some(opened.map_err(|error| self.view.unless_removed(self.at, error))?);
         Ok(true)
+    }
+
+    /// In a pack, loads the run at `self.at`. Returns `false` if it has stepped over offsets without a record instead.
+    fn seek_in_pack(&mut self, next: Offset) -> Result<bool, LogError> {
+        let Some(current) = &mut self.current else { return Ok(false) };
+        let Some(blocks) = &mut current.blocks else { return Ok(true) };
+        let found = blocks.seek(&mut current.cursor, self.at);
+        let found = match found.map_err(|error| current.segment.io(error))? {
+            Found::Lost { .. } if self.returns_tombstones => {
+                blocks.tombstones(&mut current.cursor, self.at)
+            }
+            found => found,
+        };
+        match found {
+            Found::Run { until, end } => {
+                current.until = until.min(next);
+                current.end = end;
+                return Ok(true);
+            }
+            Found::Removed { until } => self.at = until.min(next),
+            Found::Lost { until } => {
+                note_lost(&mut self.lost, self.at..until.min(next));
+                self.at = until.min(next);
+            }
+            Found::Damaged(damaged) => {
+                return Err(current.segment.explain_blocks(blocks.pack(), damaged, self.at));
+            }
+        }
+        Ok(false)
     }
 
     /// Checks, before another segment is opened, that the directory still holds the log that was
@@ -242,12 +304,17 @@ impl Scan {
         let from = self.at;
         let mut unseen = None;
         if let Some(mut current) = self.current.take() {
-            if current.resync()? {
+            if let Some(pack) = current.files.pack.as_ref().filter(|pack| from < pack.head.end) {
+                let span = pack.span_holding(from).map_err(|error| current.segment.io(error))?;
+                self.at = span.end().offset.min(self.view.next()).max(from);
+                return Ok(from..self.at);
+            }
+            if current.blocks.is_none() && current.resync()? {
                 self.at = current.cursor.expected();
                 self.current = Some(current);
                 return Ok(from..self.at);
             }
-            unseen = current.has_grown().then_some(current.until);
+            unseen = (current.blocks.is_none() && current.has_grown()).then_some(current.until);
         }
         let next = self.view.next();
         let segments = self.view.segments();
@@ -273,7 +340,53 @@ impl Scan {
     }
 }
 
+fn note_lost(lost: &mut Vec<Range<Offset>>, offsets: Range<Offset>) {
+    match lost.last_mut() {
+        Some(range) if range.end == offsets.start => range.end = offsets.end,
+        _ => lost.push(offsets),
+    }
+}
+
 impl ScanPosition {
+    /// The position at the start of `visible`. In a pack no run is loaded yet.
+    fn open(
+        segment: &Arc<Segment>,
+        files: Arc<OpenFiles>,
+        visible: Range<Offset>,
+    ) -> Result<ScanPosition, LogError> {
+        let segment = Arc::clone(segment);
+        if let Some((blocks, cursor)) = files.pack.as_ref().map(PackCursor::new) {
+            let until = visible.start;
+            return Ok(ScanPosition {
+                segment,
+                files,
+                cursor,
+                until,
+                end: 0,
+                blocks: Some(blocks),
+            });
+        }
+        let extent = segment.extent();
+        let cursor = segment.cursor_at(&files, visible.start)?;
+        let until = segment.base.plus(extent.n_records).min(visible.end);
+        Ok(ScanPosition { segment, files, cursor, until, end: extent.end, blocks: None })
+    }
+
+    /// Whether the open file has the offset `at`. Takes the records that have become visible below `next`.
+    fn continues_at(&mut self, at: Offset, next: Offset) -> bool {
+        if let Some(blocks) = &self.blocks {
+            return at < blocks.pack().head.end;
+        }
+        let extent = self.segment.extent();
+        let until = self.segment.base.plus(extent.n_records).min(next);
+        let continues = at < until && self.cursor.expected() == at;
+        if continues {
+            self.until = until;
+            self.end = extent.end;
+        }
+        continues
+    }
+
     /// Moves to the next intact record below `until`. Returns `false` if there is none.
     fn resync(&mut self) -> Result<bool, LogError> {
         let resynced = self.cursor.resync(&self.files.index, self.until, self.end);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::scan::Scan;
 use super::view::View;
+use crate::log::segments::segment::Segment;
 use crate::log::types::{LogError, Offset};
 
 /// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A
@@ -27,7 +28,20 @@ pub(in crate::log) fn offset_at_time(
             Err(error) => return Err(error),
         }
     }
-    Ok(Offset(low))
+    skip_removed(view, Offset(low))
+}
+
+/// The first offset from `offset` on that compaction hasn't removed.
+fn skip_removed(view: &Arc<View>, offset: Offset) -> Result<Offset, LogError> {
+    let is_compacted = |it: &Arc<Segment>| it.pack.is_some() || view.is_reopened;
+    if !view.segments().holding(offset).is_some_and(is_compacted)
+        || !matches!(view.with_record(offset, |_| ()), Err(LogError::Compacted { .. }))
+    {
+        return Ok(offset);
+    }
+    let mut scan = Scan::with_tombstones(view, offset)?;
+    let found = scan.next_record().and_then(Result::ok).map(|record| record.offset);
+    Ok(found.unwrap_or_else(|| scan.position()))
 }
 
 /// The first readable record in `from..to`, and its timestamp.
@@ -38,7 +52,7 @@ fn readable_time(
 ) -> Result<Option<(Offset, Option<u64>)>, LogError> {
     match view.read_or_tombstone(from) {
         Ok(record) => return Ok(Some((from, record.timestamp_us))),
-        Err(LogError::Corrupt(_)) => {}
+        Err(LogError::Corrupt(_) | LogError::Compacted { .. }) => {}
         Err(error) => return Err(error),
     }
     let mut scan = Scan::new(view, from)?;

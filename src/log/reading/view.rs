@@ -17,7 +17,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arc_swap::ArcSwap;
 
 use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
-use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::segments::record_summary::RecordSummary;
 use crate::log::segments::segment::Segment;
 use crate::log::segments::segment_list::SegmentList;
@@ -31,7 +30,7 @@ pub struct SegmentInfo {
     pub base_offset: Offset,
     /// The first offset after the segment.
     pub next_offset: Offset,
-    /// Size of the frames in its store.
+    /// Size of the frames in its store. For a pack, the size of that file.
     pub store_bytes: u64,
     /// Size of the entries in its index.
     pub index_bytes: u64,
@@ -238,6 +237,11 @@ impl View {
         segment.summary(offset).map_err(|error| self.unless_removed(offset, error))
     }
 
+    /// The newest timestamp of the pack at `base`.
+    pub(in crate::log) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
+        Some(self.segments().holding(base)?.pack.as_ref()?.last_timestamp_us)
+    }
+
     pub(in crate::log) fn out_of_range(&self, offset: Offset) -> LogError {
         LogError::OutOfRange { offset, lowest: self.lowest(), next: self.next() }
     }
@@ -259,11 +263,15 @@ impl View {
     fn apply_truncation(&self) {
         let segments = self.shared.segments.load();
         let Some(first) = segments.first().filter(|first| first.is_removed()) else { return };
-        // The oldest segments are removed first, so those that remain are the last ones.
-        let (_, oldest) = segments.around(|segment| segment.is_removed());
-        // While the directory is renamed or unmounted, every segment seems to be removed. It may
-        // also have come back during the search, so the first segment is checked again.
-        if !first.is_among_others() || !first.is_removed() {
+        // While the directory is renamed or unmounted, every segment seems to be removed.
+        let Some(listed) = first.oldest_in_directory() else { return };
+        // The oldest segments are removed first. A later one may be missing because it was merged into a pack.
+        let (_, oldest) = segments.around(|segment| match listed > first.base {
+            true => segment.base < listed,
+            false => segment.is_removed(),
+        });
+        // The directory may have come back meanwhile.
+        if !first.is_removed() {
             return;
         }
         let lowest = oldest.map_or(self.next(), |segment| segment.first_visible);
@@ -294,7 +302,7 @@ impl View {
                 base_offset: segment.base,
                 next_offset: segment.base.plus(extent.n_records),
                 store_bytes: extent.end,
-                index_bytes: extent.n_records * ENTRY_BYTES,
+                index_bytes: segment.index_bytes(),
             }
         };
         self.shared.segments.load().iter().map(info).collect()

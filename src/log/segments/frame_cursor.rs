@@ -74,6 +74,25 @@ impl FrameCursor {
         self.expected
     }
 
+    /// Continues in the decoded block of a pack. The `end` of later reads must lie within it.
+    pub(in crate::log) fn load(&mut self, frames: Vec<u8>, first: Offset) {
+        self.reader.load(frames);
+        self.position = 0;
+        self.expected = first;
+        self.checksummed = true;
+    }
+
+    /// The bytes from the next frame on that are in memory.
+    pub(in crate::log) fn held(&self) -> &[u8] {
+        self.reader.held(self.position)
+    }
+
+    /// Moves on by `n_bytes`, to the record `expected`.
+    pub(in crate::log) fn skip(&mut self, n_bytes: u64, expected: Offset) {
+        self.position += n_bytes;
+        self.expected = expected;
+    }
+
     /// Reads the next record. Its frame has to end at or before `end`. After an error the cursor
     /// hasn't moved.
     #[inline(always)]

@@ -208,6 +208,11 @@ impl FrameReader {
         }
     }
 
+    /// See [`Window::load`].
+    pub(in crate::log) fn load(&mut self, bytes: Vec<u8>) {
+        self.window.load(bytes);
+    }
+
     /// The bytes from `position` on that are in memory.
     #[inline]
     pub(in crate::log) fn held(&self, position: u64) -> &[u8] {

@@ -1,7 +1,8 @@
 //! One segment: a store of frames and the index that finds them.
 //!
 //! Every read of a record ends here. `segment` reads one record by its offset, `frame_cursor` reads
-//! records in order. Both return a record only after `format` has checked its frame.
+//! records in order. Both return a record only after `format` has checked its frame. A `pack` is a sealed
+//! segment that keeps its frames in blocks.
 
 pub(in crate::log) mod frame_cursor;
 pub(in crate::log) mod frame_error;
@@ -10,6 +11,7 @@ pub(in crate::log) mod frame_run;
 pub(in crate::log) mod index;
 mod long_frame;
 pub(in crate::log) mod open_files;
+pub(in crate::log) mod pack;
 pub(in crate::log) mod processor_slot;
 pub(in crate::log) mod read_ahead;
 pub(in crate::log) mod record_summary;

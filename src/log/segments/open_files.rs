@@ -16,6 +16,7 @@ use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
 use super::index::Index;
+use super::pack::Pack;
 use crate::locks::Mutex;
 use crate::log::system::fs::StorageFile;
 use crate::log::system::threading;
@@ -39,13 +40,20 @@ static CLOSABLE: Mutex<VecDeque<Weak<FileSlot>>> = Mutex::new(VecDeque::new());
 pub(in crate::log) struct OpenFiles {
     pub(in crate::log) store: Arc<dyn StorageFile>,
     pub(in crate::log) index: Index,
+    /// The store as a pack, if it is one. It covers the segment, and may cover its neighbours.
+    pub(in crate::log) pack: Option<Arc<Pack>>,
     /// Error number of the first sync that failed. Locked during each sync.
     failed_sync: threading::Mutex<Option<i32>>,
 }
 
 impl OpenFiles {
     pub(in crate::log) fn new(store: Arc<dyn StorageFile>, index: Index) -> Self {
-        OpenFiles { store, index, failed_sync: threading::Mutex::new(None) }
+        OpenFiles { store, index, pack: None, failed_sync: threading::Mutex::new(None) }
+    }
+
+    pub(in crate::log) fn of_pack(pack: Pack) -> Self {
+        let store = Arc::clone(&pack.store);
+        OpenFiles { pack: Some(Arc::new(pack)), ..OpenFiles::new(store, Index::Absent) }
     }
 
     /// Syncs the store. After one failure every further call fails: Linux reports a failed write-back once, and then

@@ -7,7 +7,10 @@
 //!   read from the nearest entry that does lead to its own: the store decides.
 //! - The files of a sealed segment are opened when it is read. A scan keeps them open, so that a
 //!   truncation doesn't take away the records that it is reading.
+//! - A pack may have taken the segment's place since it was listed. The files that are opened decide how it is read.
 
+mod all_frames;
+mod packed;
 mod record_search;
 
 use std::cell::RefCell;
@@ -17,12 +20,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+pub(in crate::log) use self::all_frames::Item;
 use super::frame_cursor::RecordPosition;
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
 use super::index::{ENTRY_BYTES, Index, MappedIndex, SparseIndex};
 use super::open_files::{FileSlot, OpenFiles};
+use super::pack::Pack;
 use crate::log::format::frame;
+use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{Access, StorageFile, read_full};
@@ -45,6 +51,8 @@ pub(in crate::log) struct Segment {
     /// The first offset that is read from this segment. It is above `base` only if an earlier
     /// segment holds the first offsets as well, which is damage.
     pub(in crate::log) first_visible: Offset,
+    /// The head, if the store was a pack when the segment was listed. Its extent then counts offsets, and the file.
+    pub(in crate::log) pack: Option<Arc<PackHead>>,
     dir: Arc<LogDir>,
     lookup: Lookup,
     files: Arc<FileSlot>,
@@ -76,12 +84,19 @@ impl Segment {
         Segment {
             base,
             first_visible: base,
+            pack: None,
             dir,
             lookup,
             files: Arc::default(),
             n_records: AtomicU64::new(visible.n_records),
             end: AtomicU64::new(visible.end),
         }
+    }
+
+    pub(in crate::log) fn packed(dir: Arc<LogDir>, pack: &Pack) -> Self {
+        let head = pack.head;
+        let extent = SegmentExtent { n_records: head.end.since(head.base), end: pack.len };
+        Segment { pack: Some(head.into()), ..Segment::sealed(head.base, dir, Lookup::Read, extent) }
     }
 
     /// The active segment. Its files stay open until [`Segment::seal`].
@@ -109,7 +124,21 @@ impl Segment {
     }
 
     fn open(&self) -> Result<Arc<OpenFiles>, LogError> {
-        let store = self.dir.open_file(&self.store_path(), Access::Read)?;
+        let files = Arc::new(self.open_files()?);
+        self.files.put(Arc::clone(&files));
+        Ok(files)
+    }
+
+    fn open_files(&self) -> Result<OpenFiles, LogError> {
+        let store = match self.dir.open_file(&self.store_path(), Access::Read) {
+            Err(error) if error.is_not_found() => {
+                return Pack::covering(&self.dir, self.base)?.map(OpenFiles::of_pack).ok_or(error);
+            }
+            store => store?,
+        };
+        if let Some(pack) = Pack::open(&store, self.base).map_err(|error| self.io(error))? {
+            return Ok(OpenFiles::of_pack(pack));
+        }
         let path = self.dir.index_path(self.base);
         let index = match self.dir.open_file(&path, Access::Read) {
             Ok(file) => {
@@ -120,15 +149,13 @@ impl Segment {
             Err(error) if error.is_not_found() => Index::Absent,
             Err(error) => return Err(error),
         };
-        let files = Arc::new(OpenFiles::new(store, index));
-        self.files.put(Arc::clone(&files));
-        Ok(files)
+        Ok(OpenFiles::new(store, index))
     }
 
     fn index_of(&self, file: Arc<dyn StorageFile>, len: u64) -> Index {
         let n_records = self.extent().n_records;
         // A mapping past the end of its file can't be read.
-        if matches!(self.lookup, Lookup::Mapped) && len >= n_records * ENTRY_BYTES {
+        if matches!(self.lookup, Lookup::Mapped) && len >= n_records.saturating_mul(ENTRY_BYTES) {
             Index::Mapped(MappedIndex::new(file, Access::Read, n_records))
         } else {
             Index::Read(file)
@@ -145,9 +172,24 @@ impl Segment {
         found.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
     }
 
-    /// Whether the log's directory can be listed and holds any segments.
-    pub(in crate::log) fn is_among_others(&self) -> bool {
-        self.dir.list().is_ok_and(|listing| !listing.segments.is_empty())
+    /// The base offset of the oldest segment in the log's directory, if that can be listed and holds any.
+    pub(in crate::log) fn oldest_in_directory(&self) -> Option<Offset> {
+        self.dir.list().ok()?.segments.first().map(|files| files.base)
+    }
+
+    /// The size of the entries in the index.
+    pub(in crate::log) fn index_bytes(&self) -> u64 {
+        if self.pack.is_some() { ENTRY_BYTES } else { self.extent().n_records * ENTRY_BYTES }
+    }
+
+    /// The size of the records' frames, uncompressed.
+    pub(in crate::log) fn frame_bytes(&self) -> u64 {
+        self.pack.as_ref().map_or_else(|| self.extent().end, |head| head.frame_bytes)
+    }
+
+    /// See [`PackHead::compacted_to`]; 0 for a plain segment.
+    pub(in crate::log) fn compacted_to(&self) -> Offset {
+        self.pack.as_ref().map_or(Offset(0), |head| head.compacted_to)
     }
 
     /// Whether the index file has an entry for each record, as far as opening the log could tell.
@@ -184,6 +226,9 @@ impl Segment {
             return Ok(result);
         }
         let files = self.files()?;
+        if let Some(pack) = &files.pack {
+            return self.with_packed_record(pack, offset, then);
+        }
         let mut cursor = self.cursor_at(&files, offset)?;
         let position = Position(cursor.position());
         match cursor.next(self.extent().end) {
@@ -204,13 +249,20 @@ impl Segment {
         }
     }
 
-    /// Where the frame at `offset` starts; for a later offset than its records have, where they end.
+    /// Where the frame at `offset` starts; for a later offset than its records have, where they end. In a pack this
+    /// is an estimate, as if all offsets had frames of one size.
     pub(in crate::log) fn position_of(&self, offset: Offset) -> Result<u64, LogError> {
-        let extent = self.extent();
-        if offset.since(self.base) >= extent.n_records {
-            return Ok(extent.end);
+        let n_offsets = self.extent().n_records;
+        let n_before = offset.since(self.base);
+        if n_before >= n_offsets {
+            return Ok(self.frame_bytes());
         }
-        Ok(self.cursor_at(&*self.files()?, offset)?.position())
+        let files = self.files()?;
+        if files.pack.is_some() {
+            let share = u128::from(self.frame_bytes()) * u128::from(n_before);
+            return Ok((share / u128::from(n_offsets)) as u64);
+        }
+        Ok(self.cursor_at(&files, offset)?.position())
     }
 
     /// Where the frame of a record starts and ends, as far as the index can tell.

@@ -64,6 +64,27 @@ impl SegmentList {
         segment.filter(|segment| offset < segment.next())
     }
 
+    /// The list with a pack in place of the segments that it covers.
+    pub(in crate::log) fn with_pack(&self, pack: Arc<Segment>) -> SegmentList {
+        let before = self.iter().take_while(|segment| segment.base < pack.base);
+        let after = self.iter().skip_while(|segment| segment.base < pack.next());
+        Vec::from_iter(before.chain([&pack]).chain(after).cloned()).into()
+    }
+
+    /// No record is superseded by one below this offset. The greatest offset if there is no record.
+    pub(in crate::log) fn clean_to(&self) -> Offset {
+        let clean_to = |segment: &Arc<Segment>| match &segment.pack {
+            Some(head) => Some(head.clean_to()),
+            None => Some(segment.base).filter(|base| *base < segment.next()),
+        };
+        self.iter().filter_map(clean_to).min().unwrap_or(Offset(u64::MAX))
+    }
+
+    /// Records may have been removed for successors below this offset.
+    pub(in crate::log) fn compacted_to(&self) -> Offset {
+        self.iter().map(|segment| segment.compacted_to()).max().unwrap_or_default()
+    }
+
     pub(in crate::log) fn push(&mut self, segment: Arc<Segment>) {
         match self.chunks.last_mut().filter(|chunk| chunk.len() < MAX_CHUNK_SEGMENTS) {
             Some(chunk) => Arc::make_mut(chunk).push(segment),

@@ -57,6 +57,13 @@ impl Window {
         &*self.file
     }
 
+    /// Holds `bytes` from position 0 on, in place of the file's content.
+    pub(in crate::log) fn load(&mut self, bytes: Vec<u8>) {
+        self.start = 0;
+        self.held = 0..bytes.len();
+        self.buffer = bytes;
+    }
+
     /// Bytes of memory that the buffer has already.
     pub(in crate::log) fn capacity_bytes(&self) -> u64 {
         self.buffer.len() as u64

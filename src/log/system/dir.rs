@@ -215,7 +215,10 @@ impl LogDir {
     }
 
     /// Creates the empty file that will replace `path`.
-    fn create_successor(&self, path: &Path) -> Result<(PathBuf, Arc<dyn StorageFile>), LogError> {
+    pub(in crate::log) fn create_successor(
+        &self,
+        path: &Path,
+    ) -> Result<(PathBuf, Arc<dyn StorageFile>), LogError> {
         let mut new = path.as_os_str().to_owned();
         new.push(UNFINISHED);
         let new = PathBuf::from(new);

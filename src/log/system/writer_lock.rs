@@ -7,6 +7,7 @@
 //! be the oldest, is the only one.
 
 use std::io::ErrorKind;
+use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
@@ -94,17 +95,32 @@ impl WriterLock {
         Ok(())
     }
 
+    /// Calls `rename`, which replaces the store at `base` by the file `new`. If that store is locked, `new` is first.
+    pub(in crate::log) fn replace_store(
+        &mut self,
+        dir: &LogDir,
+        (base, new): (Offset, &Path),
+        rename: impl FnOnce() -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
+        let Some((_, held)) = self.stores.iter_mut().find(|(locked, _)| *locked == base) else {
+            return rename();
+        };
+        let locked = WriterLock::lock_file(dir, new)?;
+        rename().map(|()| *held = locked)
+    }
+
     fn lock_store(&mut self, dir: &LogDir, base: Offset) -> Result<(), LogError> {
-        let path = dir.store_path(base);
-        let lock = || match dir.fs.lock_file(&path) {
+        self.stores.push((base, WriterLock::lock_file(dir, &dir.store_path(base))?));
+        Ok(())
+    }
+
+    fn lock_file(dir: &LogDir, path: &Path) -> Result<DirLock, LogError> {
+        let lock = || match dir.fs.lock_file(path) {
             // No other machine can lock it either, so the directory's lock has to be enough.
             Err(error) if error.kind() == ErrorKind::Unsupported => Ok(Some(DirLock::new(()))),
-            locked => locked.map_err(|error| LogError::io("lock", &path, error)),
+            locked => locked.map_err(|error| LogError::io("lock", path, error)),
         };
-        let locked =
-            with_retries(lock)?.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })?;
-        self.stores.push((base, locked));
-        Ok(())
+        with_retries(lock)?.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })
     }
 }
 

@@ -41,6 +41,14 @@ pub enum LogError {
         /// The offset that was requested.
         offset: Offset,
     },
+    /// Compaction has removed the record.
+    #[error(
+        "the record at offset {offset} was removed by compaction: its key has a newer record, or was deleted"
+    )]
+    Compacted {
+        /// The offset that was requested.
+        offset: Offset,
+    },
     /// Another writer has the directory open.
     #[error("{} is in use by another writer: stop it, or use another directory", dir.display())]
     InUse {

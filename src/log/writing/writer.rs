@@ -303,7 +303,7 @@ impl Writer {
     }
 }
 
-fn unix_micros() -> u64 {
+pub(in crate::log) fn unix_micros() -> u64 {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since_epoch.as_micros()).unwrap_or(u64::MAX)
 }

@@ -64,7 +64,8 @@ impl From<LogError> for ServiceError {
             | LogError::EntryRefused { .. }
             | LogError::NoSuchEntry { .. }
             // A panic of the storage thread ends the process, so no caller ever gets this one.
-            | LogError::Panicked => ServiceError::Internal { message: error.to_string() },
+            | LogError::Compacted { .. }
+ | LogError::Panicked => ServiceError::Internal { message: error.to_string() },
         }
     }
 }

@@ -12,6 +12,7 @@ impl LogError {
             LogError::OutOfRange { .. } => "offset_out_of_range",
             LogError::Corrupt(_) => "corrupt",
             LogError::Lost { .. } => "lost",
+            LogError::Compacted { .. } => "compacted",
             LogError::InUse { .. } => "in_use",
             LogError::OffsetMismatch { .. } => "offset_mismatch",
             LogError::RecordTooLarge { .. } => "record_too_large",
@@ -64,7 +65,9 @@ impl LogError {
             LogError::Corrupt(Corruption { segment, offset, position, .. }) => {
                 vec![("offset", offset.0), ("segment", segment.0), ("position", position.0)]
             }
-            LogError::Lost { offset } => vec![("offset", offset.0)],
+            LogError::Lost { offset } | LogError::Compacted { offset } => {
+                vec![("offset", offset.0)]
+            }
             LogError::OffsetMismatch { expected, next } => {
                 vec![("expected", expected.0), ("next", next.0)]
             }

@@ -8,6 +8,7 @@ use super::active_segment::start_segment;
 use super::early_sync::EarlySync;
 use super::space_needed::SpaceNeeded;
 use crate::log::segments::index::ENTRY_BYTES;
+use crate::log::segments::pack::Pack;
 use crate::log::segments::segment::Segment;
 use crate::log::types::{LogError, Stopwatch};
 use crate::log::writing::writer::Writer;
@@ -23,6 +24,22 @@ impl Writer {
         let segment =
             started.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Segment))?;
         self.append_to(segment)
+    }
+
+    /// Starts a segment after a pack that has taken the place of the empty active one.
+    pub(in crate::log) fn continue_after(&mut self, pack: &Pack) -> Result<(), LogError> {
+        let end = pack.head.end;
+        let segment = start_segment(&self.dir, &self.config, end)?;
+        let packed = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
+        self.view.set_segments(self.view.segments().with_pack(packed));
+        self.next = end;
+        self.append_to(segment)?;
+        self.last_timestamp_us = self.last_timestamp_us.max(pack.head.last_timestamp_us);
+        self.published_timestamp_us = self.last_timestamp_us;
+        self.view.set_last_timestamp_us(self.last_timestamp_us);
+        self.set_synced(end);
+        self.view.set_next(end);
+        Ok(())
     }
 
     /// Whether the active segment has no record.

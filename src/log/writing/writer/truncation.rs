@@ -50,8 +50,12 @@ impl Writer {
         // The next record may have any timestamp that isn't below the last kept record's.
         let (last_timestamp_us, splits_batch) = self.record_before(offset)?;
         let mut segments = (*self.view.segments()).clone();
+        // A pack takes no appends, so the segment after it stays.
+        let follows_pack = self.pack_before(offset).is_some();
         while segments.iter().nth(1).is_some()
-            && segments.last().is_some_and(|last| last.base >= offset)
+            && segments
+                .last()
+                .is_some_and(|it| it.base > offset || (it.base == offset && !follows_pack))
         {
             let Some(newest) = segments.pop() else { break };
             self.view.set_segments(segments.clone());
@@ -77,10 +81,18 @@ impl Writer {
         Ok(splits_batch)
     }
 
+    /// The newest timestamp of the pack that holds the offset before `offset`.
+    fn pack_before(&self, offset: Offset) -> Option<u64> {
+        self.view.pack_timestamp_us(Offset(offset.0.checked_sub(1)?))
+    }
+
     /// The timestamp of the record before `offset`, 0 if that has none or was removed; and whether its batch continues.
     fn record_before(&mut self, offset: Offset) -> Result<(u64, bool), LogError> {
         let mut before = offset;
         while before > self.view.lowest() {
+            if let Some(timestamp_us) = self.pack_before(before) {
+                return Ok((timestamp_us, false));
+            }
             before = Offset(before.0 - 1);
             let found = self.view.with_record(before, |record| {
                 let splits_batch = record.batch().has_more && before.next() == offset;

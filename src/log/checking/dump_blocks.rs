@@ -1,0 +1,87 @@
+//! Dumps the blocks of packs, which have no index entries. Works on a damaged log, and changes nothing.
+
+use std::ops::{ControlFlow, Range};
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::log::format::pack::BlockKind;
+use crate::log::segments::pack::block::BlockStart;
+use crate::log::segments::pack::{Pack, Span};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{Access, OsFileSystem};
+use crate::log::types::{CorruptReason, LogError, Offset, Position};
+
+/// A block of a pack, or damage in the place of blocks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DumpedBlock {
+    /// Base offset of the pack.
+    pub segment: Offset,
+    /// The offsets that the block covers, with those of removed records.
+    pub offsets: Range<Offset>,
+    /// Where it begins in the store.
+    pub position: Position,
+    /// Its length there.
+    pub bytes: u64,
+    /// `raw`, `zstd`, `lost` or `damaged`.
+    pub kind: &'static str,
+    /// The number of its records.
+    pub n_records: u64,
+    /// The length of their frames.
+    pub frame_bytes: u64,
+    /// Why it can't be read.
+    pub damage: Option<CorruptReason>,
+}
+
+/// Calls `on_block` for each block of all packs, or of the one with base offset `only`, until it returns `Break`.
+///
+/// # Errors
+/// `NoSuchLog`, `NotADirectory`, or an I/O error.
+pub fn dump_blocks(
+    dir: &Path,
+    only: Option<Offset>,
+    on_block: &mut dyn FnMut(DumpedBlock) -> ControlFlow<()>,
+) -> Result<(), LogError> {
+    let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
+    let mut segments = dir.list()?.segments;
+    segments.retain(|files| files.has_store && only.is_none_or(|base| base == files.base));
+    for files in segments {
+        let path = dir.store_path(files.base);
+        let failed = |error| LogError::io("read", &path, error);
+        let store = dir.open_file(&path, Access::Read)?;
+        let Some(pack) = Pack::open(&store, files.base).map_err(failed)? else { continue };
+        let mut at = pack.start();
+        while at.offset < pack.head.end {
+            let span = pack.span_at(at).map_err(failed)?;
+            let start = std::mem::replace(&mut at, span.end());
+            if on_block(describe(files.base, start, span)).is_break() {
+                return Ok(());
+            }
+        }
+    }
+    Ok(())
+}
+
+fn describe(segment: Offset, start: BlockStart, span: Span) -> DumpedBlock {
+    let end = span.end();
+    let dumped = DumpedBlock {
+        segment,
+        offsets: start.offset..end.offset,
+        position: Position(start.position),
+        bytes: end.position - start.position,
+        kind: "damaged",
+        n_records: 0,
+        frame_bytes: 0,
+        damage: None,
+    };
+    let header = match span {
+        Span::Block(block) => block.header,
+        Span::Damaged(damaged) => return DumpedBlock { damage: Some(damaged.reason), ..dumped },
+    };
+    let kind = match header.kind {
+        BlockKind::Raw => "raw",
+        BlockKind::Zstd => "zstd",
+        BlockKind::Lost => "lost",
+    };
+    DumpedBlock { kind, n_records: header.n_records, frame_bytes: header.decoded_bytes, ..dumped }
+}

@@ -1,0 +1,161 @@
+//! Puts packs into the log: in place of sealed segments, or at the end of a copy.
+//!
+//! Invariant: inputs are removed only once their pack's name is durable, and oldest first. So whoever misses a store
+//! finds the pack in the nearest one before it.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use crate::log::format::pack::PackHead;
+use crate::log::log::Log;
+use crate::log::packing::new_pack::NewPack;
+use crate::log::packing::options::{PackOptions, PackProgress, Packed};
+use crate::log::packing::pass::Pass;
+use crate::log::reading::pack_status::PackStatus;
+use crate::log::segments::pack::Pack;
+use crate::log::segments::segment::Segment;
+use crate::log::system::dir::SegmentFiles;
+use crate::log::system::writer_lock::WriterLock;
+use crate::log::types::{LogError, Offset};
+use crate::log::writing::writer::unix_micros;
+
+impl Log {
+    /// Runs one pass, which rewrites sealed segments as compressed or compacted packs. Appends and reads go on
+    /// meanwhile. Call [`Log::seal`] first to include the newest records.
+    ///
+    /// A pass may leave work for the next one: keys that didn't fit into memory, packs that have become small enough to
+    /// merge, and delete markers.
+    ///
+    /// # Errors
+    /// `Corrupt`, `Damaged`, `Closed`, `DiskFull` or an I/O error. Packs that were finished stay, and no record is
+    /// lost. After an I/O error in mid-swap the log rejects appends until it's opened again.
+    pub fn pack(&self, options: &PackOptions) -> Result<Packed, LogError> {
+        self.pack_with(options, &mut |_| ControlFlow::Continue(()))
+    }
+
+    /// Like [`Log::pack`]. Calls `progress` about once per MiB, which can stop the pass.
+    ///
+    /// # Errors
+    /// The errors of [`Log::pack`].
+    pub fn pack_with(
+        &self,
+        options: &PackOptions,
+        progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+    ) -> Result<Packed, LogError> {
+        let _packing = self.packing.lock();
+        self.permanent_rejection().map_or(Ok(()), Err)?;
+        let options = PackOptions {
+            before: options.before.min(self.committed_offset()),
+            merge_bytes: options.merge_bytes.min(self.config.segment_bytes),
+            ..options.clone()
+        };
+        let pass = Pass {
+            dir: &self.dir,
+            view: &self.view,
+            now_us: options.now_us.unwrap_or_else(unix_micros),
+            options,
+            on_progress: progress,
+            progress: PackProgress::default(),
+            packed: Packed::default(),
+        };
+        pass.run(&|inputs, new, pack| self.swap(inputs, new, pack))
+    }
+
+    /// How much of the log is packed. Reads no file.
+    #[must_use]
+    pub fn pack_status(&self) -> PackStatus {
+        PackStatus::of(&self.view)
+    }
+
+    /// The newest timestamp of the pack at `base`, whose record may be gone. `None` for a plain segment.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only servers have retention"))]
+    pub(crate) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
+        self.view.pack_timestamp_us(base)
+    }
+
+    fn swap(&self, inputs: &[Arc<Segment>], new: &NewPack, pack: &Pack) -> Result<bool, LogError> {
+        let mut lock = self.removing.lock();
+        self.permanent_rejection().map_or(Ok(()), Err)?;
+        let segments = self.view.segments();
+        let is_listed = |input: &Arc<Segment>| {
+            segments.holding(input.base).is_some_and(|listed| Arc::ptr_eq(listed, input))
+        };
+        if pack.head.base < self.view.lowest() || !inputs.iter().all(is_listed) {
+            return Ok(false);
+        }
+        self.commit_pack(new, &mut lock)?;
+        // Retention must not remove the pack while inputs are left, so a failure stops all writing.
+        let finished = self.replace_inputs(inputs, new, pack);
+        finished.map_err(|failure| self.writer().latch(failure.into_unknown()))?;
+        Ok(true)
+    }
+
+    fn commit_pack(&self, new: &NewPack, lock: &mut WriterLock) -> Result<(), LogError> {
+        lock.replace_store(&self.dir, (new.head().base, new.store_path()), || new.rename_store())
+    }
+
+    fn replace_inputs(
+        &self,
+        inputs: &[Arc<Segment>],
+        new: &NewPack,
+        pack: &Pack,
+    ) -> Result<(), LogError> {
+        self.dir.sync()?;
+        let packed = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
+        let writer = self.writer();
+        let previous = self.view.set_segments(self.view.segments().with_pack(packed));
+        drop(writer);
+        drop(previous);
+        new.rename_index()?;
+        for input in inputs.iter().skip(1) {
+            self.dir.remove_segment(SegmentFiles::whole(input.base))?;
+        }
+        Ok(())
+    }
+}
+
+/// For copies of compacted logs.
+#[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only copies need it"))]
+impl Log {
+    /// Seals the active segment, and begins a pack at the log's end. Nothing may be appended before the pack is.
+    pub(in crate::log) fn begin_pack(
+        &self,
+        compress: bool,
+        compacted_to: Offset,
+    ) -> Result<NewPack, LogError> {
+        self.resume()?;
+        self.seal()?;
+        let head = PackHead {
+            is_compressed: compress,
+            base: self.next_offset(),
+            written_us: unix_micros(),
+            compacted_to,
+            ..PackHead::default()
+        };
+        let mut new = NewPack::create(&self.dir, head)?;
+        new.note_time(self.last_timestamp_us().unwrap_or(0));
+        Ok(new)
+    }
+
+    /// Appends a pack durably, in place of the empty active segment.
+    pub(in crate::log) fn append_pack(&self, mut new: NewPack) -> Result<(), LogError> {
+        if new.head().end == new.head().base {
+            return Ok(());
+        }
+        let pack = new.finish()?;
+        let mut lock = self.removing.lock();
+        let mut writer = self.writer();
+        writer.rejection().map_or(Ok(()), Err)?;
+        if !writer.is_active_empty() || self.next_offset() != pack.head.base {
+            let expected = pack.head.base;
+            return Err(LogError::OffsetMismatch { expected, next: self.next_offset() });
+        }
+        self.commit_pack(&new, &mut lock)?;
+        let finished = self.dir.sync().and_then(|()| new.rename_index());
+        let finished = finished.and_then(|()| writer.continue_after(&pack));
+        finished.map_err(|failure| writer.latch(failure.into_unknown()))?;
+        drop(writer);
+        self.tailing_readers.wake_all();
+        Ok(())
+    }
+}

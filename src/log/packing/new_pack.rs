@@ -1,0 +1,145 @@
+//! A pack that doesn't have its name yet. Its files are removed unless it gets one.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::log::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Stamp};
+use crate::log::format::pack::{PackHead, split_frame};
+use crate::log::format::record::RecordRef;
+use crate::log::reading::frames::Frames;
+use crate::log::segments::frame_error::FrameError;
+use crate::log::segments::index::ENTRY_BYTES;
+use crate::log::segments::pack::writer::PackWriter;
+use crate::log::segments::pack::{Pack, Span};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::write_full;
+use crate::log::types::LogError;
+
+/// The files `BASE.store.new` and `BASE.index.new`.
+#[derive(Debug)]
+pub(in crate::log) struct NewPack {
+    dir: LogDir,
+    store_path: PathBuf,
+    index_path: Option<PathBuf>,
+    pub(super) writer: PackWriter,
+}
+
+impl NewPack {
+    /// See [`PackWriter::new`] for `head`.
+    pub(in crate::log) fn create(dir: &LogDir, head: PackHead) -> Result<NewPack, LogError> {
+        let (store_path, file) = dir.create_successor(&dir.store_path(head.base))?;
+        let writer = PackWriter::new(file, head);
+        Ok(NewPack { dir: dir.clone(), store_path, index_path: None, writer })
+    }
+
+    pub(in crate::log) const fn head(&self) -> &PackHead {
+        &self.writer.head
+    }
+
+    pub(in crate::log) fn store_path(&self) -> &Path {
+        &self.store_path
+    }
+
+    /// See [`PackWriter::note_time`].
+    pub(in crate::log) fn note_time(&mut self, timestamp_us: u64) {
+        self.writer.note_time(timestamp_us);
+    }
+
+    pub(super) fn write_failed(&self, error: io::Error) -> LogError {
+        LogError::io("write", &self.store_path, error)
+    }
+
+    /// Verifies and adds the frames of a response that begins at the pack's end. Those for a standalone log lose their
+    /// Raft index.
+    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only copies need it"))]
+    pub(in crate::log) fn put_copied(
+        &mut self,
+        frames: &Frames,
+        is_standalone: bool,
+    ) -> Result<(), LogError> {
+        let rejected = |reason: String| LogError::EntryRefused { index: 0, reason };
+        let mut encoded = Vec::new();
+        let mut rest = &frames.bytes[..];
+        while !rest.is_empty() {
+            let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
+            let (record, after) =
+                decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
+            let is_older = record.timestamp_us.unwrap_or(0) < self.head().last_timestamp_us;
+            if is_older || !(self.head().end..frames.next).contains(&record.offset) {
+                return Err(rejected(format!("record {} is out of order", record.offset)));
+            }
+            encoded.resize((record.frame_bytes + MAX_OVERHEAD_BYTES) as usize, 0);
+            let n_bytes =
+                frame::encode_again(&mut encoded, &record, &stamp(&record, is_standalone));
+            self.writer
+                .put(&record, &encoded[..n_bytes])
+                .map_err(|error| self.write_failed(error))?;
+            rest = after;
+        }
+        self.writer.extend_to(frames.next);
+        self.writer.head.purged_to = self.writer.head.purged_to.max(frames.purged_to);
+        Ok(())
+    }
+
+    /// Makes both files durable, and decodes the store once more, since it is about to be the only copy.
+    pub(in crate::log) fn finish(&mut self) -> Result<Pack, LogError> {
+        let pack = self.writer.finish().map_err(|error| self.write_failed(error))?;
+        pack.store.sync_all().map_err(|error| LogError::io("sync", &self.store_path, error))?;
+        verify(&pack).map_err(|error| LogError::io("verify", &self.store_path, error))?;
+        let (path, index) = self.dir.create_successor(&self.dir.index_path(pack.head.base))?;
+        let path = self.index_path.insert(path);
+        let written = write_full(&*index, &[0; ENTRY_BYTES as usize], 0);
+        written
+            .and_then(|()| index.sync_all())
+            .map_err(|error| LogError::io("write", path, error))?;
+        Ok(pack)
+    }
+
+    /// The commit point. The caller syncs the directory.
+    pub(in crate::log) fn rename_store(&self) -> Result<(), LogError> {
+        self.rename(&self.store_path, &self.dir.store_path(self.head().base))
+    }
+
+    /// The old index is replaced rather than truncated, since readers may have it mapped.
+    pub(in crate::log) fn rename_index(&self) -> Result<(), LogError> {
+        let to = self.dir.index_path(self.head().base);
+        self.index_path.as_ref().map_or(Ok(()), |from| self.rename(from, &to))
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> Result<(), LogError> {
+        self.dir.fs.rename(from, to).map_err(|error| LogError::io("rename to", to, error))
+    }
+}
+
+impl Drop for NewPack {
+    fn drop(&mut self) {
+        for path in self.index_path.iter().chain([&self.store_path]) {
+            // The next open removes a file that stays.
+            let _ = self.dir.remove_if_there(path);
+        }
+    }
+}
+
+/// A copy's fields. `unsynced` described the source's disk, and a pack is durable as a whole.
+fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
+    let own = record.batch();
+    Stamp {
+        offset: record.offset,
+        term: record.term,
+        timestamp_us: record.timestamp_us,
+        unsynced: 0,
+        batch: BatchFields { raft_index: if is_standalone { 0 } else { own.raft_index }, ..own },
+        producer: record.producer(),
+    }
+}
+
+fn verify(pack: &Pack) -> io::Result<()> {
+    let invalid = |reason| io::Error::new(io::ErrorKind::InvalidData, reason);
+    pack.walk(|span| match span {
+        Span::Block(block) => block.for_each(|_, _| Ok(())).map_err(|error| match error {
+            FrameError::Corrupt(reason) => invalid(reason),
+            FrameError::Io(error) => error,
+        }),
+        Span::Damaged(damaged) => Err(invalid(damaged.reason)),
+    })
+}

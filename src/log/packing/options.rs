@@ -1,0 +1,79 @@
+//! What a pass is asked to do, and what it reports.
+
+use std::time::Duration;
+
+use crate::log::types::Offset;
+
+/// Default of [`PackOptions::memory_bytes`]: 100 MiB, which hold 3.6 million keys.
+pub const DEFAULT_COMPACT_MEMORY_BYTES: u64 = 100 << 20;
+
+/// The options of [`Log::pack`](crate::log::Log::pack). By default a pass does nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PackOptions {
+    /// Compresses blocks. Without the feature `zstd` they stay raw.
+    pub compress: bool,
+    /// Removes each record that has a later one with the same key.
+    pub compact: bool,
+    /// Only segments that end at or before this offset are rewritten. Default: all sealed ones.
+    pub before: Offset,
+    /// Records from this offset on are not removed, and supersede no others. Default: no limit.
+    pub keep_from: Offset,
+    /// Purges a delete marker once it has been its key's only record for this long. Default: never.
+    pub retain_deletes: Option<Duration>,
+    /// The most memory for keys. With more keys, compaction takes several passes.
+    pub memory_bytes: u64,
+    /// Compaction merges neighbours up to this size, and at most to the log's `segment_bytes`.
+    pub merge_bytes: u64,
+    /// Compaction merges only neighbours whose records span at most this time, so that retention can remove them.
+    pub merge_age: Option<Duration>,
+    /// The free disk space. A rewrite whose inputs are larger fails before it begins. Default: no limit.
+    pub free_bytes: u64,
+    /// The time in Unix microseconds. Default: the system's clock.
+    pub now_us: Option<u64>,
+}
+
+impl Default for PackOptions {
+    fn default() -> Self {
+        PackOptions {
+            compress: false,
+            compact: false,
+            before: Offset(u64::MAX),
+            keep_from: Offset(u64::MAX),
+            retain_deletes: None,
+            memory_bytes: DEFAULT_COMPACT_MEMORY_BYTES,
+            merge_bytes: u64::MAX,
+            merge_age: None,
+            free_bytes: u64::MAX,
+            now_us: None,
+        }
+    }
+}
+
+/// The result of a pass.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Packed {
+    /// The number of segments that were rewritten; 0 if there was nothing to do.
+    pub n_segments: u64,
+    /// The number of packs that have taken their place.
+    pub n_packs: u64,
+    /// The number of records that were removed.
+    pub n_removed: u64,
+    /// The size of the rewritten segments' files.
+    pub bytes_before: u64,
+    /// The size of the new packs' files.
+    pub bytes_after: u64,
+    /// Whether the pass was stopped before its end.
+    pub is_stopped: bool,
+}
+
+/// How far a pass has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PackProgress {
+    /// The bytes of frames that were read.
+    pub done_bytes: u64,
+    /// The bytes of frames that the pass will read, as far as it knows.
+    pub total_bytes: u64,
+}

@@ -1,0 +1,137 @@
+//! Moves a frame cursor through the blocks of a pack, from one run of consecutive records to the next.
+
+use std::io;
+use std::sync::Arc;
+
+use super::block::{Block, BlockStart};
+use super::{DamagedBlocks, Pack, Span};
+use crate::log::format::frame::{self, Stamp};
+use crate::log::format::pack::{BlockHeader, BlockKind, split_frame};
+use crate::log::format::record::{NewRecord, TYPE_LOST};
+use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::types::{CorruptReason, Offset, Position};
+
+/// How many tombstones of a lost block are made at once.
+const MAX_TOMBSTONES: usize = 1024;
+
+/// What a pack has at an offset.
+#[derive(Debug)]
+pub(in crate::log) enum Found {
+    /// The frame cursor is at the record, and reads all before `until`. Their frames end at or before `end`.
+    Run {
+        until: Offset,
+        end: u64,
+    },
+    /// Compaction has removed the records before `until`.
+    Removed {
+        until: Offset,
+    },
+    /// A repair has discarded the records before `until`.
+    Lost {
+        until: Offset,
+    },
+    Damaged(DamagedBlocks),
+}
+
+/// A position in a pack. Offsets have to be asked for in ascending order.
+#[derive(Debug)]
+pub(in crate::log) struct PackCursor {
+    pack: Arc<Pack>,
+    /// The block whose frames the frame cursor holds, and where the next one begins.
+    block: Option<(BlockHeader, BlockStart)>,
+}
+
+impl PackCursor {
+    /// The cursor, and the frame cursor that it moves.
+    pub(in crate::log) fn new(pack: &Arc<Pack>) -> (PackCursor, FrameCursor) {
+        let start = RecordPosition { offset: pack.head.base, position: Position(0) };
+        let frames = FrameCursor::new(Arc::clone(&pack.store), pack.head.base, start);
+        (PackCursor { pack: Arc::clone(pack), block: None }, frames)
+    }
+
+    pub(in crate::log) fn pack(&self) -> &Pack {
+        &self.pack
+    }
+
+    /// Moves `frames` to `offset`, which lies in the pack.
+    pub(in crate::log) fn seek(
+        &mut self,
+        frames: &mut FrameCursor,
+        offset: Offset,
+    ) -> io::Result<Found> {
+        loop {
+            let span = match &self.block {
+                Some((header, end)) if offset < end.offset => {
+                    let start = BlockStart { offset, position: header.position };
+                    let damaged =
+                        |reason| Found::Damaged(DamagedBlocks { start, end: *end, reason });
+                    return Ok(seek_in_block(header, frames, offset).unwrap_or_else(damaged));
+                }
+                Some((_, end)) if offset == end.offset => self.pack.span_at(*end)?,
+                _ => self.pack.span_holding(offset)?,
+            };
+            match span {
+                Span::Block(block) => self.enter(block, frames),
+                Span::Damaged(damaged) => return Ok(Found::Damaged(damaged)),
+            }
+        }
+    }
+
+    fn enter(&mut self, block: Block, frames: &mut FrameCursor) {
+        let end = block.end();
+        frames.load(block.frames, block.header.offsets.start);
+        self.block = Some((block.header, end));
+    }
+
+    /// After [`Found::Lost`]: loads the tombstones that stand for the first lost records from `offset` on.
+    pub(in crate::log) fn tombstones(&self, frames: &mut FrameCursor, offset: Offset) -> Found {
+        let Some((header, end)) = &self.block else { return Found::Lost { until: offset } };
+        let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
+        let timestamp_us = Some(header.timestamp_us);
+        let until = end.offset.min(offset.plus(MAX_TOMBSTONES as u64));
+        let mut bytes = Vec::new();
+        for offset in (offset.0..until.0).map(Offset) {
+            frame::encode(
+                &mut bytes,
+                &tombstone,
+                &Stamp { offset, timestamp_us, ..Stamp::default() },
+            );
+        }
+        let end = bytes.len() as u64;
+        frames.load(bytes, offset);
+        Found::Run { until, end }
+    }
+}
+
+fn seek_in_block(
+    header: &BlockHeader,
+    frames: &mut FrameCursor,
+    offset: Offset,
+) -> Result<Found, CorruptReason> {
+    let until = header.offsets.end;
+    let end = header.decoded_bytes;
+    if header.kind == BlockKind::Lost {
+        return Ok(Found::Lost { until });
+    }
+    if header.is_dense() {
+        while frames.expected() < offset {
+            let (skipped, _) = split_frame(frames.held())?;
+            frames.skip(skipped.len() as u64, frames.expected().next());
+        }
+        return Ok(Found::Run { until, end });
+    }
+    while !frames.held().is_empty() {
+        let (bytes, _) = split_frame(frames.held())?;
+        // The block's checksum holds, and the cursor verifies the record's own when it reads it.
+        let found = frame::decode_with(bytes, true)?.offset;
+        if found > offset {
+            return Ok(Found::Removed { until: found.min(until) });
+        }
+        if found == offset {
+            frames.skip(0, offset);
+            return Ok(Found::Run { until: offset.next(), end });
+        }
+        frames.skip(bytes.len() as u64, found.next());
+    }
+    Ok(Found::Removed { until })
+}

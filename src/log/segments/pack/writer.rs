@@ -1,0 +1,149 @@
+//! Writes a pack: collects frames into blocks, and ends with the table and the head.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::Pack;
+use crate::log::format::compression;
+use crate::log::format::pack::{
+    BlockHeader, BlockKind, HEAD_BYTES, MAX_DECODED_BYTES, PackHead, Table,
+};
+use crate::log::format::record::RecordRef;
+use crate::log::system::fs::{StorageFile, write_full};
+use crate::log::types::Offset;
+
+/// A block ends with the frame that passes this size. Larger blocks compress little better, and slow random reads.
+const BLOCK_BYTES: usize = 32 << 10;
+
+const WRITE_BYTES: usize = 1 << 20;
+
+/// A pack that is being written.
+#[derive(Debug)]
+pub(in crate::log) struct PackWriter {
+    file: Arc<dyn StorageFile>,
+    /// The head so far. Its `table_position` is where the next block will begin.
+    pub(in crate::log) head: PackHead,
+    oldest_marker: Option<Offset>,
+    table: Table,
+    /// The block that is being collected: its first offset, and its records.
+    block_start: Offset,
+    n_block_records: u64,
+    frames: Vec<u8>,
+    /// The end of the file, which isn't written yet.
+    unwritten: Vec<u8>,
+    n_written: u64,
+}
+
+impl PackWriter {
+    /// Takes from `head` the base, and all that doesn't describe the records.
+    pub(in crate::log) fn new(file: Arc<dyn StorageFile>, head: PackHead) -> PackWriter {
+        let head = PackHead {
+            end: head.base,
+            first_timestamp_us: 0,
+            last_timestamp_us: 0,
+            n_records: 0,
+            frame_bytes: 0,
+            table_position: HEAD_BYTES,
+            ..head
+        };
+        PackWriter {
+            file,
+            head,
+            oldest_marker: None,
+            table: Table::default(),
+            block_start: head.base,
+            n_block_records: 0,
+            frames: Vec::new(),
+            unwritten: Vec::new(),
+            n_written: HEAD_BYTES,
+        }
+    }
+
+    /// Adds a record after all others. The offsets in between count as removed.
+    pub(in crate::log) fn put(&mut self, record: &RecordRef<'_>, frame: &[u8]) -> io::Result<()> {
+        self.frames.extend_from_slice(frame);
+        self.n_block_records += 1;
+        self.head.n_records += 1;
+        self.head.frame_bytes += frame.len() as u64;
+        self.head.end = record.offset.next();
+        self.note_time(record.timestamp_us.unwrap_or(0));
+        if self.oldest_marker.is_none() && record.is_delete_marker() {
+            self.oldest_marker = Some(record.offset);
+        }
+        if self.frames.len() >= BLOCK_BYTES { self.end_block() } else { Ok(()) }
+    }
+
+    /// Notes the time of a record, also of one that is left out.
+    pub(in crate::log) fn note_time(&mut self, timestamp_us: u64) {
+        if self.head.first_timestamp_us == 0 {
+            self.head.first_timestamp_us = timestamp_us;
+        }
+        self.head.last_timestamp_us = self.head.last_timestamp_us.max(timestamp_us);
+    }
+
+    /// Lets the offsets up to `end` count as removed.
+    pub(in crate::log) fn extend_to(&mut self, end: Offset) {
+        self.head.end = self.head.end.max(end);
+    }
+
+    /// Adds a block that stands for lost records.
+    pub(in crate::log) fn put_lost(&mut self, offsets: Range<Offset>) -> io::Result<()> {
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        self.extend_to(offsets.start);
+        self.end_block()?;
+        self.extend_to(offsets.end);
+        self.put_block(BlockKind::Lost, None)
+    }
+
+    fn end_block(&mut self) -> io::Result<()> {
+        if self.block_start == self.head.end {
+            return Ok(());
+        }
+        let compresses = self.head.is_compressed && self.frames.len() as u64 <= MAX_DECODED_BYTES;
+        match compresses.then(|| compression::compress(&self.frames)).flatten() {
+            Some(compressed) => self.put_block(BlockKind::Zstd, Some(&compressed)),
+            None => self.put_block(BlockKind::Raw, None),
+        }
+    }
+
+    fn put_block(&mut self, kind: BlockKind, compressed: Option<&[u8]>) -> io::Result<()> {
+        let header = BlockHeader {
+            kind,
+            position: self.head.table_position,
+            offsets: self.block_start..self.head.end,
+            n_records: self.n_block_records,
+            decoded_bytes: self.frames.len() as u64,
+            timestamp_us: self.head.last_timestamp_us,
+        };
+        let stored = header.encode(compressed.unwrap_or(&self.frames));
+        self.table.push(&header);
+        self.head.table_position += stored.len() as u64;
+        self.unwritten.extend_from_slice(&stored);
+        self.block_start = self.head.end;
+        self.n_block_records = 0;
+        self.frames.clear();
+        if self.unwritten.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        write_full(&*self.file, &self.unwritten, self.n_written)?;
+        self.n_written += self.unwritten.len() as u64;
+        self.unwritten.clear();
+        Ok(())
+    }
+
+    /// Writes the rest, without a sync.
+    pub(in crate::log) fn finish(&mut self) -> io::Result<Pack> {
+        self.end_block()?;
+        self.head.oldest_marker = self.oldest_marker.unwrap_or(self.head.end);
+        let head = self.head.encode();
+        self.unwritten.extend_from_slice(&self.table.encode());
+        self.unwritten.extend_from_slice(&head);
+        self.flush()?;
+        write_full(&*self.file, &head, 0)?;
+        Ok(Pack { store: Arc::clone(&self.file), head: self.head, len: self.n_written })
+    }
+}
