@@ -49,6 +49,11 @@ fn catalogs() {
 }
 
 #[test]
+fn packs() {
+    play_back("pack", super::pack);
+}
+
+#[test]
 fn json_lines() {
     play_back("json_lines", super::json_lines);
 }

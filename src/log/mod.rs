@@ -63,6 +63,9 @@ pub(crate) mod fuzzing;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../../fuzz/properties/catalog.rs"]
 pub(crate) mod fuzzing_catalog;
+#[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
+#[path = "../../fuzz/properties/pack.rs"]
+pub(crate) mod fuzzing_pack;
 
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{

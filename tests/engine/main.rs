@@ -9,6 +9,7 @@
 //! - `batches`: a batch is in the log as a whole or not at all
 //! - `committed`: what users see while consensus decides, and syncs on demand
 //! - `preallocation`: the zeros that are written ahead of the records
+//! - `packs`: compression and compaction, with crashes, damage and readers
 //!
 //! Formats and damage
 //! - `format`: every byte of a log, compared with golden files and an independent encoder
@@ -64,6 +65,7 @@ mod member;
 #[path = "../support/memory.rs"]
 mod memory;
 mod model;
+mod packs;
 mod power_cuts;
 mod preallocation;
 #[cfg(feature = "program")]

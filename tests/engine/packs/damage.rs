@@ -1,0 +1,105 @@
+//! Damage in a pack costs at most its block, is reported, and never passes for removed records.
+
+use std::fs;
+use std::ops::ControlFlow;
+
+use proglog::log::{
+    Consent, DumpedBlock, Log, LogConfig, LogError, Offset, Record, Verdict, dump_blocks, repair,
+};
+
+use super::{all, compaction, config, pack_fully, put};
+use crate::support::{LogDir, intact_records, verify};
+
+/// One pack of several blocks, its records, and its blocks.
+fn packed(compress: bool) -> (LogDir, Vec<Record>, Vec<DumpedBlock>) {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), LogConfig { segment_bytes: 1 << 20, ..config() });
+    let log = log.expect("a log");
+    (0..1500).for_each(|n| drop(put(&log, if n % 3 == 0 { 0 } else { n }, false)));
+    log.seal().expect("a seal");
+    let mut options = compaction(1);
+    options.compress = compress;
+    pack_fully(&log, &options);
+    let mut blocks = Vec::new();
+    let on_block = &mut |block| {
+        blocks.push(block);
+        ControlFlow::Continue(())
+    };
+    dump_blocks(&dir.path(), None, on_block).expect("blocks");
+    assert!(blocks.len() > 2);
+    (dir, all(&log), blocks)
+}
+
+#[test]
+fn a_flipped_bit_costs_at_most_its_block() {
+    for compress in [false, true] {
+        let (intact, kept, blocks) = packed(compress);
+        let store = fs::read(intact.file("0.store")).expect("a store");
+        let in_blocks = blocks.iter().flat_map(|it| [3, 7, 14, 60].map(|n| it.position.0 + n));
+        let len = store.len() as u64;
+        for at in in_blocks.chain([0, 8, 40, len - 1, len - 145, len - 150, len - 165]) {
+            let dir = LogDir::copy_of(&intact.path());
+            let mut flipped = store.clone();
+            flipped[at as usize] ^= 0x10;
+            fs::write(dir.file("0.store"), flipped).expect("a store");
+            let hit =
+                blocks.iter().find(|it| (it.position.0..it.position.0 + it.bytes).contains(&at));
+            let lost = hit.map_or(Offset(0)..Offset(0), |block| block.offsets.clone());
+            let others =
+                Vec::from_iter(kept.iter().filter(|it| !lost.contains(&it.offset)).cloned());
+
+            let verdict = if hit.is_some() { Verdict::Damaged } else { Verdict::NeedsRecovery };
+            assert_eq!(verify(&dir.path()).verdict(), verdict, "byte {at}");
+            let log = Log::open(&dir.path(), config()).expect("a log");
+            let (found, skipped) = intact_records(log.scan(Offset(0)).expect("a scan"));
+            assert!(
+                found == others && skipped.into_iter().eq(lost.start.0..lost.end.0),
+                "byte {at}"
+            );
+            for record in others.iter().step_by(97) {
+                assert_eq!(log.read(record.offset).expect("a record"), *record, "byte {at}");
+            }
+            drop(log);
+
+            let left = repair(&dir.path(), Consent::Lossless).expect("a repair").left;
+            assert_eq!(left.len(), usize::from(hit.is_some()), "byte {at}");
+            repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+            let report = verify(&dir.path());
+            assert_eq!((report.findings, report.lost), (vec![], lost.end.since(lost.start)));
+            assert!(all(&Log::open(&dir.path(), config()).expect("a log")) == others, "byte {at}");
+        }
+    }
+}
+
+#[test]
+fn a_missing_block_ends_a_pass_and_stays_lost_after_a_repair() {
+    let (dir, _, blocks) = packed(false);
+    let mut store = fs::read(dir.file("0.store")).expect("a store");
+    let missing = &blocks[1];
+    store[missing.position.0 as usize..][..missing.bytes as usize].fill(0);
+    fs::write(dir.file("0.store"), &store).expect("a store");
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    assert!(matches!(log.read(missing.offsets.start), Err(LogError::Corrupt(_))));
+    assert!(matches!(log.pack(&compaction(2)), Err(LogError::Corrupt(_))));
+    assert_eq!(fs::read(dir.file("0.store")).expect("a store"), store);
+    drop(log);
+
+    repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    assert_eq!(log.pack(&compaction(2)).expect("a pass").n_packs, 1);
+    assert!(matches!(log.read(missing.offsets.start), Err(LogError::Lost { .. })));
+    let mut scan = log.scan(Offset(0)).expect("a scan");
+    while scan.next_record().transpose().expect("a record").is_some() {}
+    assert_eq!(scan.take_lost(), std::slice::from_ref(&missing.offsets));
+}
+
+#[test]
+fn a_pack_that_is_cut_short_is_damage_and_keeps_its_offsets() {
+    let (dir, _, blocks) = packed(true);
+    let store = fs::read(dir.file("0.store")).expect("a store");
+    fs::write(dir.file("0.store"), &store[..blocks[1].position.0 as usize + 9]).expect("a store");
+    assert!(Log::open(&dir.path(), config()).expect("a log").refusal().is_some());
+    repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+    let report = verify(&dir.path());
+    assert_eq!((report.lost, report.next_offset), (1500 - blocks[1].offsets.start.0, Offset(1500)));
+}
