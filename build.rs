@@ -28,7 +28,14 @@ fn generate() -> Result<(), Box<dyn Error>> {
         let mut shared = Vec::from_iter(file.enum_type.iter().map(|kind| external(kind.name())));
         for message in &mut file.message_type {
             match ADDED_FIELDS.iter().find(|(name, _)| *name == message.name()) {
-                Some((_, added)) => message.field.retain(|field| field.name() != *added),
+                Some((_, first)) => {
+                    let fields = message.field.iter();
+                    let n_released = fields.take_while(|field| field.name() != *first).count();
+                    message.field.truncate(n_released);
+                    // Each `optional` field has a oneof of its own, which has to go with it.
+                    let oneofs = message.field.iter().filter_map(|field| field.oneof_index);
+                    message.oneof_decl.truncate(oneofs.max().map_or(0, |last| last as usize + 1));
+                }
                 None if CONTAINERS.contains(&message.name()) => {}
                 None => shared.push(external(message.name())),
             }
@@ -47,10 +54,11 @@ fn generate() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The last field of messages that were released without it. A new field breaks a program that builds or destructures
-/// the struct, so `wire::v1` lacks these, and `wire::extended` has them.
+/// The first field that messages were released without. A new field breaks a program that builds or destructures the
+/// struct, so `wire::v1` lacks these and the fields after them, and `wire::extended` has them.
 #[cfg(feature = "program")]
-const ADDED_FIELDS: [(&str, &str); 6] = [
+const ADDED_FIELDS: [(&str, &str); 7] = [
+    ("LogSettings", "compact"),
     ("Cursor", "group"),
     ("ProduceBatchRequest", "producer"),
     ("ProduceBatchResponse", "duplicate"),
@@ -61,7 +69,18 @@ const ADDED_FIELDS: [(&str, &str); 6] = [
 
 /// The messages that contain one of those, so that `wire::extended` needs its own version of them, too.
 #[cfg(feature = "program")]
-const CONTAINERS: [&str; 2] = ["SetCursorsResponse", "ListCursorsResponse"];
+const CONTAINERS: &[&str] = &[
+    "SetCursorsResponse",
+    "ListCursorsResponse",
+    "LogSummary",
+    "CreateLogRequest",
+    "ConfigureLogRequest",
+    "ListLogsResponse",
+    "Topic",
+    "CreateTopicRequest",
+    "ConfigureTopicRequest",
+    "ListTopicsResponse",
+];
 
 /// The methods of services that were released without them. A new method breaks a program that implements the
 /// service's trait, so only `wire::extended` has these.

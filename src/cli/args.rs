@@ -188,8 +188,17 @@ pub(crate) fn command() -> ClapCommand {
 mod tests {
     use super::*;
 
-    const LOG_SETTINGS: [&str; 4] =
-        ["retain-age", "retain-bytes", "segment-bytes", "max-record-bytes"];
+    const LOG_SETTINGS: [&str; 9] = [
+        "retain-age",
+        "retain-bytes",
+        "segment-bytes",
+        "max-record-bytes",
+        "compact",
+        "compress",
+        "compact-min-lag",
+        "compact-max-lag",
+        "retain-deletes",
+    ];
 
     #[test]
     fn the_definitions_hold_together() {

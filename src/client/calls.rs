@@ -17,7 +17,7 @@ use super::status::reject_unconfirmed;
 use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
 use crate::log::{LogId, LogName};
 use crate::service::{Offset, Record};
-use crate::wire::{ALLOW_UNCONFIRMED, v1};
+use crate::wire::{ALLOW_UNCONFIRMED, extended, v1};
 
 /// A client of a server, or of a cluster. Cheap to clone; all clones share the connection.
 ///
@@ -251,7 +251,7 @@ impl Client {
         let listed =
             async { connection.logs.clone().list_logs(request).await.map_err(Connection::explain) };
         let listed = self.await_response(connection, self.call_timeout(), listed).await?;
-        let log = listed.into_inner().logs.pop().and_then(v1::LogSummary::parse);
+        let log = listed.into_inner().logs.pop().and_then(extended::LogSummary::parse);
         self.shared
             .log
             .bind(&log.ok_or_else(|| AttemptFailure::Protocol("it has no log".to_owned()))?);

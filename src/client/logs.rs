@@ -7,15 +7,16 @@ use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, LogSummary, Offset, SettingsChange};
 use crate::service::UPGRADE_NEEDED;
+use crate::wire::extended as v1;
 use crate::wire::status::with_code;
-use crate::wire::v1;
 
 impl Client {
     /// Creates an empty log.
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `too_many_logs`, `bad_log_settings`, or `log_exists`, which a retry after a lost
-    /// response gets, too. A server without named logs responds with `upgrade_needed`.
+    /// response gets, too. A server without named logs responds with `upgrade_needed`. So does one without compaction
+    /// and compression if they are asked for, but it may have created the log without them.
     pub async fn create_log(
         &self,
         name: &LogName,
@@ -27,13 +28,14 @@ impl Client {
             let request = request.clone();
             async move { connection.logs.create_log(request).await.map_err(Connection::explain) }
         };
-        self.summary(self.unbound().call_with_retries(call).await?)
+        let log = self.summary(self.unbound().call_with_retries(call).await?)?;
+        self.check_packing(SettingsChange::to(settings), &log).map(|()| log)
     }
 
     /// Replaces the settings of one named log. [`Client::configure_topic`] does so for all partitions of a topic.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `no_such_log` or `bad_log_settings`.
+    /// [`ClientError::Refused`] with `no_such_log`, `bad_log_settings` or `upgrade_needed`.
     pub async fn configure_log(
         &self,
         name: &LogName,
@@ -47,12 +49,42 @@ impl Client {
         name: &LogName,
         change: SettingsChange,
     ) -> Result<LogSummary, ClientError> {
+        let basic = change.without_unset_packing();
+        let log = match self.send_change(name, change).await {
+            // Version 0.1.1 rejects the names of the settings that it lacks.
+            Err(error) if error.code() == "bad_log_settings" && basic != change => {
+                self.send_change(name, basic).await?
+            }
+            sent => sent?,
+        };
+        self.check_packing(change, &log).map(|()| log)
+    }
+
+    /// Fails if the server has ignored the settings about packing, as version 0.1.1 does.
+    fn check_packing(&self, change: SettingsChange, log: &LogSummary) -> Result<(), ClientError> {
+        if !change.settings().has_packing() || log.settings.has_packing() {
+            return Ok(());
+        }
+        let message = format!(
+            "the server has ignored the settings of compaction and compression: log {} exists, but without them",
+            log.name
+        );
+        let hint = "upgrade it to version 0.1.2, and set them again";
+        let status = with_code(Code::FailedPrecondition, UPGRADE_NEEDED, &message, hint);
+        Err(self.error(AttemptFailure::of(&status)))
+    }
+
+    async fn send_change(
+        &self,
+        name: &LogName,
+        change: SettingsChange,
+    ) -> Result<LogSummary, ClientError> {
         let call = |mut connection: Connection| {
             let (log, log_id) = connection.log_and_id();
             let request = v1::ConfigureLogRequest {
                 log,
                 log_id,
-                settings: Some(change.settings().into()),
+                settings: Some(v1::LogSettings::of_numbers(change.0.map(Option::flatten))),
                 unset: change.unset_names(),
             };
             async move { connection.logs.configure_log(request).await.map_err(Connection::explain) }

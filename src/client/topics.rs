@@ -7,8 +7,8 @@ use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, SettingsChange, TopicSummary};
 use crate::service::UPGRADE_NEEDED;
+use crate::wire::extended as v1;
 use crate::wire::status::with_code;
-use crate::wire::v1;
 
 impl Client {
     /// Creates a topic with all its partitions, or nothing. [`LogName::partition`] names the log of each.
@@ -68,7 +68,7 @@ impl Client {
             let request = v1::ConfigureTopicRequest {
                 topic: name.to_string(),
                 log_id: connection.log_and_id().1,
-                settings: Some(change.settings().into()),
+                settings: Some(v1::LogSettings::of_numbers(change.0.map(Option::flatten))),
                 unset: change.unset_names(),
                 partitions: n_partitions,
             };

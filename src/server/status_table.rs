@@ -42,6 +42,7 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
         }
         ServiceError::EmptyBatch
         | ServiceError::ReservedType { .. }
+        | ServiceError::Failed(LogError::KeyRequired { .. })
         | ServiceError::TimestampAhead { .. } => {
             row(StatusCode::BAD_REQUEST, Code::InvalidArgument)
         }

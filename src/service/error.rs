@@ -166,7 +166,10 @@ impl ServiceError {
                 LogError::TakesNoPart { .. } | LogError::DiskHangs { .. } | LogError::Removed,
             ) => TAKES_NO_PART,
             ServiceError::Failed(
-                error @ (LogError::Catalog(_) | LogError::Producer(_) | LogError::UpgradeNeeded),
+                error @ (LogError::Catalog(_)
+                | LogError::Producer(_)
+                | LogError::KeyRequired { .. }
+                | LogError::UpgradeNeeded),
             ) => error.code(),
             ServiceError::Failed(_) => "failed",
             ServiceError::Closed => "closed",
@@ -223,6 +226,9 @@ impl ServiceError {
             }
             ServiceError::Failed(LogError::Catalog(error)) => catalog_hint(error),
             ServiceError::Failed(LogError::Producer(error)) => producer_hint(error),
+            ServiceError::Failed(LogError::KeyRequired { .. }) => {
+                "give each record a key, or use a log that isn't compacted"
+            }
             ServiceError::Failed(LogError::UpgradeNeeded) => {
                 "upgrade all nodes, and start those that are down: `proglog cluster status` lists them"
             }

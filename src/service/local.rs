@@ -13,6 +13,7 @@ pub(super) mod storage;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use self::disk_monitor::DiskMonitor;
 use self::slot::Slot;
@@ -114,6 +115,9 @@ impl LocalLog {
     ) -> Result<PendingAppend, ServiceError> {
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
             return Err(rejection.clone());
+        }
+        if self.slot.requires_keys.load(Ordering::Relaxed) {
+            NewRecord::check_keys(&batch.records)?;
         }
         let (mut job, pending) = self.storage.budget.admit(batch, self.slot.meter.start()).await?;
         let records = job.batch.records.iter().map(NewRecord::borrowed);

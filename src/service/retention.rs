@@ -41,11 +41,16 @@ impl Retention {
         self.max_age.is_none() && self.max_bytes.is_none()
     }
 
-    /// This retention, overridden by the settings of a named log.
+    /// This retention, overridden by the settings of a named log. A compacted log has only its own: the server's
+    /// would remove the newest values of keys.
     pub(crate) fn with(self, settings: &LogSettings) -> Retention {
+        let default = if settings.compact { Retention::default() } else { self };
         Retention {
-            max_age: settings.retain_age.or(self.max_age).filter(|age| *age != Duration::MAX),
-            max_bytes: settings.retain_bytes.or(self.max_bytes).filter(|bytes| *bytes != u64::MAX),
+            max_age: settings.retain_age.or(default.max_age).filter(|age| *age != Duration::MAX),
+            max_bytes: settings
+                .retain_bytes
+                .or(default.max_bytes)
+                .filter(|bytes| *bytes != u64::MAX),
         }
     }
 

@@ -47,6 +47,13 @@ impl NewRecord {
         self.borrowed().content_bytes()
     }
 
+    /// Rejects a batch for a compacted log, if a record has no key.
+    #[cfg(feature = "directory")]
+    pub(crate) fn check_keys(records: &[NewRecord]) -> Result<(), log::LogError> {
+        let keyless = records.iter().position(|record| record.key.is_none());
+        keyless.map_or(Ok(()), |index| Err(log::LogError::KeyRequired { record: index as u64 + 1 }))
+    }
+
     /// The size of the record in a segment or a message, or a bit more.
     pub(crate) fn encoded_bytes(&self) -> u64 {
         AROUND_RECORD + self.content_bytes() + AROUND_HEADER * self.headers.len() as u64

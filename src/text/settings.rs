@@ -1,4 +1,4 @@
-//! Limits of retention, as people write them.
+//! Limits of retention and compaction, as people write them.
 
 use std::time::Duration;
 
@@ -20,6 +20,11 @@ pub(crate) fn parse_retain_age(text: &str) -> Result<Duration, String> {
         Err(_) if text == "0" => Err(nothing_kept(text)),
         parsed => parsed,
     }
+}
+
+/// Parses a time about compaction, which may be zero or `unlimited`.
+pub(crate) fn parse_lag(text: &str) -> Result<Duration, String> {
+    if NO_LIMIT.contains(&text) { Ok(Duration::MAX) } else { parse_duration(text) }
 }
 
 /// Parses a size. The largest possible one stands for `unlimited`.
@@ -45,6 +50,7 @@ pub(crate) fn age_text(age_ms: u64) -> String {
     let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
     match units.into_iter().find(|(unit_ms, _)| age_ms.is_multiple_of(*unit_ms)) {
         _ if age_ms == u64::MAX => UNLIMITED.to_owned(),
+        _ if age_ms == 0 => "0s".to_owned(),
         Some((unit_ms, unit)) => format!("{}{unit}", age_ms / unit_ms),
         None => format!("{age_ms}ms"),
     }

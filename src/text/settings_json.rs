@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use super::settings::{UNLIMITED, age_text, parse_retain_age, parse_retain_bytes};
+use super::settings::{UNLIMITED, age_text, parse_lag, parse_retain_age, parse_retain_bytes};
 use super::values::parse_bytes;
 use crate::log::{LogSettings, SettingsChange};
 
@@ -29,6 +29,27 @@ pub(crate) struct Settings {
     #[serde(deserialize_with = "bytes", serialize_with = "write_bytes")]
     #[cfg_attr(feature = "program", schema(value_type = Option<Value>))]
     max_record_bytes: Setting,
+    /// Whether records are removed once their key has a newer one. Such a log rejects records without a key, and has
+    /// only its own retention.
+    #[serde(deserialize_with = "flag", serialize_with = "write_flag")]
+    #[cfg_attr(feature = "program", schema(value_type = Option<bool>))]
+    compact: Setting,
+    /// Whether sealed segments are compressed.
+    #[serde(deserialize_with = "flag", serialize_with = "write_flag")]
+    #[cfg_attr(feature = "program", schema(value_type = Option<bool>))]
+    compress: Setting,
+    /// Records younger than this are left out of compaction, such as `1h`.
+    #[serde(deserialize_with = "lag", serialize_with = "write_age")]
+    #[cfg_attr(feature = "program", schema(value_type = Option<String>))]
+    compact_min_lag: Setting,
+    /// The longest time that new records wait for compaction, such as `1d`; or `unlimited`.
+    #[serde(deserialize_with = "lag", serialize_with = "write_age")]
+    #[cfg_attr(feature = "program", schema(value_type = Option<String>))]
+    compact_max_lag: Setting,
+    /// How long delete markers stay after they were compacted, such as `7d`; or `unlimited`.
+    #[serde(deserialize_with = "lag", serialize_with = "write_age")]
+    #[cfg_attr(feature = "program", schema(value_type = Option<String>))]
+    retain_deletes: Setting,
 }
 
 /// The number of a topic's partitions, and the settings of all its logs. A change keeps what it leaves out.
@@ -52,6 +73,21 @@ pub(crate) struct TopicSettings {
     #[serde(deserialize_with = "bytes")]
     #[schema(value_type = Option<Value>)]
     max_record_bytes: Setting,
+    #[serde(deserialize_with = "flag")]
+    #[schema(value_type = Option<bool>)]
+    compact: Setting,
+    #[serde(deserialize_with = "flag")]
+    #[schema(value_type = Option<bool>)]
+    compress: Setting,
+    #[serde(deserialize_with = "lag")]
+    #[schema(value_type = Option<String>)]
+    compact_min_lag: Setting,
+    #[serde(deserialize_with = "lag")]
+    #[schema(value_type = Option<String>)]
+    compact_max_lag: Setting,
+    #[serde(deserialize_with = "lag")]
+    #[schema(value_type = Option<String>)]
+    retain_deletes: Setting,
 }
 
 #[cfg(feature = "program")]
@@ -62,6 +98,11 @@ impl TopicSettings {
             self.retain_bytes,
             self.segment_bytes,
             self.max_record_bytes,
+            self.compact,
+            self.compress,
+            self.compact_min_lag,
+            self.compact_max_lag,
+            self.retain_deletes,
         ])
     }
 }
@@ -71,16 +112,36 @@ type Setting = Option<Option<u64>>;
 
 impl From<LogSettings> for Settings {
     fn from(settings: LogSettings) -> Settings {
-        let [retain_age, retain_bytes, segment_bytes, max_record_bytes] =
+        let [retain_age, retain_bytes, segment_bytes, max_record_bytes, packing @ ..] =
             SettingsChange::to(settings).0;
-        Settings { retain_age, retain_bytes, segment_bytes, max_record_bytes }
+        let [compact, compress, compact_min_lag, compact_max_lag, retain_deletes] = packing;
+        Settings {
+            retain_age,
+            retain_bytes,
+            segment_bytes,
+            max_record_bytes,
+            compact,
+            compress,
+            compact_min_lag,
+            compact_max_lag,
+            retain_deletes,
+        }
     }
 }
 
 impl From<Settings> for SettingsChange {
     fn from(settings: Settings) -> SettingsChange {
-        let Settings { retain_age, retain_bytes, segment_bytes, max_record_bytes } = settings;
-        SettingsChange([retain_age, retain_bytes, segment_bytes, max_record_bytes])
+        SettingsChange([
+            settings.retain_age,
+            settings.retain_bytes,
+            settings.segment_bytes,
+            settings.max_record_bytes,
+            settings.compact,
+            settings.compress,
+            settings.compact_min_lag,
+            settings.compact_max_lag,
+            settings.retain_deletes,
+        ])
     }
 }
 
@@ -124,6 +185,18 @@ fn retained_bytes<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Erro
 
 fn bytes<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
     setting(json, parse_bytes)
+}
+
+fn lag<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
+    setting(json, |text| parse_lag(text).map(LogSettings::age_to_ms))
+}
+
+fn flag<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
+    Ok(Some(Option::<bool>::deserialize(json)?.map(u64::from)))
+}
+
+fn write_flag<S: Serializer>(flag: &Setting, json: S) -> Result<S::Ok, S::Error> {
+    flag.flatten().map(|flag| flag != 0).serialize(json)
 }
 
 fn write_age<S: Serializer>(age_ms: &Setting, json: S) -> Result<S::Ok, S::Error> {

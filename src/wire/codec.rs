@@ -121,7 +121,13 @@ impl MessageLimits for v1::ConfigureLogRequest {
     }
 }
 
-impl MessageLimits for v1::ConfigureTopicRequest {
+impl MessageLimits for extended::ConfigureLogRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        v1::ConfigureLogRequest::check(message)
+    }
+}
+
+impl MessageLimits for extended::ConfigureTopicRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         v1::ConfigureLogRequest::check(message)
     }
@@ -189,13 +195,13 @@ pub(crate) fn bad_filter(reason: &str) -> Status {
 impl MessageLimits for extended::ProduceBatchResponse {}
 impl MessageLimits for extended::ConsumeBatchResponse {}
 impl MessageLimits for extended::GetLogResponse {}
-impl MessageLimits for v1::Topic {}
-impl MessageLimits for v1::CreateTopicRequest {}
+impl MessageLimits for extended::Topic {}
+impl MessageLimits for extended::CreateTopicRequest {}
 impl MessageLimits for v1::DeleteTopicRequest {}
 impl MessageLimits for v1::DeleteTopicResponse {}
 impl MessageLimits for v1::GetTopicRequest {}
 impl MessageLimits for v1::ListTopicsRequest {}
-impl MessageLimits for v1::ListTopicsResponse {}
+impl MessageLimits for extended::ListTopicsResponse {}
 impl MessageLimits for v1::ProduceResponse {}
 impl MessageLimits for v1::ProduceBatchResponse {}
 impl MessageLimits for v1::ConsumeRequest {}
@@ -223,6 +229,9 @@ impl MessageLimits for v1::DeleteCursorRequest {}
 impl MessageLimits for v1::DeleteCursorResponse {}
 impl MessageLimits for v1::ListCursorsRequest {}
 impl MessageLimits for v1::ListCursorsResponse {}
+impl MessageLimits for extended::LogSummary {}
+impl MessageLimits for extended::CreateLogRequest {}
+impl MessageLimits for extended::ListLogsResponse {}
 impl MessageLimits for extended::SetCursorsResponse {}
 impl MessageLimits for extended::ListCursorsResponse {}
 impl MessageLimits for v1::ListGroupsRequest {}

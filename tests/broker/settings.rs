@@ -57,8 +57,10 @@ fn a_rejected_setting_is_named_and_nothing_changes() {
         ("segment.bytes", "-1"),
         ("segment.bytes", "1"),
         ("max.message.bytes", "0"),
-        ("cleanup.policy", "compact"),
-        ("cleanup.policy", "compact,delete"),
+        ("cleanup.policy", "compact,shred"),
+        ("compression.type", "brotli"),
+        ("max.compaction.lag.ms", "0"),
+        ("delete.retention.ms", "-1"),
         ("message.timestamp.type", "LogAppendTime"),
         ("min.insync.replicas", "2"),
         ("unclean.leader.election.enable", "true"),
@@ -79,6 +81,25 @@ fn a_rejected_setting_is_named_and_nothing_changes() {
         assert_eq!(created, Err(code::INVALID_CONFIG), "{setting:?}");
     }
     assert_own(&mut broker.connect(), TOPIC, &[]);
+}
+
+#[test]
+fn only_the_delete_policy_lets_retention_trim_a_compacted_topic() {
+    let broker = Broker::start_with(&["--retain-age", "1h"]);
+    let check = |changes: &[_], policy: &str, retention: &str| {
+        assert_eq!(change_topic(&broker, changes, false), (0, String::new()));
+        let shown = describe(&Wire::new(broker.connect(), 4), TOPIC);
+        assert_eq!([&shown["cleanup.policy"], &shown["retention.ms"]], [policy, retention]);
+    };
+    check(&[Set(DAY.0, DAY.1), Set("cleanup.policy", "compact")], "compact", "-1");
+    check(&[Set(DAY.0, DAY.1)], "compact", "-1");
+    check(&[Append("cleanup.policy", "delete")], "compact,delete", "-1");
+    check(&[Set(DAY.0, DAY.1)], "compact,delete", DAY.1);
+    check(&[Subtract("cleanup.policy", "delete")], "compact", "-1");
+    let keyless = Batch::of(&[Record::of(b"value")]).encode();
+    assert_eq!(broker.connect().produce(TOPIC, &keyless), Err(code::INVALID_RECORD));
+    check(&[Delete("cleanup.policy")], "delete", "3600000");
+    assert_eq!(broker.connect().produce(TOPIC, &keyless), Ok(0));
 }
 
 #[test]
@@ -115,7 +136,7 @@ fn the_settings_that_are_shown_can_be_written_back() {
 fn operations_that_make_no_sense_are_rejected() {
     let broker = Broker::start();
     for (second, error) in [
-        (Append("cleanup.policy", "compact"), code::INVALID_CONFIG),
+        (Append("cleanup.policy", "shred"), code::INVALID_CONFIG),
         (Subtract("cleanup.policy", "delete"), code::INVALID_CONFIG),
         (Append("retention.bytes", "5000"), code::INVALID_CONFIG),
         (Subtract("retention.bytes", "5000"), code::INVALID_CONFIG),

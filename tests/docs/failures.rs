@@ -52,7 +52,9 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
         ProducerError::OutOfOrder { sequence: 2, expected: 1 },
     ];
     let errors = of_logs.map(LogError::from).into_iter().chain(of_producers.map(LogError::from));
-    errors.chain([LogError::UpgradeNeeded]).map(ServiceError::from)
+    errors
+        .chain([LogError::UpgradeNeeded, LogError::KeyRequired { record: 1 }])
+        .map(ServiceError::from)
 }
 
 /// Returns the example after `error`. The match has no wildcard, so a new kind can't be forgotten.

@@ -60,7 +60,7 @@ def change_settings(address: str) -> None:
     change("retention.bytes", "1000000")
     assert own_settings() == {"retention.ms": "86400000", "retention.bytes": "1000000"}
     change("retention.ms", None)
-    expect_error("INVALID_CONFIG", lambda: change("cleanup.policy", "compact"), "cleanup.policy")
+    expect_error("INVALID_CONFIG", lambda: change("cleanup.policy", "shred"), "cleanup.policy")
     assert own_settings() == {"retention.bytes": "1000000"}
     # AlterConfigs is deprecated, but older tools have nothing else.
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
@@ -119,7 +119,7 @@ def check_what_is_unsupported_fails_at_once() -> None:
         admin = admin_client()
         transactional = ck.Producer(settings({"transactional_id": "one"}))
         expect_error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", lambda: transactional.init_transactions(WAIT))
-        expect_error("INVALID_CONFIG", create("a", 1, **{"cleanup.policy": "compact"}), "no compaction")
+        expect_error("INVALID_CONFIG", create("a", 1, **{"cleanup.policy": "shred"}), "use delete, compact or both")
         expect_error("INVALID_CONFIG", create("a", 1, **{"flush.us": "1"}), "flush.us")
         expect_error("INVALID_REPLICATION_FACTOR", create("a", 1, 3))
         expect_error("TOPIC_EXCEPTION", create("a~1", 1))

@@ -15,6 +15,7 @@ use std::io::{ErrorKind, Write};
 use std::time::{Duration, Instant};
 
 pub(crate) use self::args::AppendArgs;
+use self::batch::LogSink;
 use self::inputs::Input;
 use self::pipeline::{AppendOutcome, Target, append_all};
 use self::tally::Tally;
@@ -97,7 +98,7 @@ fn append_to_directory(
 ) -> anyhow::Result<AppendOutcome> {
     let initial_offset = Offset(args.first_offset.unwrap_or_default());
     let opened = open_soon(context, &LogConfig { initial_offset, ..args.log.to_config() });
-    let (log, _lock) = opened.map_err(|error| match error {
+    let (log, logs) = opened.map_err(|error| match error {
         LogError::InUse { .. } => Failure::from(&error).hint(MANY_WRITERS),
         _ => Failure::from(&error),
     })?;
@@ -110,8 +111,12 @@ fn append_to_directory(
     })?;
     let LogConfig { max_record_bytes, segment_bytes, .. } = *log.config();
     let is_highest = max_record_bytes == MAX_RECORD_BYTES_LIMIT;
+    let requires_keys = match &logs {
+        Some(logs) => logs.list()?.get(&context.log).map_err(LogError::from)?.settings.compact,
+        None => false,
+    };
     let target = Target {
-        sink: &log,
+        sink: &LogSink { log: &log, requires_keys },
         last_timestamp_us: log.last_timestamp_us(),
         next_offset: Some(log.next_offset()),
         max_record_bytes,

@@ -7,6 +7,7 @@ mod command;
 mod cursor;
 mod filter_args;
 mod follow;
+mod latest;
 mod merge;
 mod printer;
 #[cfg(feature = "program")]
@@ -19,14 +20,17 @@ use std::io::Write;
 
 pub(crate) use self::args::ReadArgs;
 use self::chomp::ChompWriter;
+use self::latest::Latest;
 use self::setup::{advise, printer, start_time};
 use crate::cli::parsing::local_time;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
-use crate::log::LogReader;
+use crate::cli::target::Target;
+use crate::log::{LogEntry, LogReader, RecordRef};
 use crate::text::format::RecordFormat;
+use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::resolve;
 use crate::text::time::now_us;
 
@@ -41,6 +45,10 @@ pub(crate) fn run(
     let format = args.format.clone().unwrap_or(by_output);
     check_delimiter(&args, &format)?;
     local_time::note(context, args.offset.time_points());
+    if args.latest && (args.cursor.is_some() || !matches!(args.offset, OffsetSpec::Start)) {
+        let hint = "leave out --offset and --cursor; `--offset -1` is the newest record";
+        return Err(Failure::usage("--latest reads the whole log").hint(hint).into());
+    }
     if let Some(name) = &args.cursor {
         if let Some(topic) = &args.topic {
             let hint =
@@ -88,6 +96,9 @@ fn print(
     if let Some(name) = &args.topic {
         return topic::print(name, &args, &format, context, out);
     }
+    if args.latest {
+        return print_latest(args, format, context, out);
+    }
     #[cfg(feature = "program")]
     if let Some(address) = &args.server.server {
         return server::print(address, &args, format, context, out);
@@ -113,4 +124,37 @@ fn print(
     printer.progress.finish_and_clear();
     printed?;
     Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
+}
+
+/// Prints the newest record of each key; with `--follow`, then all that is appended.
+fn print_latest<W: Write>(
+    args: ReadArgs,
+    format: RecordFormat,
+    context: &Context,
+    out: &mut W,
+) -> anyhow::Result<Exit> {
+    let target = match &args.server.server {
+        #[cfg(feature = "program")]
+        Some(address) => Target::Server(server::connect(address, &args, &format, context, &[])?.0),
+        _ => Target::directory(&context.root),
+    };
+    let log = match context.log.is_default() {
+        true => LogEntry::default(),
+        false => target.logs(Some(&context.log))?.remove(0),
+    };
+    let render = |record: &RecordRef<'_>, _: u32, text: &mut Vec<u8>| {
+        // Writing to a `Vec` never fails.
+        let _ = format.write(record, args.delimiter.unwrap_or(b'\n'), text);
+    };
+    let mut latest = Latest::new(&args, context, &render);
+    let end = latest.scan(&target, &log)?;
+    let has_skipped = latest.has_skipped;
+    let n_printed = latest.print(out)?;
+    let mut exit = Exit::Done;
+    if args.follow {
+        let count = args.count.map(|count| count - n_printed);
+        let args = ReadArgs { latest: false, offset: OffsetSpec::From(end.0), count, ..args };
+        exit = print(args, format, context, out)?;
+    }
+    Ok(if has_skipped { Exit::Damaged } else { exit })
 }

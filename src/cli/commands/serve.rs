@@ -283,6 +283,7 @@ fn default_settings(args: &ServeArgs) -> LogSettings {
         retain_bytes: retention.max_bytes,
         segment_bytes: Some(log.segment_bytes),
         max_record_bytes: Some(log.max_record_bytes),
+        ..LogSettings::default()
     }
 }
 

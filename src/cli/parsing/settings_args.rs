@@ -4,7 +4,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
 
 use crate::log::{LogSettings, SettingsChange};
-use crate::text::settings::{parse_retain_age, parse_retain_bytes};
+use crate::text::settings::{parse_lag, parse_retain_age, parse_retain_bytes};
 use crate::text::values::parse_bytes;
 
 /// The settings of a log. They have no environment variables, whose names would clash with the server's.
@@ -25,6 +25,28 @@ pub(crate) struct SettingsArgs {
     /// Reject records larger than this, which a server's own limit caps; or `default`
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     max_record_bytes: Option<Setting>,
+
+    /// Keep only the newest record of each key, and reject records without one; --compact=false ends that
+    #[arg(long, value_name = "BOOL", value_parser = flag)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    compact: Option<Setting>,
+
+    /// Compress sealed segments; also --compress=false, or =default
+    #[arg(long, value_name = "BOOL", value_parser = flag)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    compress: Option<Setting>,
+
+    /// Leave records younger than this out of compaction; `default` is none
+    #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = lag)]
+    compact_min_lag: Option<Setting>,
+
+    /// Compact new records at the latest after this time; `default` is 7d, or half of --retain-deletes
+    #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = lag)]
+    compact_max_lag: Option<Setting>,
+
+    /// Remove delete markers this long after they were compacted; or `unlimited`, or `default`
+    #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = lag)]
+    retain_deletes: Option<Setting>,
 }
 
 /// `None` follows the writer's flag.
@@ -47,10 +69,29 @@ fn bytes(text: &str) -> Result<Setting, String> {
     setting(text, parse_bytes)
 }
 
+fn lag(text: &str) -> Result<Setting, String> {
+    setting(text, |text| parse_lag(text).map(LogSettings::age_to_ms))
+}
+
+fn flag(text: &str) -> Result<Setting, String> {
+    let parse = |text: &str| text.parse::<bool>().map(u64::from);
+    let parsed = (text != "default").then(|| parse(text)).transpose();
+    parsed.map(Setting).map_err(|_| "use true, false or default".to_owned())
+}
+
 impl SettingsArgs {
     pub(crate) fn change(&self) -> SettingsChange {
-        let settings =
-            [self.retain_age, self.retain_bytes, self.segment_bytes, self.max_record_bytes];
+        let settings = [
+            self.retain_age,
+            self.retain_bytes,
+            self.segment_bytes,
+            self.max_record_bytes,
+            self.compact,
+            self.compress,
+            self.compact_min_lag,
+            self.compact_max_lag,
+            self.retain_deletes,
+        ];
         SettingsChange(settings.map(|setting| Some(setting?.0)))
     }
 
@@ -61,6 +102,11 @@ impl SettingsArgs {
             ("retain_bytes", &mut self.retain_bytes),
             ("segment_bytes", &mut self.segment_bytes),
             ("max_record_bytes", &mut self.max_record_bytes),
+            ("compact", &mut self.compact),
+            ("compress", &mut self.compress),
+            ("compact_min_lag", &mut self.compact_min_lag),
+            ("compact_max_lag", &mut self.compact_max_lag),
+            ("retain_deletes", &mut self.retain_deletes),
         ] {
             setting.take_if(|_| matches.value_source(id) != Some(ValueSource::CommandLine));
         }

@@ -37,7 +37,7 @@ pub(super) struct Decider {
     round: Round<'static>,
     /// Where in the round each log's appends are gathered.
     appends: BTreeMap<LogId, usize>,
-    /// The names of the members that groups were last found to wait for.
+    /// The names of the members whose upgrade was last found missing.
     awaited: Vec<String>,
 }
 
@@ -99,6 +99,7 @@ impl Decider {
     /// The outcome of a request, if its round is executed.
     pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
         let decided = match request {
+            _ if request.sets_packing() && !self.may_pack() => Err(LogError::UpgradeNeeded),
             Request::Append { log, batch, producer } => self.append(log, batch, *producer).await,
             Request::Change(change) => {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
@@ -124,7 +125,8 @@ impl Decider {
         batch: &Batch,
         producer: Option<Producer>,
     ) -> Result<Outcome, LogError> {
-        let own_limit = self.catalog.find(name, Some(*id))?.settings.max_record_bytes;
+        let settings = self.catalog.find(name, Some(*id))?.settings;
+        let own_limit = settings.max_record_bytes;
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
         let records = batch.records.iter().map(NewRecord::borrowed);
@@ -137,6 +139,9 @@ impl Decider {
                 }
                 None => self.rebuild(*id).await?,
             }
+        }
+        if settings.compact {
+            NewRecord::check_keys(&batch.records)?;
         }
         check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
@@ -246,9 +251,15 @@ impl Decider {
 
     /// Whether cursors may be marked as a group's. A node of protocol 2, also a learner, would stop at such a round.
     fn may_mark(&mut self) -> bool {
-        if self.catalog.has_group_cursors() {
-            return true;
-        }
+        self.catalog.has_group_cursors() || self.are_all_upgraded()
+    }
+
+    /// Whether logs may get settings about packing, at which such a node would stop, too.
+    fn may_pack(&mut self) -> bool {
+        self.catalog.logs().any(|log| log.settings.has_packing()) || self.may_mark()
+    }
+
+    fn are_all_upgraded(&mut self) -> bool {
         let consensus = &self.consensus;
         let speaks = |id| id == consensus.id() || consensus.peer_table.speaks(id, TOPICS_PROTOCOL);
         let awaited = consensus.status().members.into_iter().filter(|member| !speaks(member.id));
@@ -256,7 +267,7 @@ impl Decider {
         if !awaited.is_empty() && awaited != self.awaited {
             tracing::warn!(
                 nodes = awaited.join(","),
-                "groups can't be reset, and their offsets aren't marked, until these nodes are upgraded and reachable"
+                "groups can't be reset, their offsets aren't marked, and logs can't be compacted or compressed, until these nodes are upgraded and reachable"
             );
         }
         self.awaited = awaited;

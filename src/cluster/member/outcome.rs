@@ -123,6 +123,7 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
         "record_too_large" => LogError::RecordTooLarge { bytes: number, max },
         "batch_too_large" => LogError::BatchTooLarge { bytes: number, max },
         "reserved_type" => LogError::ReservedType { record_type: small(number) },
+        "key_required" => LogError::KeyRequired { record: number },
         "empty_batch" => LogError::EmptyBatch,
         "offset_out_of_range" => LogError::OutOfRange {
             offset,
@@ -184,6 +185,7 @@ mod tests {
             LogError::BatchTooLarge { bytes: 7, max: 5 },
             LogError::ReservedType { record_type: 9 },
             LogError::EmptyBatch,
+            LogError::KeyRequired { record: 2 },
             LogError::OutOfRange { offset: Offset(9), lowest: Offset(1), next: Offset(5) },
             CatalogError::NoSuchLog { name: name() }.into(),
             CatalogError::LogExists { name: name() }.into(),

@@ -50,7 +50,25 @@ impl Request {
                 1
             }
             Request::Topic(_) | Request::Change(Change::Group(..)) => TOPICS_PROTOCOL,
+            // An older leader would drop these settings, and report success.
+            _ if self.sets_packing() => TOPICS_PROTOCOL,
             _ => WAL_PROTOCOL,
+        }
+    }
+
+    /// Whether the request gives a log a setting about packing.
+    pub(crate) fn sets_packing(&self) -> bool {
+        match self {
+            Request::Change(Change::Create { settings, .. })
+            | Request::Topic(TopicChange {
+                action: TopicAction::Create { settings, .. }, ..
+            }) => settings.has_packing(),
+            Request::Change(Change::Configure { change, .. })
+            | Request::Topic(TopicChange {
+                action: TopicAction::Configure { settings: change, .. },
+                ..
+            }) => change.settings().has_packing(),
+            _ => false,
         }
     }
 
@@ -273,10 +291,26 @@ mod tests {
     use crate::log::LogSettings;
 
     #[test]
+    fn settings_about_packing_are_never_forwarded_to_an_older_leader() {
+        let name = LogName::new("orders").expect("a name");
+        let id = LogId(7);
+        let plain = LogSettings::default();
+        let compacted = LogSettings { compact: true, ..plain };
+        for (settings, protocol) in [(plain, WAL_PROTOCOL), (compacted, TOPICS_PROTOCOL)] {
+            let create = Change::Create { name: name.clone(), id, settings, max_logs: 0 };
+            let change = SettingsChange::to(settings);
+            for change in [create, Change::Configure { name: name.clone(), id, change }] {
+                assert_eq!(Request::Change(change).protocol(), protocol);
+            }
+        }
+    }
+
+    #[test]
     fn every_request_comes_through_whole() {
         let name = LogName::new("orders").expect("a name");
         let id = LogId(7);
-        let change = SettingsChange([None, Some(None), Some(Some(4096)), None]);
+        let change =
+            SettingsChange(std::array::from_fn(|n| [None, Some(None), Some(Some(1))][n % 3]));
         let update =
             CursorUpdate { note: Some(String::new()), ..CursorUpdate::new("c", Offset(3)) };
         let held = CursorUpdate { hold: Some(false), ..update.clone().expecting(Expected::Absent) };

@@ -8,7 +8,7 @@ pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=TOPICS_PROTOCOL;
 /// The first version with rounds, checkpoints and named logs.
 pub(crate) const WAL_PROTOCOL: u32 = 2;
 
-/// The first version with marked cursors, whose leaders change whole topics and groups.
+/// The first version with marked cursors and packed logs, whose leaders change whole topics and groups.
 pub(crate) const TOPICS_PROTOCOL: u32 = 3;
 
 /// Why two nodes without a common protocol version reject each other.

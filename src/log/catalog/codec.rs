@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use super::cursor::Cursor;
 use super::entry::LogEntry;
-use super::settings::LogSettings;
+use super::settings::{LogSettings, N_BASIC_SETTINGS, N_SETTINGS};
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
-/// The field numbers of a log's settings. Field 7 has its cursors, so a further setting takes 8 and follows those.
-const SETTING_FIELDS: [u8; 4] = [3, 4, 5, 6];
+/// The field numbers of a log's settings. Field 7, between the basic ones and the others, has its cursors.
+const SETTING_FIELDS: [u8; N_SETTINGS] = [3, 4, 5, 6, 8, 9, 10, 11, 12];
 
 pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
@@ -65,18 +65,30 @@ pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
         message.message(3, |message| {
             message.fixed_64(1, log.id.0);
             message.bytes(2, log.name.as_str().as_bytes());
-            write_settings(message, &log.settings);
-            for cursor in log.cursors() {
-                message.message(7, |message| write_cursor(message, cursor));
-            }
+            write_settings_around(message, &log.settings, |message| {
+                for cursor in log.cursors() {
+                    message.message(7, |message| write_cursor(message, cursor));
+                }
+            });
         });
     }
 }
 
 pub(in crate::log) fn write_settings(message: &mut MessageWriter, settings: &LogSettings) {
-    for (field, setting) in SETTING_FIELDS.into_iter().zip(settings.to_numbers()) {
+    write_settings_around(message, settings, |_| {});
+}
+
+fn write_settings_around(
+    message: &mut MessageWriter,
+    settings: &LogSettings,
+    write_cursors: impl FnOnce(&mut MessageWriter),
+) {
+    let mut fields = SETTING_FIELDS.into_iter().zip(settings.to_numbers());
+    for (field, setting) in fields.by_ref().take(N_BASIC_SETTINGS) {
         message.optional_number(field, setting);
     }
+    write_cursors(message);
+    fields.for_each(|(field, setting)| message.optional_number(field, setting));
 }
 
 pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor) {
@@ -111,8 +123,8 @@ pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>
     repeated(message, 3, |message| {
         let id = LogId(message.fixed_64(1)?);
         let name = read_name(message)?;
-        let settings = read_settings(message)?;
-        let cursors = repeated(message, 7, read_cursor)?;
+        let (settings, cursors) =
+            read_settings_around(message, |message| repeated(message, 7, read_cursor))?;
         let is_valid = name.is_default() == (id == LogId::default())
             && cursors.is_sorted_by(|one, next| one.name < next.name);
         is_valid.then(|| LogEntry::new(name, id, settings).with_cursors(cursors)).ok_or(MALFORMED)
@@ -126,12 +138,25 @@ pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogNa
 pub(in crate::log) fn read_settings(
     message: &mut MessageReader<'_>,
 ) -> Result<LogSettings, DecodeError> {
-    let mut numbers = [None; SETTING_FIELDS.len()];
-    for (field, number) in SETTING_FIELDS.into_iter().zip(&mut numbers) {
+    read_settings_around(message, |_| Ok(())).map(|(settings, ())| settings)
+}
+
+fn read_settings_around<'a, T>(
+    message: &mut MessageReader<'a>,
+    read_cursors: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
+) -> Result<(LogSettings, T), DecodeError> {
+    let mut numbers = [None; N_SETTINGS];
+    let mut fields = SETTING_FIELDS.into_iter().zip(&mut numbers);
+    for (field, number) in fields.by_ref().take(N_BASIC_SETTINGS) {
+        *number = message.optional_number(field)?;
+    }
+    let cursors = read_cursors(message)?;
+    for (field, number) in fields {
         *number = message.optional_number(field)?;
     }
     let settings = LogSettings::from_numbers(numbers);
-    settings.validate().map(|()| settings).map_err(|_| MALFORMED)
+    let is_valid = settings.to_numbers() == numbers && settings.validate().is_ok();
+    is_valid.then_some((settings, cursors)).ok_or(MALFORMED)
 }
 
 pub(in crate::log) fn read_cursor(message: &mut MessageReader<'_>) -> Result<Cursor, DecodeError> {

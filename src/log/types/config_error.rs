@@ -28,4 +28,7 @@ pub enum ConfigError {
     /// A log's retention is zero, which some systems use to keep everything.
     #[error("a retention of zero would keep nothing: use a greater one, or none")]
     ZeroRetention,
+    /// A log's maximum lag of compaction is zero, so that passes would never pause.
+    #[error("a maximum compaction lag of zero can't be met: use a greater one, or none")]
+    ZeroCompactionLag,
 }

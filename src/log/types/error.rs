@@ -87,6 +87,14 @@ pub enum LogError {
         /// The type of the record.
         record_type: u32,
     },
+    /// A record for a compacted log has no key. Only servers and the command line check this.
+    #[error(
+        "record {record} of the batch has no key, which a compacted log requires: nothing was appended"
+    )]
+    KeyRequired {
+        /// The number of the first such record in its batch, from 1.
+        record: u64,
+    },
     /// The batch has no record, so there is no offset to return.
     #[error("the batch holds no record")]
     EmptyBatch,

@@ -36,6 +36,9 @@ pub(super) struct BatchStream {
     reservation: Reservation,
     /// A request that didn't fit into that batch.
     held_back: Option<StreamRecord>,
+    /// Whether a record without a key has come. The first begins a batch: a compacted log would reject the records
+    /// before it, too.
+    has_keyless: bool,
     /// How the stream ended, if it has.
     end: Option<Option<Status>>,
 }
@@ -60,6 +63,7 @@ impl BatchStream {
             batch_bytes: 0,
             reservation: Reservation::default(),
             held_back: None,
+            has_keyless: false,
             end: None,
         }
     }
@@ -118,9 +122,14 @@ impl BatchStream {
     /// Adds a request to the batch, or holds it back for the one after.
     fn add(&mut self, request: StreamRecord) {
         let bytes = self.batch_bytes + request.record.size().memory_bytes;
+        let is_first_keyless =
+            request.record.key.is_none() && !mem::replace(&mut self.has_keyless, true);
         if self.batch.records.is_empty() {
             self.batch.expected_offset = request.expected_offset;
-        } else if bytes > MAX_BATCH_BYTES || !follows(&self.batch, request.expected_offset) {
+        } else if is_first_keyless
+            || bytes > MAX_BATCH_BYTES
+            || !follows(&self.batch, request.expected_offset)
+        {
             self.held_back = Some(request);
             return;
         }

@@ -9,8 +9,8 @@ use super::response_memory::ResponseMemory;
 use super::status::{invalid, status};
 use super::{access, groups, target};
 use crate::log::{
-    CursorUpdate, Expected, LogError, LogId, LogName, LogSettings, Offset, SettingsChange,
-    TopicAction, TopicChange,
+    CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingsChange, TopicAction,
+    TopicChange,
 };
 use crate::server::admission::Action;
 use crate::service::{self, ServiceError};
@@ -321,8 +321,8 @@ fn settings_change(
     set: Option<v1::LogSettings>,
     unset: &[String],
 ) -> Result<SettingsChange, Status> {
-    let settings = LogSettings::from(set.unwrap_or_default());
-    let mut change = SettingsChange(settings.to_numbers().map(|setting| setting.map(Some)));
+    let numbers = set.unwrap_or_default().to_numbers();
+    let mut change = SettingsChange(numbers.map(|setting| setting.map(Some)));
     for name in unset {
         let unknown = || {
             let hint = format!("use {}", SettingsChange::NAMES.join(", "));

@@ -23,6 +23,7 @@ fn code_of(error: &ServiceError) -> ErrorCode {
         ServiceError::RecordTooLarge { .. } | ServiceError::BatchTooLarge { .. } => {
             code::MESSAGE_TOO_LARGE
         }
+        ServiceError::Failed(LogError::KeyRequired { .. }) => code::INVALID_RECORD,
         ServiceError::TimestampAhead { .. } => code::INVALID_TIMESTAMP,
         ServiceError::Busy { .. } | ServiceError::AnswerLost => code::REQUEST_TIMED_OUT,
         ServiceError::Failed(LogError::Producer(error)) => match error {

@@ -38,6 +38,7 @@ impl From<LogError> for ServiceError {
             // The service has no variants of its own for these.
             | LogError::Catalog(_)
             | LogError::Producer(_)
+            | LogError::KeyRequired { .. }
             | LogError::UpgradeNeeded
             // These are transient.
             | LogError::WaitsForCluster { .. }
@@ -88,9 +89,11 @@ impl ServiceError {
             ServiceError::EmptyBatch => LogError::EmptyBatch,
             ServiceError::Busy { waiting_bytes } => LogError::Busy { waiting_bytes },
             ServiceError::Closed => LogError::Closed,
-            ServiceError::Failed(ref error @ (LogError::Catalog(_) | LogError::Producer(_))) => {
-                error.clone()
-            }
+            ServiceError::Failed(
+                ref error @ (LogError::Catalog(_)
+                | LogError::Producer(_)
+                | LogError::KeyRequired { .. }),
+            ) => error.clone(),
             _ => return None,
         })
     }

@@ -7,6 +7,7 @@
 use std::fmt::Debug;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use tokio::sync::watch;
 
@@ -39,6 +40,8 @@ pub(in crate::service) struct Slot {
     pub(in crate::service) name: LogName,
     pub(in crate::service) id: LogId,
     pub(in crate::service) meter: Meter,
+    /// Whether the log is compacted.
+    pub(in crate::service) requires_keys: AtomicBool,
     pub(super) owner: Option<Arc<dyn SlotOwner>>,
     files: LogFiles,
     pub(super) producers: LogProducers,
@@ -89,6 +92,7 @@ impl Slot {
             name,
             id,
             meter,
+            requires_keys: AtomicBool::new(false),
             owner,
             files: LogFiles::new(id, Files::Closed(segments)),
             producers: LogProducers::new(producer_budget),

@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::sync::watch;
 
@@ -56,14 +57,16 @@ impl Slots {
             let meter = self.default.meter.for_named_log();
             let config = directory.config_of(&entry.settings, &meter);
             let owner = Some(Arc::clone(directory) as _);
-            Arc::new(Slot::new(
+            let slot = Slot::new(
                 (entry.name.clone(), entry.id),
                 log.segments(),
                 &config,
                 meter,
                 owner,
                 &directory.producer_budget,
-            ))
+            );
+            slot.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
+            Arc::new(slot)
         });
         let slot = Arc::clone(slot);
         drop(named);
@@ -115,6 +118,7 @@ impl Slots {
     fn reconfigure(&self, name: &LogName, id: LogId) -> Result<(), LogError> {
         let settings = self.directory.catalog()?.find(name, Some(id))?.settings;
         let Some(slot) = self.existing(id) else { return Ok(()) };
+        slot.requires_keys.store(settings.compact, Ordering::Relaxed);
         slot.reconfigure(&self.directory.config_of(&settings, &slot.meter))
     }
 

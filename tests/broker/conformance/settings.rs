@@ -177,7 +177,7 @@ pub(super) fn describe_configs(&Case { name, wire, .. }: &Case, client: &mut Con
     for (resource, key, value, source, kind, is_read_only) in [
         (&**own, "retention.ms", "86400000", SET_FOR_TOPIC, LONG, false),
         (name, "retention.ms", "-1", DEFAULT, LONG, false),
-        (name, "cleanup.policy", "delete", DEFAULT, LIST, true),
+        (name, "cleanup.policy", "delete", DEFAULT, LIST, false),
         ("1", "log.retention.ms", "-1", DEFAULT, LONG, true),
     ] {
         let config = find(&named(resource).configs, |config| config.name == *key);

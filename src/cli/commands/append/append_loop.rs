@@ -194,6 +194,12 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
                             --max-timestamp-ahead";
                 self.bad_input(place, "timestamp_ahead", &reason, Some(hint)).into()
             }
+            BatchError::NoKey { first, keyless } => {
+                let reason = "the record has no key, which a compacted log requires";
+                let remedy = "give it one, with --key or --format json";
+                let failure = self.bad_input(keyless, "key_required", reason, None);
+                self.with_rest(first, failure, Some(remedy)).into()
+            }
             BatchError::Rejected(place, failure) => {
                 let resume_hint = match &*failure.code {
                     // Another writer got in between, so no offset is safe to name.

@@ -23,14 +23,24 @@ pub(crate) trait Sink {
     ) -> Result<Appended, Failure>;
 }
 
-impl Sink for Log {
+/// A log in a directory.
+pub(crate) struct LogSink<'a> {
+    pub(crate) log: &'a Log,
+    /// Whether it is compacted.
+    pub(crate) requires_keys: bool,
+}
+
+impl Sink for LogSink<'_> {
     fn append(
         &self,
         records: &[NewRecord],
         expected_offset: Option<Offset>,
     ) -> Result<Appended, Failure> {
+        if self.requires_keys {
+            NewRecord::check_keys(records)?;
+        }
         let records: Vec<_> = records.iter().map(NewRecord::borrowed).collect();
-        let appended = Log::append(self, &Append { records: &records, expected_offset, term: 0 });
+        let appended = self.log.append(&Append { records: &records, expected_offset, term: 0 });
         appended.map_err(|error| Failure::from(&error))
     }
 }
@@ -56,6 +66,8 @@ pub(crate) struct BatchLimits {
 pub(crate) enum BatchError {
     /// This record was rejected. The ones before it were appended.
     Record(InputLine, RecordFault),
+    /// The batch that begins at `first` was rejected, because the record at `keyless` has no key.
+    NoKey { first: InputLine, keyless: InputLine },
     /// The log rejects all records from this line on, or can't be reached.
     Rejected(InputLine, Failure),
     /// The outcome is unknown: the records from this line on may have been appended.
@@ -159,6 +171,10 @@ impl<'a, S: Sink> Batcher<'a, S> {
                 let half = batch.len() / 2;
                 self.append(&batch[..half], &lines[..half])?;
                 self.append(&batch[half..], &lines[half..])
+            }
+            Err(rejection) if rejection.code == "key_required" => {
+                let keyless = batch.iter().position(|record| record.key.is_none());
+                Err(BatchError::NoKey { first: *first, keyless: lines[keyless.unwrap_or(0)] })
             }
             Err(rejection) => Err(match RecordFault::of(&rejection) {
                 Some(fault) => BatchError::Record(*first, fault),

@@ -15,6 +15,7 @@ The logs NAME~1, NAME~2 and so on are further partitions of the topic NAME. `set
 
 Examples:
   proglog logs create orders --retain-age 7d
+  proglog logs create prices --compact --compress
   echo hello | proglog --log orders append
   proglog logs list --server localhost:8400
   proglog logs set orders --retain-age default --retain-bytes 10GiB

@@ -38,6 +38,7 @@ Examples:
   proglog read --offset @-1h --format '%o %t %v'
   proglog read --key order-7 --grep refund -i
   proglog read --topic orders --key order-7 --format '%p %o %v'
+  proglog read --log prices --latest --format '%k %v'
   proglog read > lines          gives back the lines that were appended
   proglog read --chomp > lines  the same, if the last line had no end
   proglog read -n 1 --format raw > photo.jpg
@@ -72,6 +73,10 @@ pub(crate) struct ReadArgs {
     /// Read all partitions of this topic, merged by time
     #[arg(long, env = "PROGLOG_TOPIC", value_name = "NAME", value_parser = LogName::parse_topic)]
     pub(crate) topic: Option<LogName>,
+
+    /// Print only the newest record of each key, unless that deletes it; of those without a key, the newest
+    #[arg(long)]
+    pub(super) latest: bool,
 
     /// Stop after this many records
     #[arg(short = 'n', long, env = "PROGLOG_COUNT", value_name = "N")]

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::args::ReadArgs;
+use super::latest::Latest;
 use super::merge::{Merge, Partition};
 use super::setup::start_time;
 use crate::cli::reporting::context::Context;
@@ -77,6 +78,16 @@ fn print_merged(
         merge.context.note(&format!("{hole}; all logs are read"));
     }
     let mut partitions = select(&topic, args.offset, now_us, merge)?;
+    let mut remaining = args.count.unwrap_or(u64::MAX);
+    if args.latest {
+        let mut latest = Latest::new(args, merge.context, merge.render);
+        for partition in &mut partitions {
+            let end = latest.scan(merge.target, &partition.log)?;
+            partition.unread = end..end;
+        }
+        merge.has_skipped = latest.has_skipped;
+        remaining -= latest.print(out)?;
+    }
     let has_end = matches!(args.offset, OffsetSpec::Times { to: Some(_), .. });
     let follows = args.follow && !has_end;
     if follows {
@@ -84,7 +95,6 @@ fn print_merged(
             partition.last_tag = tag_before(&partition.log, partition.unread.end, merge.target)?;
         }
     }
-    let mut remaining = args.count.unwrap_or(u64::MAX);
     while remaining > 0 {
         merge.run(&mut partitions, |_, _, text| {
             out.write_all(text)?;

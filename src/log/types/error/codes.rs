@@ -18,6 +18,7 @@ impl LogError {
             LogError::RecordTooLarge { .. } => "record_too_large",
             LogError::BatchTooLarge { .. } => "batch_too_large",
             LogError::ReservedType { .. } => "reserved_type",
+            LogError::KeyRequired { .. } => "key_required",
             LogError::EmptyBatch => "empty_batch",
             LogError::GapTooWide { .. } => "gap_too_wide",
             LogError::NoOffsetsLeft { .. } => "no_offsets_left",
@@ -75,6 +76,7 @@ impl LogError {
                 vec![("bytes", *bytes), ("max", *max)]
             }
             LogError::ReservedType { record_type } => vec![("type", u64::from(*record_type))],
+            LogError::KeyRequired { record } => vec![("record", *record)],
             LogError::GapTooWide { segment, next, n_lost } => {
                 vec![("segment", segment.0), ("next", next.0), ("lost", *n_lost)]
             }

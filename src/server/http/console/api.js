@@ -2,7 +2,7 @@
 
 import { problem } from "./dom.js";
 
-/** @typedef {Record<string, string | number | null>} Settings */
+/** @typedef {Record<string, string | number | boolean | null>} Settings */
 /** @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, bytes: number, segments: number}} Extent */
 /** @typedef {Extent & {log_id: string, partition?: number}} Partition */
 /** @typedef {Partition & {settings: Settings, problem: string | null}} ListedLog */

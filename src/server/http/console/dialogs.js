@@ -8,13 +8,31 @@ import { go, overviewLink, topicLink } from "./links.js";
 
 /** @typedef {import("./api.js").Topic} Topic */
 
-/** Each setting with its label and an example. */
+/** Each setting with its label, and an example unless it is on or off. */
 export const SETTINGS = [
   ["retain_age", "Keep records for", "7d, or unlimited"],
   ["retain_bytes", "Keep at most", "10GiB, or unlimited"],
   ["segment_bytes", "Segment size", "64MiB"],
   ["max_record_bytes", "Longest record", "64KiB"],
+  ["compact", "Keep only the newest record of each key"],
+  ["compress", "Compress"],
+  ["compact_min_lag", "Compact no sooner than after", "1h"],
+  ["compact_max_lag", "Compact at the latest after", "7d"],
+  ["retain_deletes", "Keep delete markers for", "7d, or unlimited"],
 ];
+
+/** The choices of the settings that are on or off. */
+const SWITCHES = {
+  compact: [
+    ["", "no"],
+    ["true", "yes"],
+  ],
+  compress: [
+    ["", "as the server"],
+    ["true", "yes"],
+    ["false", "no"],
+  ],
+};
 
 /**
  * Stays open after an error, with all that was typed. Returns its form.
@@ -64,13 +82,20 @@ export function nameCheck(name) {
 /** @param {import("./api.js").Settings} settings */
 function settingFields(settings) {
   const fields = SETTINGS.map(([name, label, example]) =>
-    field(label, { name, placeholder: example, value: `${settings[name] ?? ""}` }),
+    name in SWITCHES
+      ? choice(label, { name }, SWITCHES[name], `${settings[name] ?? ""}`)
+      : field(label, { name, placeholder: example, value: `${settings[name] ?? ""}` }),
   );
-  return [...fields, element("p", { class: "muted" }, "Where a field is empty, the server's setting applies.")];
+  const note = "Where a field is empty, the server's setting applies; but a compacted topic has only its own retention.";
+  return [...fields, element("p", { class: "muted" }, note)];
 }
 
 /** @param {Record<string, string>} values */
-const settingsOf = (values) => Object.fromEntries(SETTINGS.map(([name]) => [name, values[name].trim() || null]));
+function settingsOf(values) {
+  const valueOf = (/** @type {string} */ name) =>
+    name in SWITCHES ? JSON.parse(values[name] || "null") : values[name].trim() || null;
+  return Object.fromEntries(SETTINGS.map(([name]) => [name, valueOf(name)]));
+}
 
 /** @param {number} least */
 const partitionsField = (least) =>
@@ -89,7 +114,7 @@ export function createTopic() {
 export function configureTopic({ name, partitions, settings, logs }) {
   const warnings = [
     "All partitions get these settings.",
-    "A shorter retention removes old records at once, and for good.",
+    "Compaction, or a shorter retention, removes old records for good.",
     "Partitions can't be removed, and new ones change where a key goes.",
   ];
   const content = [partitionsField(partitions), ...settingFields(settings), element("p", {}, warnings.join(" "))];

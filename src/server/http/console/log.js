@@ -116,10 +116,21 @@ export function cursorsView({ name: log, log_id }, signal) {
 
 /** @param {import("./api.js").Settings} settings */
 export function settingsTable(settings) {
-  const shown = (/** @type {string | number | null} */ value) =>
-    typeof value === "number" ? size(value) : (value ?? muted("as the server"));
+  const unlimited = settings.compact ? "unlimited" : undefined;
+  const defaults = {
+    retain_age: unlimited,
+    retain_bytes: unlimited,
+    compact: "no",
+    compact_min_lag: "0s",
+    compact_max_lag: "the default",
+  };
+  const shown = (/** @type {string} */ name) => {
+    const value = settings[name];
+    if (typeof value === "boolean") return value ? "yes" : "no";
+    return typeof value === "number" ? size(value) : (value ?? muted(defaults[name] ?? "as the server"));
+  };
   return table(
     [["Setting"], ["Value"]],
-    SETTINGS.map(([name, label]) => [label, shown(settings[name])]),
+    SETTINGS.map(([name, label]) => [label, shown(name)]),
   );
 }

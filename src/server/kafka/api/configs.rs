@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::nodes::Nodes;
 use super::topic_settings::{Config, DEFAULT, TopicSettings};
 use super::topics::apply;
-use crate::log::{SettingsChange, TopicAction, TopicChange};
+use crate::log::{LogName, LogSettings, SettingsChange, TopicAction, TopicChange};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
@@ -72,6 +72,11 @@ fn write_config<'a>(out: &'a mut Writer, config: &Config, with_synonyms: bool) -
     out.since(3, |out| out.i8(config.kind as i8).nullable_string(None))
 }
 
+async fn settings_of(call: &Call<'_>, topic: &LogName) -> Result<LogSettings, Failure> {
+    let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
+    Ok(catalog.get(topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings)
+}
+
 /// Changes all partitions of each topic, or none. A resource that is named twice gets one response, a rejection.
 pub(super) async fn alter(
     call: &Call<'_>,
@@ -96,7 +101,8 @@ pub(super) async fn alter(
                 return Err(code::INVALID_REQUEST.because(reason));
             }
             let topic = call.existing_topic(name, Action::Admin)?;
-            let settings = table.change_for(configs, is_incremental)?;
+            let own = if is_incremental { Some(settings_of(call, &topic).await?) } else { None };
+            let settings = table.change_for(configs, own)?;
             let action = TopicAction::Configure { n_partitions: None, settings };
             let changes_nothing = settings == SettingsChange::default();
             apply(call, TopicChange::new(&topic, action), validate_only || changes_nothing).await

@@ -1,5 +1,6 @@
 //! The handlers. Each writes its response field by field, in the order of Kafka's specification.
 
+mod cleanup_policy;
 mod cluster;
 mod configs;
 mod dispatch;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{LogError, Offset, ProducerError};
+use crate::log::{LogError, LogName, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::protocol::batch::RecordBatch;
@@ -18,13 +18,16 @@ use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
-use crate::service::{Batch, LogHandle, PendingAppend, Producer, ServiceError};
+use crate::service::{Batch, LogHandle, NewRecord, PendingAppend, Producer, ServiceError};
 
 /// The most bytes of a batch without compression, unless records may be longer. A cluster can replicate any such batch.
 const MAX_BATCH_BYTES: u64 = 16 << 20;
 
 /// A batch that takes less memory to decode needs no reservation.
 const FREE_BYTES: usize = 256 << 10;
+
+/// The most invalid records that a response names, each with a message.
+const MAX_NAMED_RECORDS: usize = 1000;
 
 /// The errors beside which Kafka sends the log's start offset. Without it, Java's producer retries
 /// `UNKNOWN_PRODUCER_ID` unchanged until it times out.
@@ -95,7 +98,12 @@ pub(in crate::server::kafka) async fn submit(
             let is_pipelined = listed.is_some_and(|(_, follows_another)| follows_another);
             let log = call.partition(&topic, index).await;
             let lowest = log.as_ref().map_or(-1, |log| log.info().lowest.0.cast_signed());
-            let submitted = async { submit_batch(call, &log?, &bytes, is_pipelined).await }.await;
+            let submitted = async {
+                let log = log?;
+                submit_batch(call, &log, is_compacted(call, &topic, index), &bytes, is_pipelined)
+                    .await
+            };
+            let submitted = submitted.await;
             may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
             partitions.push((index, lowest, listed.map(|(id, _)| id), submitted));
         }
@@ -129,8 +137,8 @@ fn write_offsets(out: &mut Writer, appended: &Result<i64, Failure>, lowest: i64)
     out.i64(*appended.as_ref().unwrap_or(&-1)).since(2, |append_time| append_time.i64(-1));
     out.since(5, |out| out.i64(if has_lowest { lowest } else { -1 }));
     out.since(8, |out| {
-        let record = failure.and_then(|failure| failure.record);
-        out.array(record, |out, index| out.i32(index as i32).message(appended)).message(appended)
+        let records = failure.map_or(&[][..], |failure| &failure.records);
+        out.array(records, |out, index| out.i32(*index as i32).message(appended)).message(appended)
     });
     out.end();
 }
@@ -154,6 +162,7 @@ async fn first_offset(Submitted { pending, is_pipelined }: Submitted) -> Result<
 async fn submit_batch(
     call: &Call<'_>,
     log: &LogHandle,
+    requires_keys: bool,
     bytes: &Bytes,
     is_pipelined: bool,
 ) -> Result<Submitted, Failure> {
@@ -187,14 +196,34 @@ async fn submit_batch(
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
     let timestamps = TimestampLimit::new(&call.broker.config);
     check_records(&batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
+    if requires_keys {
+        check_keys(&batch.records)?;
+    }
     Ok(Submitted { pending: log.submit_by(batch, producer).await?, is_pipelined })
+}
+
+fn is_compacted(call: &Call<'_>, topic: &Result<LogName, Failure>, index: i32) -> bool {
+    let name = topic.as_ref().ok().and_then(|topic| topic.partition(index));
+    let found = name.zip(call.set.backend.cached_catalog());
+    found.is_some_and(|(name, catalog)| catalog.get(&name).is_ok_and(|log| log.settings.compact))
+}
+
+/// The log checks this, too, but names only the first record. Clients tell those that are named from the others.
+fn check_keys(records: &[NewRecord]) -> Result<(), Failure> {
+    let keyless = records.iter().enumerate().filter(|(_, record)| record.key.is_none());
+    let records = Vec::from_iter(keyless.map(|(index, _)| index).take(MAX_NAMED_RECORDS));
+    if records.is_empty() {
+        return Ok(());
+    }
+    let failure = code::INVALID_RECORD.because("a compacted topic takes no record without a key");
+    Err(Failure { records, ..failure })
 }
 
 /// Kafka names no record for `MESSAGE_TOO_LARGE`, after which some clients split the batch.
 fn of_record(InvalidRecord { number, error }: InvalidRecord) -> Failure {
     let failure = Failure::from(error);
     let record = (failure.code != code::MESSAGE_TOO_LARGE).then_some(number as usize - 1);
-    Failure { record, ..failure }
+    Failure { records: Vec::from_iter(record), ..failure }
 }
 
 fn producer_of(

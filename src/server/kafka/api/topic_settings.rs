@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::cleanup_policy::{COMPACT, CleanupPolicy, RETAIN_AGE, RETAIN_BYTES};
 use super::nodes::Nodes;
 use crate::log::{LogConfig, LogSettings, SettingsChange};
 use crate::server::config::DEFAULT_TIMESTAMP_AHEAD;
@@ -46,19 +47,22 @@ use Kind::{Boolean, Double, Int, List, Long, Text};
 /// Kafka's value for "no limit".
 const UNLIMITED: &str = "9223372036854775807";
 
+/// The positions of further settings. From `COMPRESS` on, "no limit" isn't -1.
+const COMPRESS: usize = 5;
+const MAX_LAG: usize = 7;
+
 const NO_TIMESTAMP_LIMIT: Rule = Only(&[UNLIMITED], "old timestamps are always accepted");
 
 const TABLE: &[(&str, Kind, Rule)] = &[
-    ("retention.ms", Long, Honoured(0, "log.retention.ms")),
-    ("retention.bytes", Long, Honoured(1, "log.retention.bytes")),
+    ("retention.ms", Long, Honoured(RETAIN_AGE, "log.retention.ms")),
+    ("retention.bytes", Long, Honoured(RETAIN_BYTES, "log.retention.bytes")),
     ("segment.bytes", Long, Honoured(2, "log.segment.bytes")),
     ("max.message.bytes", Int, Honoured(3, "message.max.bytes")),
-    ("cleanup.policy", List, Only(&["delete"], "proglog has no compaction")),
-    (
-        "compression.type",
-        Text,
-        Only(&["uncompressed", "producer"], "records are stored uncompressed"),
-    ),
+    ("cleanup.policy", List, Honoured(COMPACT, "log.cleanup.policy")),
+    ("compression.type", Text, Honoured(COMPRESS, "compression.type")),
+    ("min.compaction.lag.ms", Long, Honoured(6, "log.cleaner.min.compaction.lag.ms")),
+    ("max.compaction.lag.ms", Long, Honoured(MAX_LAG, "log.cleaner.max.compaction.lag.ms")),
+    ("delete.retention.ms", Long, Honoured(8, "log.cleaner.delete.retention.ms")),
     ("message.timestamp.type", Text, Only(&["CreateTime"], "clients see the producer's timestamp")),
     ("message.timestamp.before.max.ms", Long, NO_TIMESTAMP_LIMIT),
     ("message.timestamp.difference.max.ms", Long, NO_TIMESTAMP_LIMIT),
@@ -78,9 +82,6 @@ const TABLE: &[(&str, Kind, Rule)] = &[
     ("index.interval.bytes", Int, Harmless),
     ("preallocate", Boolean, Harmless),
     ("file.delete.delay.ms", Long, Harmless),
-    ("delete.retention.ms", Long, Harmless),
-    ("min.compaction.lag.ms", Long, Harmless),
-    ("max.compaction.lag.ms", Long, Harmless),
     ("min.cleanable.dirty.ratio", Double, Harmless),
     ("compression.gzip.level", Int, Harmless),
     ("compression.lz4.level", Int, Harmless),
@@ -155,41 +156,48 @@ impl TopicSettings {
         }
     }
 
-    /// The change that a request asks for. Unless it is incremental, settings without a value are unset.
+    /// The change that a request asks for. An incremental one has the topic's settings in `own`; any other unsets the
+    /// settings without a value.
     pub(super) fn change_for(
         &self,
         configs: &[ConfigChange],
-        is_incremental: bool,
+        own: Option<LogSettings>,
     ) -> Result<SettingsChange, Failure> {
+        let is_incremental = own.is_some();
+        let own = own.unwrap_or_default();
+        let mut policy = CleanupPolicy::of(&own);
         if let Some(name) = repeated(configs.iter().map(|config| &config.name)).first() {
             return Err(code::INVALID_REQUEST.because(format!("the request names {name} twice")));
         }
         let unset = SettingsChange::to(LogSettings::default());
         let mut change = if is_incremental { SettingsChange::default() } else { unset };
         for config in configs.iter().filter(|config| is_incremental || config.value.is_some()) {
-            self.add(config, &mut change).map_err(|reason| {
+            let added = match &*config.name {
+                "cleanup.policy" => {
+                    change.0[COMPACT] = Some(None);
+                    changed_policy(policy, config).map(|new| policy = new).map_err(str::to_owned)
+                }
+                _ => self.add(config, &mut change),
+            };
+            added.map_err(|reason| {
                 let value = config.value.as_deref().map(|value| format!("={value}"));
                 let setting = format!("{}{}", config.name, value.unwrap_or_default());
                 code::INVALID_CONFIG.because(format!("{setting} isn't supported: {reason}"))
             })?;
         }
+        policy.apply(own, &mut change);
         Ok(change)
     }
 
     /// The error says why the setting is rejected.
     fn add(&self, config: &ConfigChange, change: &mut SettingsChange) -> Result<(), String> {
         let found = TABLE.iter().find(|(name, ..)| *name == config.name);
-        let &(name, kind, rule) = found.ok_or("Kafka's topics have no such setting")?;
+        let &(_, kind, rule) = found.ok_or("Kafka's topics have no such setting")?;
         let value = match (config.operation, config.value.as_deref().map(str::trim)) {
             (DELETE, _) => None,
             (SET, Some(value)) => Some(value),
             (APPEND, Some(value)) if kind == List => Some(value),
-            (SUBTRACT, Some(value)) if kind == List => match rule {
-                Only(values, _) if value.contains(values[0]) => {
-                    return Err(format!("{} can't be removed", values[0]));
-                }
-                _ => None,
-            },
+            (SUBTRACT, Some(_)) if kind == List => None,
             (SET, None) => return Err("it needs a value".to_owned()),
             _ => return Err("it can only be set or deleted".to_owned()),
         };
@@ -197,7 +205,8 @@ impl TopicSettings {
             return Err(format!("use {expected}"));
         }
         if let Honoured(position, _) = rule {
-            change.0[position] = Some(value.map(|value| number(name, value)).transpose()?);
+            change.0[position] =
+                Some(value.map(|value| number(position, value)).transpose()?.flatten());
             change.settings().validate().map_err(|error| error.to_string())?;
         }
         value.and_then(|value| self.objection(rule, value)).map_or(Ok(()), Err)
@@ -230,13 +239,16 @@ impl TopicSettings {
     pub(super) fn of_topic(&self, own: LogSettings) -> Vec<Config> {
         let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| match rule {
             Honoured(position, of_broker) => {
-                let fallback = self.default_of(position, of_broker, kind);
-                let own = own.to_numbers()[position];
+                let fallback = self.default_of(position, of_broker, kind, own);
+                let own = match position {
+                    COMPACT => own.compact.then(|| CleanupPolicy::of(&own).text().to_owned()),
+                    _ => own.to_numbers()[position].map(|number| text(position, number)),
+                };
                 Some(Config {
                     name,
                     kind,
-                    value: own.map_or_else(|| fallback.value.clone(), text),
-                    source: own.map_or(fallback.source, |_| SET_FOR_TOPIC),
+                    source: if own.is_some() { SET_FOR_TOPIC } else { fallback.source },
+                    value: own.unwrap_or_else(|| fallback.value.clone()),
                     is_read_only: false,
                     fallback: Some(Box::new(fallback)),
                 })
@@ -267,22 +279,61 @@ impl TopicSettings {
         configs
     }
 
-    /// The server's value for the log's setting at this position.
-    fn default_of(&self, position: usize, name: &'static str, kind: Kind) -> Config {
+    /// The value that applies to a log with the settings `own`, if it lacks the one at this position.
+    fn default_of(
+        &self,
+        position: usize,
+        name: &'static str,
+        kind: Kind,
+        own: LogSettings,
+    ) -> Config {
         let LogConfig { segment_bytes, max_record_bytes, .. } = LogConfig::default();
-        let built_in = [u64::MAX, u64::MAX, segment_bytes, max_record_bytes][position];
-        let value = self.defaults.settings.to_numbers()[position].unwrap_or(built_in);
-        Config::fixed(name, kind, text(value), value == built_in)
+        let flags = self.defaults.settings;
+        let max_lag = flags.max_lag(own.retain_deletes.or(flags.retain_deletes));
+        let max_lag_ms = LogSettings::age_to_ms(max_lag);
+        let built_in =
+            [u64::MAX, u64::MAX, segment_bytes, max_record_bytes, 0, 0, 0, max_lag_ms, u64::MAX]
+                [position];
+        let applies = !own.compact || position > RETAIN_BYTES;
+        let value = flags.to_numbers()[position].filter(|_| applies).unwrap_or(built_in);
+        Config::fixed(name, kind, text(position, value), value == built_in)
     }
 }
 
-fn number(name: &str, value: &str) -> Result<u64, &'static str> {
-    let unlimited = (value == "-1" && name.starts_with("retention")).then_some(u64::MAX);
-    unlimited.or(value.parse().ok()).ok_or("use a positive number")
+fn changed_policy(
+    old: CleanupPolicy,
+    config: &ConfigChange,
+) -> Result<CleanupPolicy, &'static str> {
+    let named = || CleanupPolicy::parse(config.value.as_deref().ok_or("it needs a value")?);
+    match config.operation {
+        SET => named(),
+        DELETE => Ok(CleanupPolicy::of(&LogSettings::default())),
+        APPEND => Ok(old.with(named()?)),
+        SUBTRACT => old.without(named()?),
+        _ => Err("the operation is unknown"),
+    }
 }
 
-fn text(number: u64) -> String {
-    i64::try_from(number).unwrap_or(-1).to_string()
+/// The number for a value of the setting at this position; `None` if the server's flag is to apply.
+fn number(position: usize, value: &str) -> Result<Option<u64>, &'static str> {
+    match (position, value) {
+        (COMPRESS, "producer") => Ok(None),
+        (COMPRESS, "uncompressed") => Ok(Some(0)),
+        (COMPRESS, "gzip" | "snappy" | "lz4" | "zstd") => Ok(Some(1)),
+        (COMPRESS, _) => Err("use producer, uncompressed, gzip, snappy, lz4 or zstd"),
+        (RETAIN_AGE | RETAIN_BYTES, "-1") | (COMPRESS.., UNLIMITED) => Ok(Some(u64::MAX)),
+        _ => value.parse().map(Some).map_err(|_| "use a positive number"),
+    }
+}
+
+fn text(position: usize, number: u64) -> String {
+    match (position, number) {
+        (COMPACT, _) => "delete".to_owned(),
+        (COMPRESS, 0) => "uncompressed".to_owned(),
+        (COMPRESS, _) => "zstd".to_owned(),
+        (COMPRESS.., _) => i64::try_from(number).unwrap_or(i64::MAX).to_string(),
+        _ => i64::try_from(number).unwrap_or(-1).to_string(),
+    }
 }
 
 #[cfg(test)]

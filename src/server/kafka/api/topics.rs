@@ -85,7 +85,7 @@ async fn create_one(
             format!("every partition is on all voters, of which there are {}", nodes.voters.len());
         return Err(code::INVALID_REPLICATION_FACTOR.because(message));
     }
-    let settings = TopicSettings::of(call, &nodes).change_for(&new.configs, false)?.settings();
+    let settings = TopicSettings::of(call, &nodes).change_for(&new.configs, None)?.settings();
     let action = TopicAction::Create { n_partitions, settings };
     apply(call, TopicChange::new(&topic, action), validate_only).await?;
     // The topic exists now, so a failure here only leaves its id out.

@@ -134,7 +134,7 @@ impl RecordBatch {
         for number in 0..self.n_records {
             let record = self.decode_record(&mut rest, number, &mut n_headers);
             records.push(record.map_err(|reason| Failure {
-                record: Some(number),
+                records: vec![number],
                 ..invalid(&format!("record {} {reason}", number + 1))
             })?);
         }

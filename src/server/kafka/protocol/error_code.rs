@@ -14,8 +14,8 @@ pub(crate) struct Failure {
     /// For the server's log, and for responses that have room for it. `None` for a regular step of the protocol, which
     /// isn't logged.
     pub(crate) message: Option<String>,
-    /// The index of the offending record in its batch.
-    pub(crate) record: Option<usize>,
+    /// The indexes of the offending records in their batch.
+    pub(crate) records: Vec<usize>,
     /// Whether the next batch may succeed while the producer retries this one, and so overtake it.
     pub(crate) is_transient: bool,
 }
@@ -27,7 +27,7 @@ impl ErrorCode {
 
     pub(crate) fn unlogged(self) -> Failure {
         let is_transient = [NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT].contains(&self);
-        Failure { code: self, message: None, record: None, is_transient }
+        Failure { code: self, message: None, records: Vec::new(), is_transient }
     }
 
     /// The alert `ProglogHighErrorRate` counts these codes.

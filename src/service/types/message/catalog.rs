@@ -1,13 +1,60 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
 use crate::log::{
-    Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, Offset, TopicSummary,
+    Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, N_SETTINGS, Offset, TopicSummary,
 };
 use crate::wire::{extended, v1};
 
+impl From<LogSettings> for extended::LogSettings {
+    fn from(settings: LogSettings) -> extended::LogSettings {
+        extended::LogSettings::of_numbers(settings.to_numbers())
+    }
+}
+
+impl From<extended::LogSettings> for LogSettings {
+    fn from(settings: extended::LogSettings) -> LogSettings {
+        LogSettings::from_numbers(settings.to_numbers())
+    }
+}
+
+impl extended::LogSettings {
+    /// Unlike a conversion of [`LogSettings`], this keeps an explicit `compact: false`.
+    pub(crate) fn of_numbers(numbers: [Option<u64>; N_SETTINGS]) -> extended::LogSettings {
+        let [retain_age_ms, retain_bytes, segment_bytes, max_record_bytes, packing @ ..] = numbers;
+        let [compact, compress, compact_min_lag_ms, compact_max_lag_ms, retain_deletes_ms] =
+            packing;
+        extended::LogSettings {
+            retain_age_ms,
+            retain_bytes,
+            segment_bytes,
+            max_record_bytes,
+            compact: compact.map(|flag| flag != 0),
+            compress: compress.map(|flag| flag != 0),
+            compact_min_lag_ms,
+            compact_max_lag_ms,
+            retain_deletes_ms,
+        }
+    }
+
+    pub(crate) fn to_numbers(self) -> [Option<u64>; N_SETTINGS] {
+        [
+            self.retain_age_ms,
+            self.retain_bytes,
+            self.segment_bytes,
+            self.max_record_bytes,
+            self.compact.map(u64::from),
+            self.compress.map(u64::from),
+            self.compact_min_lag_ms,
+            self.compact_max_lag_ms,
+            self.retain_deletes_ms,
+        ]
+    }
+}
+
 impl From<LogSettings> for v1::LogSettings {
     fn from(settings: LogSettings) -> v1::LogSettings {
-        let [retain_age_ms, retain_bytes, segment_bytes, max_record_bytes] = settings.to_numbers();
+        let [retain_age_ms, retain_bytes, segment_bytes, max_record_bytes, ..] =
+            settings.to_numbers();
         v1::LogSettings { retain_age_ms, retain_bytes, segment_bytes, max_record_bytes }
     }
 }
@@ -16,13 +63,47 @@ impl From<v1::LogSettings> for LogSettings {
     fn from(settings: v1::LogSettings) -> LogSettings {
         let v1::LogSettings { retain_age_ms, retain_bytes, segment_bytes, max_record_bytes } =
             settings;
-        LogSettings::from_numbers([retain_age_ms, retain_bytes, segment_bytes, max_record_bytes])
+        let rest = extended::LogSettings::default();
+        extended::LogSettings {
+            retain_age_ms,
+            retain_bytes,
+            segment_bytes,
+            max_record_bytes,
+            ..rest
+        }
+        .into()
     }
 }
 
 impl From<LogSummary> for v1::LogSummary {
     fn from(log: LogSummary) -> v1::LogSummary {
+        let settings = Some(log.settings.into());
+        let extended::LogSummary {
+            name,
+            log_id,
+            lowest_offset,
+            next_offset,
+            n_segments,
+            size_bytes,
+            problem,
+            ..
+        } = log.into();
         v1::LogSummary {
+            name,
+            log_id,
+            settings,
+            lowest_offset,
+            next_offset,
+            n_segments,
+            size_bytes,
+            problem,
+        }
+    }
+}
+
+impl From<LogSummary> for extended::LogSummary {
+    fn from(log: LogSummary) -> extended::LogSummary {
+        extended::LogSummary {
             name: log.name.to_string(),
             log_id: log.id.to_string(),
             settings: Some(log.settings.into()),
@@ -35,7 +116,7 @@ impl From<LogSummary> for v1::LogSummary {
     }
 }
 
-impl v1::LogSummary {
+impl extended::LogSummary {
     /// `None` if the name or the id isn't valid.
     pub(crate) fn parse(self) -> Option<LogSummary> {
         Some(LogSummary {
@@ -51,9 +132,9 @@ impl v1::LogSummary {
     }
 }
 
-impl From<TopicSummary> for v1::Topic {
-    fn from(topic: TopicSummary) -> v1::Topic {
-        v1::Topic {
+impl From<TopicSummary> for extended::Topic {
+    fn from(topic: TopicSummary) -> extended::Topic {
+        extended::Topic {
             name: topic.name.to_string(),
             partitions: topic.partitions().len() as u32,
             records: topic.n_records(),
@@ -63,11 +144,12 @@ impl From<TopicSummary> for v1::Topic {
     }
 }
 
-impl v1::Topic {
+impl extended::Topic {
     /// `None` if it has no logs, or a name or an id isn't valid.
     pub(crate) fn parse(self) -> Option<TopicSummary> {
         let name = LogName::new(&self.name).ok()?;
-        let logs = self.logs.into_iter().map(v1::LogSummary::parse).collect::<Option<Vec<_>>>()?;
+        let logs =
+            self.logs.into_iter().map(extended::LogSummary::parse).collect::<Option<Vec<_>>>()?;
         (!logs.is_empty()).then_some(TopicSummary { name, logs })
     }
 }

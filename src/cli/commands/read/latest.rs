@@ -1,0 +1,155 @@
+//! `read --latest`: the newest record of each key that isn't deleted, found by one scan, in memory.
+
+use std::collections::HashMap;
+use std::io::Write;
+use std::ops::Range;
+
+use super::args::ReadArgs;
+use super::printer::{DISCARDED, missing_note};
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::progress;
+use crate::cli::target::{Gap, ScanRequest, Target};
+use crate::log::{LogEntry, Offset, RecordRef, Reserved};
+use crate::text::filter::RecordFilter;
+
+/// The bytes that a server sends at a time.
+const CHUNK_BYTES: u32 = 1 << 20;
+
+/// The newest record of each key in the logs scanned so far. Records without a key count as one more key.
+pub(super) struct Latest<'a> {
+    args: &'a ReadArgs,
+    context: &'a Context,
+    /// Appends a record of a partition to a buffer, as it is to be printed.
+    render: &'a dyn Fn(&RecordRef<'_>, u32, &mut Vec<u8>),
+    filter: RecordFilter,
+    by_key: HashMap<Vec<u8>, Newest>,
+    keyless: Newest,
+    /// Whether a damaged record was skipped.
+    pub(super) has_skipped: bool,
+}
+
+#[derive(Default)]
+struct Newest {
+    /// The time, the partition and the offset: the order of `read --topic`.
+    order: (Option<u64>, u32, Offset),
+    /// False for a delete marker, and for a record that the filter rejects.
+    is_shown: bool,
+    text: Vec<u8>,
+}
+
+impl<'a> Latest<'a> {
+    pub(super) fn new(
+        args: &'a ReadArgs,
+        context: &'a Context,
+        render: &'a dyn Fn(&RecordRef<'_>, u32, &mut Vec<u8>),
+    ) -> Latest<'a> {
+        Latest {
+            args,
+            context,
+            render,
+            filter: args.filter.to_filter().unwrap_or_default(),
+            by_key: HashMap::new(),
+            keyless: Newest::default(),
+            has_skipped: false,
+        }
+    }
+
+    /// Scans a log, and returns the offset at which it has ended.
+    ///
+    /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a round with a
+    /// gap, another one reads what was appended meanwhile.
+    pub(super) fn scan(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
+        let mut offsets = target.bounds(log, Offset(0))?.offsets;
+        // Only the key may be searched for: a record that fails the other conditions still hides the older ones.
+        let mut search = self.filter.key.clone().map(|key| RecordFilter::default().key(key));
+        loop {
+            let n_records =
+                self.scan_range(target, log, offsets.clone(), search.take().as_ref())?;
+            if n_records == offsets.end.since(offsets.start) {
+                return Ok(offsets.end);
+            }
+            offsets = offsets.end..target.bounds(log, offsets.end)?.offsets.end.max(offsets.end);
+        }
+    }
+
+    /// Returns the number of records.
+    fn scan_range(
+        &mut self,
+        target: &Target,
+        log: &LogEntry,
+        offsets: Range<Offset>,
+        filter: Option<&RecordFilter>,
+    ) -> Result<u64, Failure> {
+        let Range { start, end } = offsets;
+        let bar = progress::of_records(self.context, "reading", end.since(start));
+        let skips_corrupt = self.args.skip_corrupt;
+        let mut request = ScanRequest { offsets, filter, skips_corrupt, max_bytes: CHUNK_BYTES };
+        let partition = log.name.partition_number();
+        let mut n_records = 0;
+        while !request.offsets.is_empty() {
+            let scanned = target.scan(log, &request, &mut |record| {
+                self.add(record, partition);
+                n_records += 1;
+                if n_records % 1024 == 1 {
+                    bar.set_position(record.offset.since(start));
+                }
+                true
+            });
+            let scanned = scanned.inspect_err(|_| bar.finish_and_clear())?;
+            bar.suspend(|| self.report(scanned.gaps));
+            request.offsets.start = scanned.next;
+        }
+        bar.finish_and_clear();
+        Ok(n_records)
+    }
+
+    fn add(&mut self, record: &RecordRef<'_>, partition: u32) {
+        if self.filter.key.as_deref().is_some_and(|key| record.key != Some(key)) {
+            return;
+        }
+        let newest = match record.key {
+            Some(key) => match self.by_key.get_mut(key) {
+                Some(newest) => newest,
+                None => self.by_key.entry(key.to_vec()).or_default(),
+            },
+            None => &mut self.keyless,
+        };
+        let order = (record.timestamp_us, partition, record.offset);
+        if newest.order.1 != partition && order < newest.order {
+            return;
+        }
+        newest.order = order;
+        newest.is_shown = !is_delete_marker(record) && self.filter.matches(record);
+        newest.text.clear();
+        if newest.is_shown {
+            (self.render)(record, partition, &mut newest.text);
+        }
+    }
+
+    fn report(&mut self, gaps: Vec<Gap>) {
+        for Gap { offsets, damage } in gaps {
+            self.has_skipped |= damage.is_some();
+            let why = damage.map_or(DISCARDED.to_owned(), |it| format!("skipped: {it}"));
+            if let Some(note) = missing_note(offsets.start, offsets.end, &why) {
+                self.context.note(&format!("{note}: a key may be missing, or have an older value"));
+            }
+        }
+    }
+
+    /// Prints the records, the oldest first, up to `--count`. Returns their number.
+    pub(super) fn print(self, out: &mut impl Write) -> std::io::Result<u64> {
+        let all = self.by_key.into_values().chain([self.keyless]);
+        let mut shown = Vec::from_iter(all.filter(|newest| newest.is_shown));
+        shown.sort_unstable_by_key(|newest| newest.order);
+        shown.truncate(self.args.count.and_then(|it| it.try_into().ok()).unwrap_or(usize::MAX));
+        shown.iter().try_for_each(|newest| out.write_all(&newest.text))?;
+        out.flush().map(|()| shown.len() as u64)
+    }
+}
+
+fn is_delete_marker(record: &RecordRef<'_>) -> bool {
+    record.key.is_some()
+        && record.value.is_empty()
+        && Reserved::take(record.value, &mut record.headers.iter().collect()).is_value_null
+}

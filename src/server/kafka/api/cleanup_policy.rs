@@ -1,0 +1,73 @@
+//! Kafka's `cleanup.policy` as settings of a log. A compacted log has `delete` if it has a retention of its own.
+
+use crate::log::{LogSettings, SettingsChange};
+
+/// The positions of settings in a [`SettingsChange`].
+pub(super) const RETAIN_AGE: usize = 0;
+pub(super) const RETAIN_BYTES: usize = 1;
+pub(super) const COMPACT: usize = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct CleanupPolicy {
+    compact: bool,
+    delete: bool,
+}
+
+impl CleanupPolicy {
+    pub(super) fn of(settings: &LogSettings) -> CleanupPolicy {
+        let has_retention = settings.retain_age.is_some() || settings.retain_bytes.is_some();
+        CleanupPolicy { compact: settings.compact, delete: !settings.compact || has_retention }
+    }
+
+    /// Parses a list of policies.
+    pub(super) fn parse(list: &str) -> Result<CleanupPolicy, &'static str> {
+        let mut policy = CleanupPolicy { compact: false, delete: false };
+        for word in list.split(',') {
+            match &*word.trim().to_ascii_lowercase() {
+                "compact" => policy.compact = true,
+                "delete" => policy.delete = true,
+                _ => return Err("use delete, compact or both"),
+            }
+        }
+        Ok(policy)
+    }
+
+    pub(super) const fn with(self, other: CleanupPolicy) -> CleanupPolicy {
+        CleanupPolicy {
+            compact: self.compact || other.compact,
+            delete: self.delete || other.delete,
+        }
+    }
+
+    pub(super) fn without(self, other: CleanupPolicy) -> Result<CleanupPolicy, &'static str> {
+        let compact = self.compact && !other.compact;
+        let delete = self.delete && !other.delete;
+        (compact || delete)
+            .then_some(CleanupPolicy { compact, delete })
+            .ok_or("no policy would be left")
+    }
+
+    pub(super) const fn text(self) -> &'static str {
+        match (self.compact, self.delete) {
+            (true, true) => "compact,delete",
+            (true, false) => "compact",
+            (false, _) => "delete",
+        }
+    }
+
+    /// Completes a change of a log with the settings `own`, so that it leads to this policy.
+    pub(super) fn apply(self, own: LogSettings, change: &mut SettingsChange) {
+        if self.compact != own.compact || change.0[COMPACT].is_some() {
+            change.0[COMPACT] = Some(self.compact.then_some(1));
+        }
+        if CleanupPolicy::of(&own.changed(*change)) == self {
+            return;
+        }
+        if self.delete {
+            change.0[RETAIN_AGE] = Some(Some(u64::MAX));
+        } else {
+            change.0[RETAIN_AGE] = Some(None);
+            change.0[RETAIN_BYTES] = Some(None);
+        }
+    }
+}
