@@ -57,7 +57,8 @@ fn generate() -> Result<(), Box<dyn Error>> {
 /// The first field that messages were released without. A new field breaks a program that builds or destructures the
 /// struct, so `wire::v1` lacks these and the fields after them, and `wire::extended` has them.
 #[cfg(feature = "program")]
-const ADDED_FIELDS: [(&str, &str); 7] = [
+const ADDED_FIELDS: [(&str, &str); 8] = [
+    ("LogSummary", "saved_bytes"),
     ("LogSettings", "compact"),
     ("Cursor", "group"),
     ("ProduceBatchRequest", "producer"),
@@ -72,7 +73,6 @@ const ADDED_FIELDS: [(&str, &str); 7] = [
 const CONTAINERS: &[&str] = &[
     "SetCursorsResponse",
     "ListCursorsResponse",
-    "LogSummary",
     "CreateLogRequest",
     "ConfigureLogRequest",
     "ListLogsResponse",

@@ -103,6 +103,12 @@ impl<T> RwLock<T> {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether a writer has the lock, or waits for it. A reader that holds it for long asks this to make way.
+    #[cfg(feature = "program")]
+    pub(crate) fn has_writer(&self) -> bool {
+        matches!(self.0.try_read(), Err(std::sync::TryLockError::WouldBlock))
+    }
+
     /// For optional work, which is skipped if the lock is held or poisoned.
     pub(crate) fn try_write(&self) -> Option<RwLockWriteGuard<'_, T>> {
         self.0.try_write().ok()

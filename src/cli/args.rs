@@ -14,6 +14,7 @@ use super::commands::groups::GroupsArgs;
 use super::commands::info::InfoArgs;
 use super::commands::logs::LogsArgs;
 use super::commands::man::ManArgs;
+use super::commands::pack::PackArgs;
 use super::commands::read::ReadArgs;
 use super::commands::repair::RepairArgs;
 use super::commands::restore::RestoreArgs;
@@ -99,6 +100,7 @@ pub(crate) enum Command {
     Verify(VerifyArgs),
     Repair(RepairArgs),
     Truncate(TruncateArgs),
+    Pack(PackArgs),
     Logs(LogsArgs),
     Topics(TopicsArgs),
     Cursors(CursorsArgs),

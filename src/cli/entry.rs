@@ -10,8 +10,8 @@ use clap::{ArgMatches, FromArgMatches};
 
 use super::args::{Cli, Command, command};
 use super::commands::{
-    append, backup, bench, completions, cursors, dump_index, groups, info, logs, man, read, repair,
-    restore, topics, truncate, verify,
+    append, backup, bench, completions, cursors, dump_index, groups, info, logs, man, pack, read,
+    repair, restore, topics, truncate, verify,
 };
 use super::parsing::guesses::Guess;
 use super::parsing::log_target::LogTarget;
@@ -245,6 +245,7 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Verify(args) => verify::run(args, context, &mut out),
         Command::Repair(args) => repair::run(args, context, &mut out),
         Command::Truncate(args) => truncate::run(args, context, &mut out),
+        Command::Pack(args) => pack::run(&args, context, &mut out),
         Command::Logs(args) => logs::run(args, context, &mut out),
         Command::Topics(args) => topics::run(args, context, &mut out),
         Command::Cursors(args) => cursors::run(args, context, &mut out),

@@ -44,6 +44,8 @@ pub mod member;
 #[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers have many open logs"))]
 pub(crate) mod open_logs;
 mod opening;
+#[cfg(feature = "directory")]
+mod pack_settings;
 mod packing;
 #[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers know producers"))]
 pub(crate) mod producers;

@@ -32,6 +32,7 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
         }
         ServiceError::OutOfRange { .. } => row(StatusCode::RANGE_NOT_SATISFIABLE, Code::OutOfRange),
         ServiceError::Lost { .. } => row(StatusCode::GONE, Code::DataLoss),
+        ServiceError::Failed(LogError::Compacted { .. }) => row(StatusCode::GONE, Code::NotFound),
         ServiceError::Corrupt(_) => row(StatusCode::INTERNAL_SERVER_ERROR, Code::DataLoss),
         ServiceError::InUse(_) => row(StatusCode::CONFLICT, Code::FailedPrecondition),
         ServiceError::OffsetMismatch { .. } => {

@@ -169,6 +169,7 @@ impl ServiceError {
                 error @ (LogError::Catalog(_)
                 | LogError::Producer(_)
                 | LogError::KeyRequired { .. }
+                | LogError::Compacted { .. }
                 | LogError::UpgradeNeeded),
             ) => error.code(),
             ServiceError::Failed(_) => "failed",
@@ -226,6 +227,9 @@ impl ServiceError {
             }
             ServiceError::Failed(LogError::Catalog(error)) => catalog_hint(error),
             ServiceError::Failed(LogError::Producer(error)) => producer_hint(error),
+            ServiceError::Failed(LogError::Compacted { .. }) => {
+                "read a range from this offset on, which begins with the next record"
+            }
             ServiceError::Failed(LogError::KeyRequired { .. }) => {
                 "give each record a key, or use a log that isn't compacted"
             }

@@ -23,7 +23,8 @@ use super::local::storage::Storage;
 use super::logs::service::warn_of_hole;
 use super::meter::Meter;
 use super::{
-    CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs, start_retention,
+    CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs, start_packer,
+    start_retention,
 };
 use crate::log::{
     CursorStatus, CursorUpdate, Expected, Log, LogId, LogName, LogSet, LogSettings, LogSummary,
@@ -55,13 +56,14 @@ impl LocalLogSet {
         let logs = LogSet::beside(&log).map_err(io::Error::other)?.with_max_logs(config.max_logs);
         let storage = Arc::new(Storage::start(&config.queue)?);
         let sync = log_config.sync;
-        let retention = config.retention;
+        let LocalLogSetConfig { retention, packing, hold_bytes, .. } = config;
         let directory = Arc::new(Directory::new(logs, log_config, config)?);
         report(&directory);
         let owner = Some(Arc::clone(&directory) as _);
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
         start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
+        start_packer(Arc::clone(&slots) as _, packing, hold_bytes, &storage.background)?;
         if let SyncPolicy::Interval(pause) = sync {
             let slots = Arc::clone(&slots);
             storage.background.start("proglog-sync", pause, move || slots.sync_all())?;

@@ -40,6 +40,8 @@ pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedL
 pub use logs::commit_log::CommitLog;
 pub(crate) use logs::groups::GroupAccess;
 pub(crate) use logs::handle::LogHandle;
+pub use logs::packer::Packing;
+pub(crate) use logs::packer::start_packer;
 pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;
 pub(crate) use logs::retention::{kept_for_hold, start_retention};
@@ -52,7 +54,7 @@ pub(crate) use meter::{AppendStats, Meter};
 pub(crate) use periodic::Background;
 pub use producer::Producer;
 pub use retention::Retention;
-pub(crate) use retention::enforcer::{RetainedLog, timestamps};
+pub(crate) use retention::enforcer::{RetainedLog, timestamps_of_open};
 pub use types::chunk::{Chunk, Missing, ScanLimits};
 pub(crate) use types::cluster::{BrokerInfo, KafkaAddresses};
 pub use types::cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};

@@ -18,7 +18,9 @@ pub use metrics::{
     Appends, Connection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
-pub(crate) use metrics::{ConnectionMetrics, CursorStats, GroupStats, LogSetStats, NamedLogStats};
+pub(crate) use metrics::{
+    ConnectionMetrics, CursorStats, GroupStats, LogSetStats, NamedLogStats, PackFigures,
+};
 pub(crate) use traces::HttpExport;
 #[doc(hidden)]
 pub use traces::{

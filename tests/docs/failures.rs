@@ -53,7 +53,11 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
     ];
     let errors = of_logs.map(LogError::from).into_iter().chain(of_producers.map(LogError::from));
     errors
-        .chain([LogError::UpgradeNeeded, LogError::KeyRequired { record: 1 }])
+        .chain([
+            LogError::UpgradeNeeded,
+            LogError::KeyRequired { record: 1 },
+            LogError::Compacted { offset },
+        ])
         .map(ServiceError::from)
 }
 

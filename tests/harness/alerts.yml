@@ -127,6 +127,31 @@ tests:
             exp_annotations:
               summary: "The catalog of a is 85% full"
               description: "From 90 % on it rejects new groups and cursors. Remove unused ones with `proglog groups delete`, or set --group-retention."
+  - name: a packer that fails again or stays behind raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'proglog_pack_failures_total{instance="a", log="prices"}', values: '0x40 1x10 2x90'}
+      - {series: 'proglog_pack_dirty_bytes{instance="a"}', values: '9e9x140'}
+      - {series: 'proglog_store_bytes{instance="a"}', values: '10e9x140'}
+      - {series: 'proglog_pack_dirty_bytes{instance="b"}', values: '5e9x140'}
+      - {series: 'proglog_store_bytes{instance="b"}', values: '10e9x140'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: ProglogPackerFails}
+      - eval_time: 80m
+        alertname: ProglogPackerFails
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, log: prices}
+            exp_annotations:
+              summary: "a fails to pack the log prices"
+              description: "No record is lost, but the log grows. The server's log has the reason, such as damage or too little free space."
+      - {eval_time: 100m, alertname: ProglogPackerBehind}
+      - eval_time: 130m
+        alertname: ProglogPackerBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "Most of the log @default on a waits to be packed"
+              description: "Look for a holding cursor that lags, a long --compact-min-lag, or more keys than --compact-memory holds."
   - name: pods that are gone raise an alert after five minutes
     interval: 1m
     input_series:

@@ -1,5 +1,7 @@
 //! `proglog dump-index`: prints the index entries as they are stored, right or wrong.
 
+mod blocks;
+
 use std::io::{self, Write};
 use std::ops::{ControlFlow, Range};
 
@@ -19,6 +21,7 @@ With --check the last column shows for each record
   missing  it is in the store, but the index has no entry for it
   BAD      the entry leads elsewhere, or to a damaged record; the reason follows
 and the exit code is 3 if anything is BAD, else 7 if anything is missing.
+A compressed or compacted segment has no entries. Its blocks are listed first, in a table of their own.
 
 Examples:
   proglog dump-index
@@ -64,9 +67,10 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let json = context.is_json();
-    let mut printer = Printer { json, check: args.check, has_head: json, out };
     let offsets = args.offset.map_or(0..u64::MAX, |Offsets(offsets)| offsets);
-    let mut exit = Exit::Done;
+    let blocks = blocks::print(args.segment.map(Offset), &offsets, context, out)?;
+    let mut printer = Printer { json, check: args.check, has_head: json, out };
+    let mut exit = if args.check && blocks.has_damage { Exit::Damaged } else { Exit::Done };
     let mut printed = Ok(());
     let mut has_entries = false;
     dump_index(&context.dir, args.segment.map(Offset), &mut |entry| {
@@ -88,7 +92,9 @@ pub(crate) fn run(
     if !has_entries {
         log_dir::check(&LogReader::open(&context.dir)?, &context.dir)?;
     }
-    printer.head()?;
+    if blocks.n_blocks == 0 {
+        printer.head()?;
+    }
     printer.out.flush()?;
     Ok(exit)
 }

@@ -1,6 +1,6 @@
 //! The subcommands, one module each, with its `Args` and a `run` that prints to a writer and returns an `Exit`.
 //!
-//! - Data: `append`, `read`, `truncate`, `logs`, `topics`, `cursors`, `groups`, `backup`, `restore`.
+//! - Data: `append`, `read`, `truncate`, `pack`, `logs`, `topics`, `cursors`, `groups`, `backup`, `restore`.
 //! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
 //! - Servers: `serve`, `cluster`, and for security `token`, `acl`, `certs`.
 //! - Documentation: `completions`, `man`.
@@ -15,6 +15,7 @@ pub(super) mod groups;
 pub(super) mod info;
 pub(super) mod logs;
 pub(super) mod man;
+pub(super) mod pack;
 pub(super) mod read;
 pub(super) mod repair;
 pub(super) mod restore;

@@ -68,7 +68,17 @@ pub(crate) fn run(
             context.note(advice);
         }
     }
+    if outcome.done.iter().chain(&outcome.left).any(RepairStep::loses_data) && is_compacted(context)
+    {
+        context.note("this log is compacted: a key whose newest record is lost vanishes, or gets an older value back, also if it was deleted");
+    }
     Ok(outcome.exit())
+}
+
+/// Whether the log is set to be compacted, or has been.
+fn is_compacted(context: &Context) -> bool {
+    named_log::find(&context.root, &context.log).is_ok_and(|(_, log)| log.settings.compact)
+        || LogReader::open(&context.dir).is_ok_and(|log| log.pack_status().compacted_to.0 > 0)
 }
 
 fn carry_out(args: &RepairArgs, context: &Context) -> anyhow::Result<Outcome> {

@@ -14,6 +14,7 @@ mod limit_args;
 mod listen_args;
 mod log_opener;
 mod logs_args;
+mod packer_args;
 mod probe_port;
 mod reload;
 mod retention_args;
@@ -37,6 +38,7 @@ use self::limit_args::LimitArgs;
 use self::listen_args::{ListenArgs, Ports};
 use self::log_opener::{ClusterOpener, LocalOpener, LogOpener, Opened};
 use self::logs_args::LogSetArgs;
+use self::packer_args::PackerArgs;
 use self::probe_port::ProbePort;
 use self::retention_args::RetentionArgs;
 use self::security_args::SecurityArgs;
@@ -52,6 +54,7 @@ use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig, Shutdown};
+use crate::service::LocalLogSetConfig;
 use crate::service::{self, DiskWatch, LocalLog, LogRegistry, ProgressNote, ServiceError};
 use crate::telemetry::Metrics;
 use crate::text::time::parse_duration;
@@ -113,6 +116,9 @@ pub(crate) struct ServeArgs {
 
     #[command(flatten)]
     retention: RetentionArgs,
+
+    #[command(flatten)]
+    packer: PackerArgs,
 
     #[command(flatten)]
     logs: LogSetArgs,
@@ -216,7 +222,9 @@ async fn serve(
     let addresses = BoundAddresses::of(&ports)?;
     let dir = context.dir.clone();
     let retention = args.retention.to_retention();
-    let limits = args.logs.to_config(retention, file_limit::raise());
+    let packing = args.packer.to_packing();
+    let limits =
+        LocalLogSetConfig { packing, ..args.logs.to_config(retention, file_limit::raise()) };
     let opener = match node.zip(ports.peers.take()) {
         Some((node, listener)) => {
             let advertised = args.listen.advertised(&ports);
@@ -229,7 +237,8 @@ async fn serve(
             let limits = NodeLimits::of(&limits, args.logs.wal_bytes);
             let metrics = Arc::clone(&metrics);
             let kafka = kafka_args::addresses(&ports.kafka);
-            let opener = ClusterOpener { listener, config, limits, metrics, retention, kafka };
+            let opener =
+                ClusterOpener { listener, config, limits, metrics, retention, packing, kafka };
             LogOpener::Cluster(Box::new(opener))
         }
         None => {
@@ -277,12 +286,15 @@ async fn serve(
 /// The settings of a log that has none of its own.
 fn default_settings(args: &ServeArgs) -> LogSettings {
     let retention = args.retention.to_retention();
+    let packing = args.packer.to_packing();
     let log = args.log.to_config();
     LogSettings {
         retain_age: retention.max_age,
         retain_bytes: retention.max_bytes,
         segment_bytes: Some(log.segment_bytes),
         max_record_bytes: Some(log.max_record_bytes),
+        compress: Some(packing.compress),
+        retain_deletes: packing.retain_deletes,
         ..LogSettings::default()
     }
 }

@@ -22,5 +22,6 @@ pub(super) mod server_args;
 
 #[cfg(not(feature = "program"))]
 pub(super) mod no_server_args;
+pub(crate) mod pack_args;
 #[cfg(not(feature = "program"))]
 pub(super) use no_server_args as server_args;

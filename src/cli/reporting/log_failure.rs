@@ -42,7 +42,9 @@ impl From<LogError> for Failure {
 /// The exit code for a failure of a log, which a directory and a server name by the same codes.
 pub(crate) fn exit_by_code(code: &str) -> Exit {
     match code {
-        "offset_out_of_range" | "lost" | "log_replaced" | "no_such_segment" => Exit::NotInLog,
+        "offset_out_of_range" | "lost" | "compacted" | "log_replaced" | "no_such_segment" => {
+            Exit::NotInLog
+        }
         "corrupt" | "damaged" | "gap_too_wide" | "member_damaged" | "catalog_damaged"
         | "log_missing" => Exit::Damaged,
         "in_use" => Exit::InUse,

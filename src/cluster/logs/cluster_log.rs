@@ -15,7 +15,7 @@ use crate::log::{CommittedLog, Durability, Frames, LogError, LogId, LogName, Off
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
-    PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
+    Packing, PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
 
 /// A replicated log, as one node offers it. Appends are forwarded to the leader. Reads are linearizable: they return
@@ -66,6 +66,14 @@ impl ClusterLog {
     /// The system can't start a thread.
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
         self.frontend.retain(retention)
+    }
+
+    /// Starts to compress and compact this node's copies of all logs, as their settings and `packing` demand.
+    ///
+    /// # Errors
+    /// The system can't start a thread.
+    pub fn pack(&self, packing: Packing) -> io::Result<()> {
+        self.frontend.pack(packing)
     }
 
     /// Completes the accepted requests, transfers leadership, and closes all logs of the node. A second call returns at

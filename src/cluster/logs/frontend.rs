@@ -19,7 +19,8 @@ use crate::cluster::requests::router::{LEADER_WAIT, Router, Submission};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::LogError;
 use crate::service::{
-    Background, LocalLogConfig, Meter, Queue, Retention, ServiceError, export_logs, start_retention,
+    Background, LocalLogConfig, Meter, Packing, Queue, Retention, ServiceError, export_logs,
+    start_packer, start_retention,
 };
 use crate::telemetry::Metrics;
 use crate::wire::peers;
@@ -69,6 +70,11 @@ impl Frontend {
         let max_bytes = retention.max_bytes;
         let _ = self.state.retention.set(peers::Retention { max_age_ms, max_bytes });
         start_retention(Arc::clone(&self.table) as _, retention, &self.threads)
+    }
+
+    pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {
+        let hold_bytes = self.state.limits.hold_bytes;
+        start_packer(Arc::clone(&self.table) as _, packing, hold_bytes, &self.threads)
     }
 
     /// Runs disk I/O on the runtime's blocking pool.

@@ -11,11 +11,12 @@ use tokio::sync::watch;
 use crate::cluster::health::monitor::Health;
 use crate::cluster::member::local_member::Member;
 use crate::locks::Mutex;
+use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
-    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, Offset, SegmentInfo,
+    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, Offset, PackStatus, SegmentInfo,
 };
-use crate::service::{LogTable, Meter, RetainedLog, ServedLog, ServiceError, timestamps};
+use crate::service::{LogTable, Meter, RetainedLog, ServedLog, ServiceError, timestamps_of_open};
 
 pub(super) struct NodeLogs {
     member: Member,
@@ -97,6 +98,26 @@ impl ServedLog for NodeLog<'_> {
     fn problem(&self) -> Option<ServiceError> {
         None
     }
+
+    fn pack_status(&self) -> Result<PackStatus, LogError> {
+        self.table.replica().with_log(&self.log, |log| Ok(log.pack_status()))
+    }
+
+    /// No segment of a node may be rewritten: a start cuts its checkpoint's last one by position.
+    fn prepare_pass(&self) -> Result<Offset, LogError> {
+        Ok(Offset(0))
+    }
+
+    fn with_files(
+        &self,
+        work: &mut dyn FnMut(&Log) -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
+        self.table.replica().with_log(&self.log, work)
+    }
+
+    fn is_pass_in_the_way(&self) -> bool {
+        AsRef::<LogFiles>::as_ref(&*self.log).lock.has_writer()
+    }
 }
 
 impl RetainedLog for NodeLog<'_> {
@@ -105,7 +126,7 @@ impl RetainedLog for NodeLog<'_> {
     }
 
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
-        let read = |log: &Log| timestamps(offsets, |offset| log.read(offset));
+        let read = |log: &Log| timestamps_of_open(log, offsets);
         self.table.replica().with_log(&self.log, read)
     }
 

@@ -26,6 +26,8 @@ pub struct LogSummary {
     pub n_segments: u64,
     /// Bytes of all frames and index entries.
     pub size_bytes: u64,
+    /// The bytes that packing saves. Only a server's description of a single log has them; in lists they are 0.
+    pub saved_bytes: u64,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
 }

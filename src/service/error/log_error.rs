@@ -92,7 +92,8 @@ impl ServiceError {
             ServiceError::Failed(
                 ref error @ (LogError::Catalog(_)
                 | LogError::Producer(_)
-                | LogError::KeyRequired { .. }),
+                | LogError::KeyRequired { .. }
+                | LogError::Compacted { .. }),
             ) => error.clone(),
             _ => return None,
         })

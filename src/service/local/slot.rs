@@ -15,10 +15,11 @@ use crate::locks::Mutex;
 use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
-    Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, SegmentInfo,
+    Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, PackStatus,
+    SegmentInfo,
 };
 use crate::service::meter::Meter;
-use crate::service::retention::enforcer::{RetainedLog, timestamps};
+use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
 use crate::service::{LogInfo, ServedLog, ServiceError};
 
 /// The set that a log belongs to, as the log sees it. All methods block.
@@ -300,6 +301,33 @@ impl ServedLog for Arc<Slot> {
     fn problem(&self) -> Option<ServiceError> {
         self.info().refusal
     }
+
+    fn pack_status(&self) -> Result<PackStatus, LogError> {
+        match self.if_open(Log::pack_status) {
+            Some(status) => Ok(status),
+            None => Ok(self.owner.as_ref().ok_or(LogError::Closed)?.peek(self)?.pack_status()),
+        }
+    }
+
+    fn prepare_pass(&self) -> Result<Offset, LogError> {
+        self.changing(|log| {
+            let next = log.next_offset();
+            // A scan for producers stops at removed records, so the saved table has to cover them.
+            self.producers.save_before_trim(log, next);
+            Ok(next)
+        })
+    }
+
+    fn with_files(
+        &self,
+        work: &mut dyn FnMut(&Log) -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
+        self.changing(work)
+    }
+
+    fn is_pass_in_the_way(&self) -> bool {
+        self.state.borrow().end.is_some() || self.files.lock.has_writer()
+    }
 }
 
 impl RetainedLog for Arc<Slot> {
@@ -308,10 +336,13 @@ impl RetainedLog for Arc<Slot> {
     }
 
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
-        let of_open = self.if_open(|log| timestamps(offsets, |offset| log.read(offset)));
-        of_open.unwrap_or_else(|| {
+        let of_open = |log: &Log| timestamps_of_open(log, offsets);
+        self.if_open(of_open).unwrap_or_else(|| {
             let log = self.owner.as_ref().ok_or(LogError::Closed)?.peek(self)?;
-            timestamps(offsets, |offset| log.read(offset))
+            match timestamps(offsets, |offset| log.read(offset)) {
+                Err(LogError::Compacted { .. }) => self.with_log(of_open),
+                times => times,
+            }
         })
     }
 

@@ -2,7 +2,7 @@
 
 use crate::log::producers::DEFAULT_DEDUP_BYTES;
 use crate::log::{DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS};
-use crate::service::{LocalLogConfig, Retention};
+use crate::service::{LocalLogConfig, Packing, Retention};
 
 /// The limits of a [`LocalLogSet`](super::LocalLogSet).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +12,8 @@ pub struct LocalLogSetConfig {
     pub queue: LocalLogConfig,
     /// The retention of the default log, and of named logs without settings of their own. Default none.
     pub retention: Retention,
+    /// Compression and compaction, where a log has no settings of its own.
+    pub packing: Packing,
     /// The most named logs. Default 10,000.
     pub max_logs: u64,
     /// The number of named logs beyond which the least recently used is closed. Default 1,024.
@@ -27,6 +29,7 @@ impl Default for LocalLogSetConfig {
         LocalLogSetConfig {
             queue: LocalLogConfig::default(),
             retention: Retention::default(),
+            packing: Packing::default(),
             max_logs: DEFAULT_MAX_LOGS,
             max_open_logs: 1024,
             hold_bytes: DEFAULT_HOLD_BYTES,

@@ -7,7 +7,8 @@ use futures_util::future::BoxFuture;
 
 use super::handle::LogHandle;
 use crate::log::{
-    Catalog, Change, CursorStatus, LogEntry, LogError, LogId, LogName, Offset, TopicChange,
+    Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, Offset, PackStatus,
+    TopicChange,
 };
 use crate::service::{BrokerInfo, Meter, RetainedLog, ServiceError};
 
@@ -107,4 +108,19 @@ pub(crate) trait ServedLog: RetainedLog {
 
     /// Why this log rejects appends while others accept them.
     fn problem(&self) -> Option<ServiceError>;
+
+    /// What is packed, and what is left to pack. Reads the files of a closed log.
+    fn pack_status(&self) -> Result<PackStatus, LogError>;
+
+    /// Makes durable what a pass relies on, and returns the offset up to which it may rewrite sealed segments.
+    fn prepare_pass(&self) -> Result<Offset, LogError>;
+
+    /// Calls `work` with the open log, which isn't closed meanwhile.
+    fn with_files(
+        &self,
+        work: &mut dyn FnMut(&Log) -> Result<(), LogError>,
+    ) -> Result<(), LogError>;
+
+    /// Whether a pass has to stop, because the log is to be closed, reconfigured or deleted.
+    fn is_pass_in_the_way(&self) -> bool;
 }

@@ -1,6 +1,7 @@
 //! The logs of a server, as its protocols see them: one service over two ways to commit.
 //!
 //! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
+//! - `packer`: compression and compaction
 //! - `topics`: the calls about all logs of a topic
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `backend`: what these need of a standalone server or of a node
@@ -12,6 +13,7 @@ mod catalog_space;
 pub(super) mod commit_log;
 pub(super) mod groups;
 pub(super) mod handle;
+pub(super) mod packer;
 pub(crate) mod reads;
 pub(super) mod registry;
 pub(super) mod retention;

@@ -70,10 +70,17 @@ impl Logs {
             if needs_catalog { self.backend.read_barrier().await? } else { Arc::default() };
         let name = name.clone();
         self.with_table(move |table| {
-            let found = summary(table, catalog.find(&name, id)?);
+            let entry = catalog.find(&name, id)?;
+            let saved_bytes = saved_bytes(table, entry);
+            let found = summary(table, entry).map(|log| LogSummary { saved_bytes, ..log });
             Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
         })
         .await
+    }
+
+    /// The bytes that packing saves in this server's copy of the default log. Needs no leader.
+    pub(crate) async fn saved_in_default_log(&self) -> Result<u64, ServiceError> {
+        self.with_table(|table| Ok(saved_bytes(table, &LogEntry::default()))).await
     }
 
     /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
@@ -232,6 +239,12 @@ fn find<'a>(
     id: Option<LogId>,
 ) -> Result<&'a LogEntry, LogError> {
     Ok(catalog.find(name, id)?)
+}
+
+/// 0 for a log that can't be read, whose summary says why.
+fn saved_bytes(table: &dyn LogTable, entry: &LogEntry) -> u64 {
+    let status = table.log(entry).and_then(|log| log.pack_status());
+    status.map_or(0, |status| status.unpacked_bytes.saturating_sub(status.packed_bytes))
 }
 
 /// `None` if the log has just been deleted.

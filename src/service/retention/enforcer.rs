@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::clock::{Clock, ClockReading};
 use super::{Retention, SegmentFacts};
-use crate::log::{CatalogError, LogError, Offset, Record, SegmentInfo};
+use crate::log::{CatalogError, Log, LogError, Offset, Record, SegmentInfo};
 use crate::text::time::now_us;
 
 /// The time between two calls of [`RetentionEnforcer::tick`].
@@ -34,6 +34,21 @@ pub(crate) fn timestamps(
     let time = |offset: &Offset| match read(*offset) {
         Err(LogError::Corrupt(_) | LogError::Lost { .. } | LogError::OutOfRange { .. }) => Ok(None),
         read => read.map(|record| record.timestamp_us),
+    };
+    offsets.iter().map(time).collect()
+}
+
+/// Like [`timestamps`]. A record that compaction has removed gets the newest time of its pack.
+pub(crate) fn timestamps_of_open(
+    log: &Log,
+    offsets: &[Offset],
+) -> Result<Vec<Option<u64>>, LogError> {
+    let time = |offset: &Offset| match timestamps(&[*offset], |offset| log.read(offset)) {
+        Err(LogError::Compacted { .. }) => {
+            let pack = log.segments().into_iter().rfind(|segment| segment.base_offset <= *offset);
+            Ok(pack.and_then(|pack| log.pack_timestamp_us(pack.base_offset)))
+        }
+        times => Ok(times?[0]),
     };
     offsets.iter().map(time).collect()
 }

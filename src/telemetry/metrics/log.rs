@@ -1,5 +1,6 @@
 //! The metrics of a log: appends, syncs, reads, recovery.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
@@ -8,6 +9,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 
 use super::durations;
+use crate::locks::Mutex;
 
 /// The counters and histograms of one log.
 #[derive(Clone, Debug)]
@@ -26,6 +28,17 @@ pub struct LogMetrics {
     recovery_cut_bytes: Gauge,
     recovery_rebuilt_indexes: Gauge,
     pub(super) corrupt_records: Counter,
+    /// `None` unless the log is compressed or compacted.
+    pub(super) packing: Arc<Mutex<Option<PackFigures>>>,
+}
+
+/// What the packer has last seen of a log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PackFigures {
+    pub(crate) dirty_bytes: u64,
+    pub(crate) saved_bytes: u64,
+    pub(crate) last_pass_us: Option<u64>,
+    pub(crate) n_failures: u64,
 }
 
 /// The statistics of batches that are acknowledged together.
@@ -46,6 +59,10 @@ impl Appends {
 }
 
 impl LogMetrics {
+    pub(crate) fn set_packing(&self, figures: Option<PackFigures>) {
+        *self.packing.lock() = figures;
+    }
+
     pub(super) fn register(registry: &mut Registry) -> LogMetrics {
         let mut durations =
             |name: &str, help: &str| registered(registry, name, help, durations::histogram());
@@ -96,6 +113,7 @@ impl LogMetrics {
             append_bytes: Counter::default(),
             read_records: Counter::default(),
             read_bytes: Counter::default(),
+            packing: Arc::default(),
             corrupt_records: Counter::default(),
         }
     }
@@ -107,6 +125,7 @@ impl LogMetrics {
             append_bytes: Counter::default(),
             read_records: Counter::default(),
             read_bytes: Counter::default(),
+            packing: Arc::default(),
             corrupt_records: Counter::default(),
             ..self.clone()
         }

@@ -9,7 +9,7 @@ use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 
 use super::collectors::{LogFigures, Probe, gauge};
-use super::log::LogMetrics;
+use super::log::{LogMetrics, PackFigures};
 use crate::locks::Mutex;
 
 /// The named logs and the cursors of a server at one moment.
@@ -97,6 +97,37 @@ const GAUGES: [Family<LogFigures>; 4] = [
     ("proglog_store_bytes", "Bytes of frames in the stores", |log| log.store_bytes),
 ];
 
+const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 4] = [
+    (
+        (
+            "proglog_pack_dirty_bytes",
+            "Bytes that wait for compaction, or else for compression",
+            |log| Some(log.dirty_bytes),
+        ),
+        MetricType::Gauge,
+    ),
+    (
+        (
+            "proglog_pack_saved_bytes",
+            "Bytes that the records of packs would take more in plain segments",
+            |log| Some(log.saved_bytes),
+        ),
+        MetricType::Gauge,
+    ),
+    (
+        ("proglog_pack_last_pass_timestamp_seconds", "When the newest pack was written", |log| {
+            Some(log.last_pass_us? / 1_000_000)
+        }),
+        MetricType::Gauge,
+    ),
+    (
+        ("proglog_pack_failures", "Attempts to pack the log that failed", |log| {
+            Some(log.n_failures)
+        }),
+        MetricType::Counter,
+    ),
+];
+
 const CURSORS: [Family<CursorStats>; 2] = [
     ("proglog_cursor_offset", "The next offset that a cursor reads", |cursor| cursor.offset),
     ("proglog_cursor_lag_records", "Records from a cursor to the end of its log", |cursor| {
@@ -136,6 +167,10 @@ impl Collector for LogCollector {
                 .filter_map(|(labels, figures, _)| Some((labels, value(figures.as_ref()?))));
             family(&mut encoder, (name, help), series, MetricType::Gauge)?;
         }
+        let packed = logs
+            .iter()
+            .filter_map(|(labels, _, metrics)| Some((labels, (*(*metrics)?.packing.lock())?)));
+        encode_packing(&mut encoder, &Vec::from_iter(packed))?;
         let known =
             logs.iter().filter(|(labels, figures, _)| figures.is_some() || !labels.is_empty());
         let series = known.map(|(labels, figures, _)| {
@@ -146,6 +181,16 @@ impl Collector for LogCollector {
         family(&mut encoder, ("proglog_writable", help), series, MetricType::Gauge)?;
         set.as_ref().map_or(Ok(()), |set| encode_set(&mut encoder, set))
     }
+}
+
+fn encode_packing(
+    encoder: &mut DescriptorEncoder<'_>,
+    logs: &[(&Labels<'_>, PackFigures)],
+) -> fmt::Result {
+    PACKING.into_iter().try_for_each(|((name, help, value), kind)| {
+        let series = logs.iter().filter_map(|(labels, figures)| Some((*labels, value(figures)?)));
+        family(encoder, (name, help), series, kind)
+    })
 }
 
 fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {

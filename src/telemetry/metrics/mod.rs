@@ -14,6 +14,7 @@ mod requests;
 pub use collectors::LogFigures;
 pub use disk::DiskFigures;
 pub use exposition::ExpositionFormat;
+pub(crate) use log::PackFigures;
 pub use log::{Appends, LogMetrics};
 pub(crate) use log_set::{CursorStats, GroupStats, LogSetStats, NamedLogStats};
 pub use raft::{LagFigures, PeerFigures, RaftFigures};

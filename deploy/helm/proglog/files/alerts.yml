@@ -56,6 +56,20 @@ groups:
         annotations:
           summary: "The catalog of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: "From 90 % on it rejects new groups and cursors. Remove unused ones with `proglog groups delete`, or set --group-retention."
+      - alert: ProglogPackerFails
+        expr: increase(proglog_pack_failures_total[1h]) > 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails to pack the log {{ or $labels.log `@default` }}"
+          description: "No record is lost, but the log grows. The server's log has the reason, such as damage or too little free space."
+      - alert: ProglogPackerBehind
+        # A pass is due when half of a log is dirty.
+        expr: proglog_pack_dirty_bytes > 1e9 and proglog_pack_dirty_bytes > 0.75 * proglog_store_bytes
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "Most of the log {{ or $labels.log `@default` }} on {{ $labels.instance }} waits to be packed"
+          description: "Look for a holding cursor that lags, a long --compact-min-lag, or more keys than --compact-memory holds."
       - alert: ProglogGroupLagGrows
         # The lowest lag of ten minutes, so that neither a burst nor the time between two commits counts.
         expr: |

@@ -29,6 +29,9 @@ pub(super) struct Info {
     pub(super) last_time: Option<String>,
     pub(super) segments: u64,
     pub(super) bytes: u64,
+    /// What the records of packs would take more in plain segments.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) saved_bytes: u64,
     /// `null` for an empty log.
     pub(super) checksummed: Option<&'static str>,
     pub(super) state: &'static str,
@@ -61,6 +64,7 @@ impl Info {
         let next = log.next_offset();
         let ends = log.ends()?;
         let recovery = log.recovery();
+        let packs = log.pack_status();
         // A node's files may all be valid although some are missing, such as its newest segment.
         let has_lost_data =
             recovery.damage.is_empty() && !log.has_writer() && MemberLog::has_lost_data(dir)?;
@@ -76,6 +80,7 @@ impl Info {
             last_time: ends.last_timestamp_us.map(display_time),
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
+            saved_bytes: packs.unpacked_bytes.saturating_sub(packs.packed_bytes),
             checksummed: ends.checksums.map(Checksums::as_str),
             state: if has_lost_data { "damaged" } else { state(&recovery, log.has_writer()) },
             damaged: recovery.damage.len() as u64
@@ -99,7 +104,7 @@ impl Info {
             ("first time", self.first_time.clone().unwrap_or_else(none)),
             ("last time", self.last_time.clone().unwrap_or_else(none)),
             ("segments", self.segments.to_string()),
-            ("size", binary_bytes(self.bytes)),
+            ("size", self.size_sentence()),
             ("checksums", self.checksummed.map_or_else(none, str::to_owned)),
             ("state", self.state_sentence()),
             ("writer", if self.writer { "at work" } else { "none" }.to_owned()),
@@ -112,6 +117,13 @@ impl Info {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
         }
         out.flush()
+    }
+
+    fn size_sentence(&self) -> String {
+        match self.saved_bytes {
+            0 => binary_bytes(self.bytes),
+            saved => format!("{}; packing saves {}", binary_bytes(self.bytes), binary_bytes(saved)),
+        }
     }
 
     fn state_sentence(&self) -> String {

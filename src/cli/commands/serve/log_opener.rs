@@ -12,7 +12,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cluster::{Node, NodeConfig, NodeLimits};
 use crate::log::{Log, LogConfig};
 use crate::service::{
-    DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Retention,
+    DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Packing, Retention,
     ServiceError, disk_figures,
 };
 use crate::telemetry::Metrics;
@@ -62,6 +62,7 @@ pub(super) struct ClusterOpener {
     pub(super) limits: NodeLimits,
     pub(super) metrics: Arc<Metrics>,
     pub(super) retention: Retention,
+    pub(super) packing: Packing,
     pub(super) kafka: KafkaAddresses,
 }
 
@@ -76,6 +77,8 @@ impl ClusterOpener {
             Node::start_on(self.listener, self.config, self.limits, self.kafka, metrics).await?;
         let retained = node.log().retain(self.retention);
         retained.map_err(|error| failed("start the thread for retention", &error))?;
+        let packed = node.log().pack(self.packing);
+        packed.map_err(|error| failed("start the thread for packing", &error))?;
         Ok(node)
     }
 }

@@ -72,9 +72,11 @@ async function permissionsOn(name, signal) {
 }
 
 /** @param {Log} log */
-function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged }) {
+function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged, ...log }) {
   const offsets = next > lowest ? `offsets ${lowest} to ${next - 1n}` : `next offset ${next}`;
-  const facts = [counted(next - lowest, "record"), offsets, size(bytes), counted(segments, "segment")];
+  const records = `${log.settings.compact ? "up to " : ""}${counted(next - lowest, "record")}`;
+  const saved = log.saved_bytes ? ` (packing saves ${size(log.saved_bytes)})` : "";
+  const facts = [records, offsets, size(bytes) + saved, counted(segments, "segment")];
   const damage =
     damaged > 0 && problem(`The log has ${counted(damaged, "damaged place")}`, "`proglog verify` lists them");
   return [

@@ -9,7 +9,7 @@ use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::{Query, truth};
-use crate::log::LogSettings;
+use crate::log::{LogId, LogSettings};
 use crate::service::{Checksums, ServiceError};
 use crate::text::settings_json::Settings;
 use crate::text::time::display_time;
@@ -41,6 +41,10 @@ pub(in crate::server::http) struct About {
     segments: u64,
     /// The size of all files of the segments, in bytes.
     bytes: u64,
+    /// The bytes that the records of packs would take more in plain segments. Left out if it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    saved_bytes: Option<u64>,
     /// The failure that acknowledged records survive: `fsync` a power loss, `os` only a crash of the server.
     durability: &'static str,
     /// Which records have a checksum: `none`, `some` or `all`; `null` for an empty log.
@@ -76,6 +80,20 @@ impl From<ServiceError> for Refusal {
     }
 }
 
+async fn settings_and_savings(
+    context: &Context,
+    id: LogId,
+) -> Result<(LogSettings, u64), ServiceError> {
+    let logs = context.app.logs.set();
+    if !context.name().is_default() {
+        let log = logs?.describe(context.name(), Some(id)).await?;
+        return Ok((log.settings, log.saved_bytes));
+    }
+    // A program that embeds the server may offer only one log.
+    let Ok(logs) = logs else { return Ok((LogSettings::default(), 0)) };
+    Ok((LogSettings::default(), logs.saved_in_default_log().await?))
+}
+
 /// Describe the log
 ///
 /// The offsets are linearizable: a node of a cluster waits for a read index.
@@ -100,10 +118,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
     }
     let details = log.details().await?;
     let info = log.info();
-    let settings = match context.name() {
-        name if name.is_default() => LogSettings::default(),
-        name => context.app.logs.set()?.describe(name, Some(log.id)).await?.settings,
-    };
+    let (settings, saved_bytes) = settings_and_savings(&context, log.id).await?;
     let about = About {
         name: context.name().to_string(),
         log_id: log.id.to_string(),
@@ -116,6 +131,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         last_time: details.ends.last_timestamp_us.map(display_time),
         segments: details.n_segments,
         bytes: details.size_bytes,
+        saved_bytes: Some(saved_bytes).filter(|bytes| *bytes > 0),
         durability: info.durability.as_str(),
         checksums: details.ends.checksums.map(Checksums::as_str),
         damaged: details.n_damaged,

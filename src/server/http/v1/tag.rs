@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::log::LogError;
 use crate::service::{LogHandle, Offset, Record, ServiceError};
 
 /// The tag of a record, written as 16 hex digits.
@@ -25,6 +26,7 @@ impl Tag {
             Ok(record) => Ok(Some(Tag::of(&record))),
             Err(ServiceError::OutOfRange { lowest, .. }) if offset < lowest => Ok(None),
             Err(ServiceError::Lost { .. } | ServiceError::Corrupt(_)) => Ok(None),
+            Err(ServiceError::Failed(LogError::Compacted { .. })) => Ok(None),
             Err(error) => Err(error),
         }
     }

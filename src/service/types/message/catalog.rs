@@ -111,6 +111,7 @@ impl From<LogSummary> for extended::LogSummary {
             next_offset: log.next.0,
             n_segments: log.n_segments,
             size_bytes: log.size_bytes,
+            saved_bytes: log.saved_bytes,
             problem: log.problem.unwrap_or_default(),
         }
     }
@@ -127,6 +128,7 @@ impl extended::LogSummary {
             next: Offset(self.next_offset),
             n_segments: self.n_segments,
             size_bytes: self.size_bytes,
+            saved_bytes: self.saved_bytes,
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
     }

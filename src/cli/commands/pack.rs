@@ -1,0 +1,132 @@
+//! `proglog pack`: compresses and compacts the logs of a directory now, as a server does in the background.
+
+use std::io::Write;
+use std::ops::ControlFlow;
+
+use clap::Args;
+use serde_json::json;
+
+use crate::cli::parsing::pack_args::PackingArgs;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{binary_bytes, counted, print_result};
+use crate::cli::reporting::{progress, recovery_notes};
+use crate::cli::system::{log_dir, named_log};
+use crate::log::{Log, LogConfig, LogEntry, LogError, LogSet, PackOptions};
+use crate::text::time::now_us;
+
+const DETAILS: &str = "\
+Packs each named log by its settings, and with --compress also the default log; with --log, only that
+one. The newest records are packed, too, unless a cursor holds them or --compact-min-lag keeps them.
+It can be interrupted at any time. A server packs its logs by itself, and so does a cluster's node.
+
+Examples:
+  proglog pack --compress
+  proglog logs set prices --compact && proglog pack --log prices";
+
+/// Compress and compact the logs of a directory
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct PackArgs {
+    #[command(flatten)]
+    packing: PackingArgs,
+}
+
+/// Packs log after log, and prints a line for each.
+pub(crate) fn run(
+    args: &PackArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    // Locking would create a directory that doesn't exist.
+    let (catalog, _) = named_log::find(&context.root, &context.log)?;
+    if catalog.load()?.n_named() == 0 && !log_dir::is_log(&context.root) {
+        return Err(log_dir::failure(&context.root).into());
+    }
+    log_dir::check_complete(&context.root)?;
+    let logs = LogSet::open(&context.root, LogConfig::default()).map_err(advise)?;
+    let PackingArgs { compress, retain_deletes, compact_memory } = args.packing;
+    let options =
+        |log: &LogEntry| log.settings.pack_options(compress, retain_deletes, compact_memory);
+    let catalog = logs.list()?;
+    let chosen = catalog.logs().filter(|log| context.log.is_default() || log.name == context.log);
+    let chosen = chosen.filter(|log| options(log).compress || options(log).compact);
+    let (default, named): (Vec<_>, Vec<_>) = chosen.partition(|log| log.name.is_default());
+    if default.is_empty() && named.is_empty() {
+        let hint = "add --compress, or choose a log's settings: `proglog logs set NAME --compact --compress`";
+        return Err(Failure::usage("no log is to be compressed or compacted").hint(hint).into());
+    }
+    for entry in named {
+        pack(&logs.get(&entry.name)?, entry, options(entry), context, out)?;
+    }
+    // The default log takes the same lock.
+    drop(logs);
+    for entry in default.into_iter().filter(|_| log_dir::is_log(&context.root)) {
+        let log = Log::open(&context.root, LogConfig::default()).map_err(advise)?;
+        pack(&log, entry, options(entry), context, out)?;
+    }
+    Ok(Exit::Done)
+}
+
+fn advise(error: LogError) -> Failure {
+    let hint = match error {
+        LogError::ClusterMember { .. } => "a node packs its logs by itself, while it runs",
+        LogError::InUse { .. } => {
+            "a server packs its logs by itself; wait until any other writer ends"
+        }
+        _ => return error.into(),
+    };
+    Failure::from(error).hint(hint)
+}
+
+fn pack(
+    log: &Log,
+    entry: &LogEntry,
+    options: PackOptions,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    recovery_notes::print(context, log.recovery());
+    let size = || log.segments().iter().map(|it| it.store_bytes + it.index_bytes).sum::<u64>();
+    let before = size();
+    let n_removed = run_passes(log, entry, options, context)?;
+    let after = size();
+    log.close()?;
+    let name = entry.name.as_str();
+    let removed = counted(n_removed, "record");
+    let sentence =
+        format!("{name}: {} to {}, {removed} removed", binary_bytes(before), binary_bytes(after));
+    let document =
+        json!({"log": name, "bytes_before": before, "bytes_after": after, "removed": n_removed});
+    Ok(print_result(out, context.output, &sentence, &document)?)
+}
+
+/// Seals the log, and runs passes until one finds nothing to do. Returns the number of records removed.
+fn run_passes(
+    log: &Log,
+    entry: &LogEntry,
+    mut options: PackOptions,
+    context: &Context,
+) -> Result<u64, LogError> {
+    log.seal()?;
+    let first_young = entry.settings.first_within_lag(log, now_us())?;
+    options.keep_from = entry.hold().map_or(first_young, |hold| hold.min(first_young));
+    let mut n_removed = 0;
+    loop {
+        let space = rustix::fs::statvfs(log.path());
+        options.free_bytes = space.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize));
+        let bar = progress::of_bytes(context, "packing", Some(0));
+        let packed = log.pack_with(&options, &mut |progress| {
+            bar.set_length(progress.total_bytes);
+            bar.set_position(progress.done_bytes);
+            ControlFlow::Continue(())
+        });
+        bar.finish_and_clear();
+        let packed = packed?;
+        n_removed += packed.n_removed;
+        if packed.n_segments == 0 {
+            return Ok(n_removed);
+        }
+    }
+}

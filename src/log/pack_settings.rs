@@ -1,0 +1,38 @@
+//! Turns the settings of a log into the options of a pass, for a server and for the command line alike.
+
+use std::time::Duration;
+
+use crate::log::catalog::LogSettings;
+use crate::log::log::Log;
+use crate::log::packing::PackOptions;
+use crate::log::types::{LogError, Offset};
+
+impl LogSettings {
+    /// The options of a pass without limits. `compress` and `retain_deletes` apply unless the log has its own.
+    pub(crate) fn pack_options(
+        &self,
+        compress: bool,
+        retain_deletes: Option<Duration>,
+        memory_bytes: u64,
+    ) -> PackOptions {
+        let is_limited = |time: &Duration| *time != Duration::MAX;
+        PackOptions {
+            compress: self.compress.unwrap_or(compress),
+            compact: self.compact,
+            retain_deletes: self.retain_deletes.or(retain_deletes).filter(is_limited),
+            memory_bytes,
+            // Retention removes only whole packs.
+            merge_bytes: self.retain_bytes.map_or(u64::MAX, |bytes| bytes / 4),
+            merge_age: self.retain_age.filter(is_limited).map(|age| age / 4),
+            ..PackOptions::default()
+        }
+    }
+
+    /// The offset from which records are younger than `compact_min_lag`.
+    pub(crate) fn first_within_lag(&self, log: &Log, now_us: u64) -> Result<Offset, LogError> {
+        let Some(lag) = self.compact_min_lag.filter(|lag| !lag.is_zero()) else {
+            return Ok(log.next_offset());
+        };
+        log.offset_at_time(now_us.saturating_sub(lag.as_micros().try_into().unwrap_or(u64::MAX)))
+    }
+}
