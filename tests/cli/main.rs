@@ -14,6 +14,7 @@
 //! - `topics`: all partitions of a topic, and the commands that mean one
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `filters`: searches by key, header and pattern
+//! - `pack`: packing by the command and by a server
 //! - `backup`: copies of a directory and of a server
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
@@ -39,6 +40,7 @@ mod logs;
 mod messages;
 mod nonblocking_streams;
 mod own_files;
+mod pack;
 mod retries;
 mod server;
 #[path = "../support/serving/mod.rs"]

@@ -4,9 +4,9 @@ import json
 
 import confluent_kafka as ck
 import kafka
-from broker import ROOT, admin_client, consume, expect_error, produce, result, server
+from broker import NODE_FLAGS, ROOT, admin_client, consume, expect_error, produce, result, server
 from confluent_kafka.admin import NewTopic
-from nodes import wait_until
+from nodes import cluster, wait_until
 from programs import GRPC, KAFKA, run
 
 EAGER = "--compact-delay 0s"
@@ -33,6 +33,17 @@ def check_clients_read_a_compacted_topic() -> None:
         assert [(record.offset, record.value) for record in [next(reader) for _ in expected]] == expected
         reader.close()
         assert run(f"kcat -b {KAFKA} -C -e -t prices -o 7 -f '%o '") == "298 300 301 "
+
+
+def check_a_cluster_takes_the_setting_and_demands_keys() -> None:
+    with cluster("proglog", *NODE_FLAGS) as nodes:
+        leader = nodes.leader()
+        follower = nodes.address(next(name for name in nodes.processes if name != leader), "grpc")
+        create = f"proglog logs create prices --compact --server {follower} && echo created || true"
+        wait_until("the leader knows the versions of all nodes", lambda: "created" in run(create))
+        append = f"proglog --log prices append --server {follower} --output json"
+        assert "key_required" in run(f"echo 1 | {append} 2>&1 || true")
+        assert json.loads(run(f"echo 1 | {append} --key fig"))["first_offset"] == 0
 
 
 def check_quix_streams() -> None:
