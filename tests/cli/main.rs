@@ -13,6 +13,7 @@
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `topics`: all partitions of a topic, and the commands that mean one
 //! - `catalog`: commits that a server appends, through kills and beside other commands
+//! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
 //! - `pack`: packing by the command and by a server
 //! - `backup`: copies of a directory and of a server
@@ -28,6 +29,7 @@
 mod backup;
 mod catalog;
 mod cluster;
+mod compaction;
 mod cursors;
 mod damage;
 mod deploy;
