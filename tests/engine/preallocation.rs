@@ -1,6 +1,7 @@
 //! The zeros that a log writes ahead of its records, to make syncs quicker.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 
 use proglog::log::{Log, LogConfig, LogError, Verdict};
@@ -30,14 +31,47 @@ fn with_zeros(disk: &Disk, dir: &LogDir) -> Log {
 
 #[test]
 fn no_append_waits_for_many_zeros() {
-    for (n_bytes, most) in [(100, 128 << 10), (8 << 10, 256 << 10), (64 << 10, 0)] {
+    for (n_bytes, n_appends, most) in
+        [(900, 400, 128 << 10), (8 << 10, 100, 256 << 10), (64 << 10, 100, 0)]
+    {
         let dir = LogDir::quick();
         let value = vec![7; n_bytes];
         let log = Log::open(&dir.path(), LogConfig::default()).expect("a new log");
         let n_zeros_after =
             |_| append(&log, &[&value]).map(|_| n_zeros(&log, &dir)).expect("an append");
-        assert_eq!((0..100).map(n_zeros_after).max(), Some(most));
+        assert_eq!((0..n_appends).map(n_zeros_after).max(), Some(most));
     }
+}
+
+#[test]
+fn a_quiet_log_takes_few_blocks_however_long_it_is() {
+    let dir = LogDir::quick();
+    let n_bytes = |name| fs::metadata(dir.file(name)).expect("a file").blocks() * 512;
+    let with_six_more = || {
+        let log = Log::open(&dir.path(), LogConfig::default()).expect("a log");
+        for _ in 0..6 {
+            append(&log, &[&[7; 1024]]).expect("an append");
+        }
+        log
+    };
+    let log = with_six_more();
+    assert!(n_bytes("0.store") + n_bytes("0.index") <= 20 << 10);
+    append(&log, &[&vec![7; 512 << 10]]).expect("an append");
+    drop(log);
+    assert!(n_zeros(&with_six_more(), &dir) <= 8 << 10);
+}
+
+#[test]
+fn a_busy_log_begins_its_next_segment_with_all_zeros() {
+    let dir = LogDir::quick();
+    let config = LogConfig { segment_bytes: 512 << 10, ..LogConfig::default() };
+    let log = Log::open(&dir.path(), config).expect("a new log");
+    while log.segments().get(1).is_none_or(|second| second.store_bytes == 0) {
+        append(&log, &[&[7; 8 << 10]]).expect("an append");
+    }
+    let second = &log.segments()[1];
+    let store = fs::metadata(dir.file(&format!("{}.store", second.base_offset.0)));
+    assert_eq!(store.expect("a store").len() - second.store_bytes, 256 << 10);
 }
 
 #[test]

@@ -131,7 +131,10 @@ mod tests {
         let mut reserved = 0;
         for n_entries in 1..500_000 {
             let grown = index.reserve(reserved, n_entries, true).expect("room") - reserved;
-            assert!(grown == 0 || grown >= 64 << 10, "by {grown} bytes for {n_entries} entries");
+            assert!(
+                grown == 0 || grown >= reserved.min(64 << 10),
+                "by {grown} bytes for {n_entries} entries"
+            );
             reserved += grown;
         }
     }

@@ -16,8 +16,7 @@ const WORDS_PER_ENTRY: usize = 3;
 const CHUNK_ENTRIES: u64 = 256 << 10;
 const CHUNK_BYTES: u64 = CHUNK_ENTRIES * ENTRY_BYTES;
 
-/// The least and the most space that one call reserves for further entries.
-const MIN_RESERVED_BYTES: u64 = 64 << 10;
+/// An index doubles, beginning with one page, but one call reserves at most this much for further entries.
 const MAX_RESERVE_STEP_BYTES: u64 = 4 << 20;
 
 const PAGE_BYTES: u64 = 4096;
@@ -99,8 +98,9 @@ impl MappedIndex {
         if reserved >= needed && !reserved.is_multiple_of(ENTRY_BYTES) {
             return Ok(reserved);
         }
-        let step = needed.clamp(MIN_RESERVED_BYTES, MAX_RESERVE_STEP_BYTES);
-        let mut target = (needed + step).next_multiple_of(PAGE_BYTES);
+        let step = needed.min(MAX_RESERVE_STEP_BYTES);
+        // Reserving never shortens a file, so a lower target would leave the length that says "closed".
+        let mut target = (needed + step).max(reserved).next_multiple_of(PAGE_BYTES);
         if target.is_multiple_of(ENTRY_BYTES) {
             target += PAGE_BYTES;
         }

@@ -26,6 +26,10 @@ const WRITES_PER_ZEROING: u64 = 128;
 const MIN_ZEROED_BYTES: u64 = 128 << 10;
 const MAX_ZEROED_BYTES: u64 = 256 << 10;
 
+/// There are no more zeros than the log has written since it was opened, so that a quiet log takes little space. A new
+/// one gets this many.
+const FIRST_ZEROED_BYTES: u64 = 4 << 10;
+
 /// For larger writes no zeros are written: the disk has to write them as well, which costs as much as they save.
 const MAX_ZEROED_WRITE_BYTES: u64 = MAX_ZEROED_BYTES / 8;
 
@@ -37,20 +41,25 @@ pub(super) struct Preallocation {
     /// The end of the reserved blocks; `u64::MAX` if no more are to be reserved in this segment.
     reserved: u64,
     n_synced_writes: u32,
+    /// The bytes of those writes, in all segments.
+    n_synced_bytes: u64,
 }
 
 impl Preallocation {
     /// A store whose file and blocks end at `position`.
     pub(super) const fn none(position: u64) -> Self {
-        Preallocation { zeroed: position, reserved: position, n_synced_writes: 0 }
+        Preallocation {
+            zeroed: position,
+            reserved: position,
+            n_synced_writes: 0,
+            n_synced_bytes: 0,
+        }
     }
 
     /// Notes that the file and its blocks end at `position` now.
     pub(super) fn reset(&mut self, position: u64) {
-        *self = Preallocation {
-            n_synced_writes: self.n_synced_writes,
-            ..Preallocation::none(position)
-        };
+        self.zeroed = position;
+        self.reserved = position;
     }
 
     /// Whether the file or its blocks may reach past `position`.
@@ -108,6 +117,7 @@ impl Preallocation {
         end: u64,
     ) {
         self.n_synced_writes = self.n_synced_writes.saturating_add(1);
+        self.n_synced_bytes = self.n_synced_bytes.saturating_add(n_just_written);
         let is_worthwhile = self.n_synced_writes > WRITES_BEFORE_ZEROS
             && n_just_written < MAX_ZEROED_WRITE_BYTES
             && self.zeroed < position + n_just_written
@@ -115,8 +125,9 @@ impl Preallocation {
         if !is_worthwhile {
             return;
         }
-        let n_bytes = n_just_written * WRITES_PER_ZEROING;
-        let to = (position + n_bytes.clamp(MIN_ZEROED_BYTES, MAX_ZEROED_BYTES)).min(end);
+        let n_bytes =
+            (n_just_written * WRITES_PER_ZEROING).clamp(MIN_ZEROED_BYTES, MAX_ZEROED_BYTES);
+        let to = (position + n_bytes.min(self.n_synced_bytes.max(FIRST_ZEROED_BYTES))).min(end);
         if fs::write_zeros(store, position.max(self.zeroed), to).is_ok() {
             self.zeroed = to;
         } else if store.set_len(position).is_ok() {
