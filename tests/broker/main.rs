@@ -9,6 +9,7 @@
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
 //! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
 //! - `requests`: every version of every API, truncated, and with lengths that lie
+//! - `fetches`: what a connection keeps between its fetches is never stale
 //! - `batches`: record batches with each codec, and damaged ones
 //!
 //! `layouts` has requests in the notation of `schema`, `wire` the connection for the crate, and `support` the broker
@@ -19,6 +20,7 @@ mod batches;
 mod commits;
 mod conformance;
 mod coordinator;
+mod fetches;
 #[path = "../support/kafka/mod.rs"]
 mod kafka;
 mod layouts;

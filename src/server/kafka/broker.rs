@@ -70,6 +70,8 @@ pub(in crate::server) struct Broker {
     pub(super) decoding_budget: ByteBudget,
     /// The memory for the elements of fetches. They hold it while they wait, so no other request depends on it.
     pub(super) fetch_budget: ByteBudget,
+    /// The memory for the partitions that connections watch between their fetches. Nobody waits for it.
+    pub(super) watch_budget: ByteBudget,
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
@@ -94,6 +96,7 @@ impl Broker {
             element_budget: ByteBudget::new(config.max_bodies_bytes),
             decoding_budget: ByteBudget::new(config.max_bodies_bytes),
             fetch_budget: ByteBudget::new(config.max_bodies_bytes),
+            watch_budget: ByteBudget::new(config.max_bodies_bytes),
             response_budget: ResponseBudget::new(
                 config.max_record_bytes,
                 config.write_stall_timeout,

@@ -27,6 +27,7 @@ use super::protocol::error_code::{BROKER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR, NON
 use super::protocol::request::{Header, Other, Request};
 use super::protocol::writer::Writer;
 use super::unacknowledged::Unacknowledged;
+use super::watched::Watched;
 use crate::server::Shutdown;
 use crate::server::connection::open_calls::OpenCall;
 use crate::server::connection::slot_holder::SlotHolder;
@@ -86,6 +87,7 @@ struct Connection<'a, S> {
     frames: FrameReader<'a>,
     in_flight: VecDeque<InFlight>,
     unacknowledged: Arc<Unacknowledged>,
+    watched: Watched,
     login: Login<'a>,
     broker: &'a Broker,
     client: &'a Client,
@@ -111,6 +113,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         frames: FrameReader::new(&broker.request_budget, broker.config.body_read_timeout),
         in_flight: VecDeque::new(),
         unacknowledged: Arc::default(),
+        watched: Watched::default(),
         login: Login::new(
             &broker.admission,
             client.certificate.as_ref(),
@@ -334,7 +337,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let call = call(self.broker, self.client, &self.login, &self.header)?;
         tokio::select! {
             biased;
-            responded = api::respond(&call, request, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
+            responded = api::respond(&call, request, &mut self.watched, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
             () = self.frames.closed(&mut self.stream), if may_wait => Err(End::Quiet),
             () = self.shutdown.requested(), if may_wait => Err(End::Quiet),
             () = sleep_until(self.login.deadline), if may_wait && self.broker.admission.is_guarded() => Err(End::Quiet),

@@ -8,6 +8,7 @@
 //! groups          the state machine of a consumer group, and the coordinator that stores and times it
 //! broker          what all connections share
 //! call            one request: its caller, and the topics that it may use
+//! watched         the partitions that a connection fetches, between its requests
 //! api             the handlers
 //! decoded         a decoded request, and the memory for its elements
 //! frames, login   a connection's input, and its SASL exchange
@@ -31,6 +32,7 @@ mod groups;
 mod login;
 pub(crate) mod protocol;
 mod unacknowledged;
+mod watched;
 
 pub(super) use broker::{Broker, PROTOCOL};
 pub(crate) use broker::{Endpoint, KafkaConfig, TopicDefaults};

@@ -9,6 +9,7 @@ use crate::server::kafka::protocol::api_key::ApiKey;
 use crate::server::kafka::protocol::error_code::{NONE, UNSUPPORTED_VERSION};
 use crate::server::kafka::protocol::request::Other;
 use crate::server::kafka::protocol::writer::Writer;
+use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
 
 /// Responds to ApiVersions of this version.
@@ -24,10 +25,15 @@ pub(in crate::server::kafka) fn versions(version: i16, out: &mut Writer) {
 pub(in crate::server::kafka) async fn respond(
     call: &Call<'_>,
     request: Other,
+    watched: &mut Watched,
     out: &mut Writer,
 ) -> Option<ResponseReservation> {
     match request {
-        Other::Fetch(request) => return fetch::fetch(call, &request, out).await,
+        Other::Fetch(request) => {
+            let memory = fetch::fetch(call, &request, watched, out).await;
+            watched.keep_within(&call.broker.watch_budget);
+            return memory;
+        }
         Other::Metadata { topics, may_create } => {
             metadata::describe(call, topics, may_create, out).await?
         }

@@ -1,9 +1,7 @@
 //! Fetch, with long polling. There are no fetch sessions, so each request names all its partitions.
 
-use std::future::pending;
 use std::time::Duration;
 
-use futures_util::future::select_all;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::log::Offset;
@@ -14,8 +12,9 @@ use crate::server::kafka::protocol::fetched::{write_abort_marker, write_batch};
 use crate::server::kafka::protocol::reader::Topics;
 use crate::server::kafka::protocol::request::{Fetch, FetchPartition};
 use crate::server::kafka::protocol::writer::Writer;
+use crate::server::kafka::watched::{Watched, WatchedLog};
 use crate::server::limits::response_budget::ResponseReservation;
-use crate::service::{Chunk, LogHandle, LogInfo, Record, ScanLimits, ServiceError};
+use crate::service::{Chunk, LogInfo, Record, ScanLimits, ServiceError};
 
 /// The most bytes of records in a response, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;
@@ -30,7 +29,7 @@ const ACCUMULATION: Duration = Duration::from_millis(25);
 
 struct Partition {
     request: FetchPartition,
-    log: Result<LogHandle, Failure>,
+    log: Result<WatchedLog, Failure>,
 }
 
 /// A response, which may be dropped for a later one.
@@ -44,14 +43,15 @@ struct Attempt {
     is_final: bool,
     /// Whether a partition's records haven't fitted. Later partitions aren't read then.
     is_full: bool,
-    /// The offsets that would add to it.
-    awaited: Vec<(LogHandle, Offset)>,
+    /// The offsets that would add to it, each with the number of its watched log.
+    awaited: Vec<(usize, Offset)>,
 }
 
 /// `None` if there is no memory for the response.
 pub(super) async fn fetch(
     call: &Call<'_>,
     request: &Fetch,
+    watched: &mut Watched,
     out: &mut Writer,
 ) -> Option<ResponseReservation> {
     if request.is_incremental {
@@ -60,7 +60,7 @@ pub(super) async fn fetch(
     }
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
-    let mut logs = call.consumed_partitions(&request.topics, |it| it.index).await.into_iter();
+    let mut logs = watched.resolve(call, &request.topics).await.into_iter();
     let mut topics = Vec::with_capacity(request.topics.len());
     for (name, requests) in &request.topics {
         let found = requests.iter().zip(logs.by_ref());
@@ -83,7 +83,7 @@ pub(super) async fn fetch(
         // Only a response without records is kept meanwhile, since others may need the memory.
         let unchanged = (n_bytes == 0).then_some(response);
         drop(memory);
-        let waited = timeout_at(deadline, wait_for_any(&awaited, n_bytes > 0)).await;
+        let waited = timeout_at(deadline, wait_for_any(watched, &awaited, n_bytes > 0)).await;
         if let (Err(_), Some(response)) = (&waited, unchanged) {
             *out = response;
             return Some(ResponseReservation::default());
@@ -101,16 +101,14 @@ fn coalesce(now: Duration, wait: Duration) -> Duration {
 }
 
 async fn wait_for_any(
-    awaited: &[(LogHandle, Offset)],
+    watched: &mut Watched,
+    awaited: &[(usize, Offset)],
     accumulates: bool,
 ) -> Result<(), ServiceError> {
     if accumulates {
         sleep(ACCUMULATION).await;
     }
-    if awaited.is_empty() {
-        return pending().await;
-    }
-    select_all(awaited.iter().map(|(log, offset)| log.wait_for(*offset))).await.0
+    watched.wait_for_any(awaited).await
 }
 
 async fn read_all(
@@ -148,9 +146,7 @@ async fn read_all(
             };
             let read = async {
                 let log = log?;
-                let chunk = attempt.read(log, request, max_bytes).await?;
-                // Read last, so that no record is past the high watermark.
-                Ok((chunk, log.info()))
+                attempt.read_if_changed(log, request, max_bytes).await
             };
             let read = read.await;
             attempt.is_final |= read.is_err();
@@ -163,10 +159,28 @@ async fn read_all(
 }
 
 impl Attempt {
+    /// A partition without new records costs one look at its log's state.
+    async fn read_if_changed(
+        &mut self,
+        watched: &WatchedLog,
+        request: &FetchPartition,
+        max_bytes: usize,
+    ) -> Result<(Chunk, LogInfo), Failure> {
+        let (number, log) = watched;
+        let info = log.info();
+        if u64::try_from(request.offset) == Ok(info.next.0) {
+            self.awaited.push((*number, info.next));
+            return Ok((Chunk { next: info.next, ..Chunk::default() }, info));
+        }
+        let chunk = self.read(watched, request, max_bytes).await?;
+        // Read last, so that no record is past the high watermark.
+        Ok((chunk, log.info()))
+    }
+
     /// The first record of a response comes whatever the limits are, or its consumer would stall.
     async fn read(
         &mut self,
-        log: &LogHandle,
+        (number, log): &WatchedLog,
         request: &FetchPartition,
         max_bytes: usize,
     ) -> Result<Chunk, Failure> {
@@ -199,7 +213,7 @@ impl Attempt {
         }
         self.is_final |= n_bytes > 0 && chunk.next < end;
         self.n_bytes += n_bytes;
-        self.awaited.push((log.clone(), chunk.next));
+        self.awaited.push((*number, chunk.next));
         Ok(chunk)
     }
 

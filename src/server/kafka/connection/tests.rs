@@ -184,6 +184,19 @@ async fn fetches_hold_up_no_other_request_and_wait_briefly_while_memory_is_short
     assert!(timeout(PATIENCE / 2, idle.length()).await.expect("a short wait").is_some());
 }
 
+#[tokio::test]
+async fn a_connection_keeps_one_entry_for_each_partition_within_a_budget() {
+    let server = Server::start().await;
+    let budget = &server.broker.watch_budget;
+    let mut sent = server.send(ApiKey::Fetch, &fetch(END, 10, 1)).await;
+    assert!(sent.length().await.is_some());
+    assert_eq!(budget.reserved_bytes(), 2 << 10);
+    sent.close().await;
+    assert_eq!(budget.reserved_bytes(), 0);
+    let _all = Vec::from_iter(std::iter::from_fn(|| budget.try_reserve(1 << 10).ok()));
+    assert!(server.send(ApiKey::Fetch, &fetch(END, 10, 1)).await.length().await.is_some());
+}
+
 #[test]
 fn storage_errors_are_transient_unless_the_log_has_failed() {
     let disk_full = ServiceError::DiskNearlyFull { used_percent: 99, low_percent: 90 };
