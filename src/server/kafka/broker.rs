@@ -2,9 +2,11 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::thread::available_parallelism;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::groups::coordinator::Coordinator;
@@ -72,6 +74,8 @@ pub(in crate::server) struct Broker {
     pub(super) fetch_budget: ByteBudget,
     /// The memory for the partitions that connections watch between their fetches. Nobody waits for it.
     pub(super) watch_budget: ByteBudget,
+    /// One permit for each batch that is decompressed ahead of its turn.
+    pub(super) decompressions: Arc<Semaphore>,
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
@@ -97,6 +101,9 @@ impl Broker {
             decoding_budget: ByteBudget::new(config.max_bodies_bytes),
             fetch_budget: ByteBudget::new(config.max_bodies_bytes),
             watch_budget: ByteBudget::new(config.max_bodies_bytes),
+            decompressions: Arc::new(Semaphore::new(
+                2 * available_parallelism().map_or(2, usize::from),
+            )),
             response_budget: ResponseBudget::new(
                 config.max_record_bytes,
                 config.write_stall_timeout,

@@ -9,6 +9,7 @@
 //! broker          what all connections share
 //! call            one request: its caller, and the topics that it may use
 //! watched         the partitions that a connection fetches, between its requests
+//! decompressor    decompresses produced batches on all cores
 //! api             the handlers
 //! decoded         a decoded request, and the memory for its elements
 //! frames, login   a connection's input, and its SASL exchange
@@ -26,6 +27,7 @@ mod broker;
 mod call;
 mod connection;
 mod decoded;
+mod decompressor;
 mod failure;
 mod frames;
 mod groups;

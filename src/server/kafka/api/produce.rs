@@ -10,6 +10,7 @@ use tokio::task::spawn_blocking;
 use crate::log::{LogError, LogName, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::decompressor::{Decompressed, Decompressor};
 use crate::server::kafka::protocol::batch::RecordBatch;
 use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
 use crate::server::kafka::protocol::request::Produce;
@@ -92,16 +93,19 @@ pub(in crate::server::kafka) async fn submit(
             _ => Err(code::INVALID_REQUIRED_ACKS.because("use acks=all, 1 or 0")),
         };
         let mut partitions = Vec::with_capacity(batches.len());
-        for (index, bytes) in batches {
-            let producer = RecordBatch::producer_in(&bytes);
+        let permitted = if topic.is_ok() { &batches[..] } else { &[] };
+        let mut decompressor = Decompressor::new(&call.broker.decompressions, permitted);
+        for &(index, ref bytes) in &batches {
+            let producer = RecordBatch::producer_in(bytes);
             let listed = producer.map(|producer| unacknowledged.add((&name, index), producer));
             let is_pipelined = listed.is_some_and(|(_, follows_another)| follows_another);
             let log = call.partition(&topic, index).await;
             let lowest = log.as_ref().map_or(-1, |log| log.info().lowest.0.cast_signed());
+            let ahead = decompressor.next().await;
             let submitted = async {
                 let log = log?;
-                submit_batch(call, &log, is_compacted(call, &topic, index), &bytes, is_pipelined)
-                    .await
+                let requires_keys = is_compacted(call, &topic, index);
+                submit_batch(call, &log, requires_keys, bytes, ahead, is_pipelined).await
             };
             let submitted = submitted.await;
             may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
@@ -164,9 +168,11 @@ async fn submit_batch(
     log: &LogHandle,
     requires_keys: bool,
     bytes: &Bytes,
+    ahead: Option<Decompressed>,
     is_pipelined: bool,
 ) -> Result<Submitted, Failure> {
-    let mut batch = RecordBatch::check(bytes)?;
+    let (decompressed, _permit) = ahead.unzip();
+    let mut batch = decompressed.map_or_else(|| RecordBatch::check(bytes), Ok)?;
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
     // An unknown producer may start at any sequence. But if its previous batch isn't acknowledged and the log doesn't
     // know it, that batch has failed, and this one must not overtake it: no log accepts that with `not_before` 0.

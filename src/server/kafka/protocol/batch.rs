@@ -51,6 +51,12 @@ impl RecordBatch {
         Some((fields.get_i64(), fields.get_i16(), fields.get_i32())).filter(|(id, ..)| *id >= 0)
     }
 
+    /// Whether the header of a batch that isn't checked yet names a codec.
+    pub(crate) fn is_compressed_in(bytes: &[u8]) -> bool {
+        let attributes = bytes.get(CHECKSUMMED_AT..HEADER_BYTES);
+        attributes.is_some_and(|mut fields| fields.get_i16() & CODEC_BITS != 0)
+    }
+
     pub(crate) fn check(bytes: &Bytes) -> Result<RecordBatch, Failure> {
         if matches!(bytes.get(MAGIC_AT), Some(0 | 1)) {
             let message =

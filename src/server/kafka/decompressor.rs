@@ -1,0 +1,107 @@
+//! Decompresses produced batches ahead of their turn, on all cores.
+//!
+//! The length of a compressed batch's records is unknown, and reserving the most that they may take lets only one batch
+//! run at a time. So each is first tried with a low limit, under one of the broker's permits. A batch that fails here,
+//! for whatever reason, is left to its turn, which has the full limit and reports errors.
+//!
+//! Invariant: a request waits for a permit only while it holds none, so requests can't deadlock.
+
+use std::collections::VecDeque;
+use std::slice;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::{JoinHandle, spawn_blocking};
+
+use super::protocol::batch::RecordBatch;
+
+/// The low limit. With their default settings, clients make no larger batches.
+const MAX_BYTES: usize = 1 << 20;
+
+/// A batch without compression, and the permit that stands for its memory.
+pub(super) type Decompressed = (RecordBatch, OwnedSemaphorePermit);
+
+pub(super) struct Decompressor<'a> {
+    permits: &'a Arc<Semaphore>,
+    waiting: slice::Iter<'a, (i32, Bytes)>,
+    /// `None` for a batch that isn't compressed.
+    started: VecDeque<Option<JoinHandle<Option<Decompressed>>>>,
+}
+
+impl<'a> Decompressor<'a> {
+    pub(super) fn new(permits: &'a Arc<Semaphore>, batches: &'a [(i32, Bytes)]) -> Self {
+        Decompressor { permits, waiting: batches.iter(), started: VecDeque::new() }
+    }
+
+    /// The next batch, if it could be decompressed. The previous one has to be dropped by now.
+    pub(super) async fn next(&mut self) -> Option<Decompressed> {
+        if self.started.is_empty() {
+            let (_, bytes) =
+                self.waiting.next().filter(|(_, it)| RecordBatch::is_compressed_in(it))?;
+            let permit = Arc::clone(self.permits).acquire_owned().await.ok()?;
+            self.started.push_back(Some(start(bytes.clone(), permit)));
+        }
+        while let Some((_, bytes)) = self.waiting.as_slice().first() {
+            if RecordBatch::is_compressed_in(bytes) {
+                let Ok(permit) = Arc::clone(self.permits).try_acquire_owned() else { break };
+                self.started.push_back(Some(start(bytes.clone(), permit)));
+            } else {
+                self.started.push_back(None);
+            }
+            self.waiting.next();
+        }
+        self.started.pop_front()??.await.ok()?
+    }
+}
+
+fn start(bytes: Bytes, permit: OwnedSemaphorePermit) -> JoinHandle<Option<Decompressed>> {
+    spawn_blocking(move || {
+        Some((RecordBatch::check(&bytes).ok()?.decompress(MAX_BYTES).ok()?, permit))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::extend_checksum;
+
+    /// A batch with snappy, whose one record is `n_bytes` zeros.
+    fn compressed(n_bytes: usize) -> (i32, Bytes) {
+        let mut bytes = vec![0; 61];
+        bytes.extend(snap::raw::Encoder::new().compress_vec(&vec![0; n_bytes]).expect("snappy"));
+        let length = bytes.len() as u32 - 12;
+        bytes[8..12].copy_from_slice(&length.to_be_bytes());
+        for (position, byte) in [(16, 2), (22, 2), (60, 1)] {
+            bytes[position] = byte;
+        }
+        let checksum = extend_checksum(0, &bytes[21..]);
+        bytes[17..21].copy_from_slice(&checksum.to_be_bytes());
+        (0, bytes.into())
+    }
+
+    #[tokio::test]
+    async fn as_many_batches_start_as_there_are_permits_and_they_come_in_order() {
+        let permits = Arc::new(Semaphore::new(3));
+        let plain = (0, Bytes::new());
+        let batches = [
+            compressed(1),
+            plain,
+            compressed(2),
+            compressed(3),
+            compressed(MAX_BYTES + 1),
+            compressed(4),
+        ];
+        let mut decompressor = Decompressor::new(&permits, &batches);
+        let first = decompressor.next().await.expect("it is small");
+        assert_eq!((permits.available_permits(), decompressor.waiting.len()), (0, 2));
+        drop(first);
+        for n_bytes in [None, Some(2), Some(3), None, Some(4)] {
+            let batch = decompressor.next().await;
+            let length =
+                batch.and_then(|(batch, _)| (0..9).find(|&max| batch.check_length(max).is_ok()));
+            assert_eq!(length, n_bytes);
+        }
+        assert_eq!(permits.available_permits(), 3);
+    }
+}
