@@ -9,6 +9,7 @@ mod group;
 mod pool;
 pub(super) mod slot;
 pub(super) mod storage;
+mod sync_load;
 
 use std::io;
 use std::ops::Range;

@@ -9,8 +9,9 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use super::slot::Slot;
+use super::sync_load::SyncLoad;
 use crate::log::producers::{Decision, LoadedTable, LogProducers};
-use crate::log::{Appended, Log, LogError, Offset, WriteBuffer};
+use crate::log::{Appended, Log, LogError, Offset, SyncPolicy, WriteBuffer};
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::appends::queue::Job;
 use crate::service::meter::{AppendStats, Meter};
@@ -25,6 +26,7 @@ pub(super) struct GroupWriter {
     /// A task that delivers results: waking each caller from a storage thread takes a system call, which would delay
     /// the next group. `None` without a runtime.
     task: Option<mpsc::UnboundedSender<Results>>,
+    load: SyncLoad,
 }
 
 /// The decision about a batch, made before the write.
@@ -60,7 +62,7 @@ impl GroupWriter {
             });
             sender
         });
-        GroupWriter { task }
+        GroupWriter { task, load: SyncLoad::default() }
     }
 
     pub(super) fn write(&self, slot: &Arc<Slot>, mut jobs: Vec<Job>, buffer: &mut WriteBuffer) {
@@ -68,7 +70,9 @@ impl GroupWriter {
         let mut unanswered = Some((jobs, commit));
         let opened = slot.with_log(|log| {
             let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
-            let results = commit.in_scope(|| append(log, &slot.producers, &jobs, buffer));
+            let mut write = || commit.in_scope(|| append(log, &slot.producers, &jobs, buffer));
+            let syncs = log.config().sync == SyncPolicy::Always;
+            let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
             tracing::debug!(batches = jobs.len(), "appended a group");
             self.send((jobs, results, slot.meter.clone()));
