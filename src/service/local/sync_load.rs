@@ -23,7 +23,7 @@ impl SyncLoad {
     pub(super) fn count<T>(&self, write: impl FnOnce() -> T) -> T {
         let is_due = self.0.lock().begin();
         if is_due {
-            tracing::info!(
+            tracing::warn!(
                 "appends wait for the syncs of many logs, one for each; a single node with a WAL shares one sync \
                  among all logs: see \"One node with a WAL\" in docs/performance.md"
             );

@@ -10,6 +10,7 @@ use crate::log::{LogError, LogSettings};
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
 use crate::server::kafka::protocol::error_code::Failure;
+use crate::server::kafka::protocol::request::FetchPartition;
 use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::service::ServiceError;
@@ -195,6 +196,30 @@ async fn a_connection_keeps_one_entry_for_each_partition_within_a_budget() {
     assert_eq!(budget.reserved_bytes(), 0);
     let _all = Vec::from_iter(std::iter::from_fn(|| budget.try_reserve(1 << 10).ok()));
     assert!(server.send(ApiKey::Fetch, &fetch(END, 10, 1)).await.length().await.is_some());
+}
+
+#[tokio::test]
+async fn a_partition_is_looked_up_once_for_all_fetches() {
+    let server = Server::start().await;
+    let broker = &*server.broker;
+    let login = Login::new(&broker.admission, None, PATIENCE);
+    let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };
+    let client = Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
+    let header = Header::default();
+    let call =
+        call(broker, &client, &login, &header).unwrap_or_else(|_| panic!("no login is needed"));
+    let topics =
+        vec![(LOG.to_owned(), vec![FetchPartition { index: 0, offset: END, max_bytes: 1 }])];
+    let mut watched = Watched::default();
+    let mut logs = Vec::new();
+    for _ in 0..3 {
+        logs.push(watched.resolve(&call, &topics).await.remove(0).expect("a log").1);
+        watched.keep_within(&broker.watch_budget);
+    }
+    logs.push(call.partition(&call.topic_name(LOG), 0).await.expect("a log"));
+    // Each lookup makes a new handle.
+    let is_first = logs.iter().map(|log| std::ptr::addr_eq(&raw const **log, &raw const *logs[0]));
+    assert_eq!(Vec::from_iter(is_first), [true, true, true, false]);
 }
 
 #[test]
