@@ -13,10 +13,10 @@ use super::member::outcome::to_rejection;
 use super::member::request::to_log;
 use super::peers::keepalive;
 use super::peers::peer::Peer;
-use super::peers::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible};
+use super::peers::protocol::{INCOMPATIBLE, TOPICS_PROTOCOL, WAL_PROTOCOL, is_compatible};
 use super::raft::{ChangeError, boundary_checkpoint};
 use super::requests::forwarded;
-use super::runtime::machine::spawn_blocking;
+use super::runtime::machine::{now_us, spawn_blocking};
 use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::log::{Log, LogError, LogId, Offset};
 use crate::service::{Record, ServiceError};
@@ -228,14 +228,21 @@ impl Peers for PeersService {
         if let Some(removed) = member.removed_frames(&request) {
             return Ok(Response::new(removed));
         }
+        if request.snapshot_next_index.is_some()
+            && request.start < request.end
+            && let Some(log) = member.consensus.replica().log(LogId(request.log))
+        {
+            log.note_copy(now_us());
+        }
+        let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
         let read = move |log: &Log| log.read_frames(Offset(request.start)..Offset(request.end));
         let frames = match self.read(request.route, request.log, read).await {
-            Ok(frames) => peers::Frames {
-                frames: frames.bytes.into(),
-                next_offset: frames.next.0,
-                lowest_offset: None,
-                previous_tag: frames.previous_tag,
-            },
+            Ok(frames) if is_old && frames.compacted_to > Offset(0) => {
+                return Err(Status::failed_precondition(
+                    "upgrade this node to copy a compacted log",
+                ));
+            }
+            Ok(frames) => frames.into(),
             // The records may have been removed during the read.
             Err(status) => member.removed_frames(&request).ok_or(status)?,
         };

@@ -3,11 +3,13 @@
 //! Invariants, also after a power cut
 //! - No cursor points beyond its log: records are synced before the catalog is written.
 //! - A first copy is marked as incomplete from before its first segment until [`BackupDir::mark_complete`].
+//! - So is a backup while a compacted log in it isn't whole: see `receiver`.
 
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::log::PackOptions;
 use crate::log::catalog::{Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::format::frame::{self, Stamp};
@@ -16,6 +18,7 @@ use crate::log::log::Log;
 use crate::log::log_set::LogSet;
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
+use crate::log::receiver::Receiver;
 use crate::log::system::dir::{BACKUP_ID_FILE, LogDir};
 use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
@@ -23,11 +26,13 @@ use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{
     DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
 };
-use crate::log::writing::received::ReceivedBatch;
-use crate::log::writing::writer::{Role, WriteBuffer};
+use crate::log::writing::writer::Role;
 
 /// The longest gap that gets tombstones.
 pub(crate) const MAX_GAP_RECORDS: u64 = MAX_TOMBSTONES;
+
+/// A backup that follows its source compacts a log again when it has doubled, and grown by this much.
+const MIN_DIRTY_BYTES: u64 = 16 << 20;
 
 const TOMBSTONES_PER_WRITE: u64 = 50_000;
 
@@ -41,9 +46,12 @@ pub(crate) struct BackupDir {
 /// A log of a backup, open for writing.
 #[derive(Debug)]
 pub(crate) struct LogCopy {
-    log: Arc<Log>,
+    receiver: Receiver,
+    /// The directory of the backup.
+    root: LogDir,
     is_default: bool,
-    buffer: WriteBuffer,
+    /// Whether this copy has marked the backup as incomplete, and removes the mark once it is whole.
+    has_marked: bool,
 }
 
 /// A copy seals its segments where its source does, so its own limit is higher than the usual one.
@@ -96,6 +104,16 @@ impl BackupDir {
         self.default.lowest_offset() < self.default.next_offset()
     }
 
+    /// A log that lacks the newest values of some keys, as a copy that has ended early leaves it.
+    pub(crate) fn find_partial(&self) -> Result<Option<LogName>, LogError> {
+        if !self.is_incomplete()? {
+            return Ok(None);
+        }
+        // Opening a damaged log fails at each pass, which reports that.
+        let is_partial = |entry: &&LogEntry| self.open_log(entry).is_ok_and(|log| !log.is_whole());
+        Ok(self.catalog()?.logs().find(is_partial).map(|entry| entry.name.clone()))
+    }
+
     /// Removes the mark of a first copy, if there is one. All that was copied has to be durable.
     pub(crate) fn mark_complete(&self) -> Result<(), LogError> {
         if self.is_incomplete()? { self.default.dir().mark_complete() } else { Ok(()) }
@@ -127,7 +145,10 @@ impl BackupDir {
             false => Arc::new(self.logs.open_entry(entry, config(Offset(0)))?),
         };
         log.refusal().map_or(Ok(()), Err)?;
-        Ok(LogCopy { log, is_default, buffer: WriteBuffer::default() })
+        let mut receiver = Receiver::new(log);
+        receiver.is_standalone = true;
+        receiver.compresses = entry.settings.compress == Some(true);
+        Ok(LogCopy { receiver, root: self.default.dir().clone(), is_default, has_marked: false })
     }
 
     /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.
@@ -180,30 +201,49 @@ impl BackupDir {
 }
 
 impl LogCopy {
+    fn log(&self) -> &Log {
+        &self.receiver.log
+    }
+
     pub(crate) fn offsets(&self) -> Range<Offset> {
-        self.log.lowest_offset()..self.log.next_offset()
+        self.log().lowest_offset()..self.receiver.next()
     }
 
     /// See [`Frames::previous_tag`].
     pub(crate) fn tag_before(&self, offset: Offset) -> Result<Option<u64>, LogError> {
-        tag_before(self.log.view(), offset)
+        tag_before(self.log().view(), offset)
+    }
+
+    /// Whether the source of these frames has purged delete markers that the copy needs.
+    pub(crate) fn is_stale_for(&self, frames: &Frames) -> bool {
+        self.receiver.is_stale_for(frames)
+    }
+
+    /// The offset that the copy has to reach to have the newest value of each key.
+    pub(crate) fn whole_at(&self) -> Offset {
+        self.receiver.whole_at()
+    }
+
+    fn is_whole(&self) -> bool {
+        self.whole_at() <= self.receiver.next()
     }
 
     /// Verifies frames that have the next offsets, and appends them.
     pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
-        let batch = ReceivedBatch::copied(&frames.bytes, None)?.standalone();
-        if frames.starts_segment {
-            self.log.seal()?;
+        if frames.compacted_to > Offset(0) && !self.has_marked && !self.root.list()?.is_incomplete {
+            self.root.mark_incomplete()?;
+            self.has_marked = true;
         }
-        self.log.append_received(&batch, &mut self.buffer)
+        self.receiver.append(frames)
     }
 
     /// Appends tombstones up to `end`, as a repair does for lost records.
     pub(crate) fn mark_lost(&mut self, end: Offset) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
         let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
-        let timestamp_us = Some(self.log.last_timestamp_us().unwrap_or(0));
-        while self.log.next_offset() < end {
-            let first = self.log.next_offset();
+        let timestamp_us = Some(self.log().last_timestamp_us().unwrap_or(0));
+        while self.log().next_offset() < end {
+            let first = self.log().next_offset();
             let mut frames = Frames::default();
             for offset in (first.0..end.0).take(TOMBSTONES_PER_WRITE as usize).map(Offset) {
                 let stamp = Stamp { offset, timestamp_us, ..Stamp::default() };
@@ -215,14 +255,61 @@ impl LogCopy {
     }
 
     /// Removes the segments that lie wholly below `offset`.
-    pub(crate) fn prune(&self, offset: Offset) -> Result<(), LogError> {
-        self.log.trim(offset.min(self.log.next_offset())).map(drop)
+    pub(crate) fn prune(&mut self, offset: Offset) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
+        self.log().trim(offset.min(self.log().next_offset())).map(drop)
+    }
+
+    /// Whether the copy has grown so much that compacting it again is worth the work.
+    pub(crate) fn is_dirty(&self) -> bool {
+        let status = self.log().pack_status();
+        status.dirty_bytes > status.clean_bytes.max(MIN_DIRTY_BYTES)
+    }
+
+    /// Compresses the copy if the log's settings say so. With `may_compact` the same holds for compaction.
+    pub(crate) fn pack(
+        &mut self,
+        entry: &LogEntry,
+        may_compact: bool,
+        now_us: u64,
+        is_stopped: &dyn Fn() -> bool,
+    ) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
+        let log = self.log();
+        let settings = entry.settings;
+        let mut options = PackOptions {
+            compress: self.receiver.compresses,
+            compact: settings.compact && may_compact && self.is_whole(),
+            keep_from: entry.hold().unwrap_or(Offset(u64::MAX)),
+            retain_deletes: settings.retain_deletes,
+            merge_bytes: settings.retain_bytes.map_or(u64::MAX, |bytes| bytes / 4),
+            merge_age: settings.retain_age.map(|age| age / 4),
+            ..PackOptions::default()
+        };
+        if options.compact {
+            log.seal()?;
+            if let Some(lag) = settings.compact_min_lag {
+                let lag_us = u64::try_from(lag.as_micros()).unwrap_or(u64::MAX);
+                let young = log.offset_at_time(now_us.saturating_sub(lag_us))?;
+                options.keep_from = options.keep_from.min(young);
+            }
+        } else if !options.compress || log.pack_status().uncompressed_bytes == 0 {
+            return Ok(());
+        }
+        let mut progress =
+            |_| if is_stopped() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        log.pack_with(&options, &mut progress).map(drop)
     }
 
     /// Makes all records durable, and returns their offsets.
-    pub(crate) fn finish(self) -> Result<Range<Offset>, LogError> {
+    pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
+        self.receiver.end_pack()?;
+        let log = self.log();
         // The default log holds the directory's lock.
-        if self.is_default { self.log.sync().map(drop) } else { self.log.close() }?;
+        if self.is_default { log.sync().map(drop) } else { log.close() }?;
+        if self.has_marked && self.is_whole() {
+            self.root.mark_complete()?;
+        }
         Ok(self.offsets())
     }
 }

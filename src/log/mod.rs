@@ -52,6 +52,8 @@ pub(crate) mod producers;
 mod raft;
 mod reader;
 mod reading;
+#[cfg_attr(not(feature = "directory"), allow(unused, reason = "only backups and nodes copy logs"))]
+mod receiver;
 #[cfg_attr(not(feature = "program"), allow(unused, reason = "only a node applies entries"))]
 pub(crate) mod replica;
 mod segments;

@@ -8,7 +8,8 @@
 //! - `producers`: completing and saving the producer tables
 //! - `lost_files`: files and directories that vanish while the node runs
 //! - `ballast`: space that is held back for a full disk
-//! - `snapshot`: copying records from a peer, and installing them
+//! - `packing`: compression and compaction, below the checkpoint
+//! - `snapshot`, `replacing`: copying records from a peer, and installing them
 //! - `config`, `open`, `migrate`, `create`, `inspect`: the start, and what is done to a stopped node
 //!
 //! Invariants
@@ -29,7 +30,9 @@ mod log_files;
 mod lost_files;
 mod migrate;
 mod open;
+mod packing;
 mod producers;
+mod replacing;
 mod rollback;
 mod round;
 mod snapshot;

@@ -461,8 +461,18 @@ impl FileSystem for MemoryDisk {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut state = self.enter(Call::Rename, to)?;
         let file = state.names.now.remove(from).ok_or(ErrorKind::NotFound)?;
-        assert_ne!(file, DIRECTORY, "only files are renamed here");
         state.names.now.insert(to.to_path_buf(), file);
+        if file == DIRECTORY {
+            // Names are whole paths here, so a directory moves in one step, which is durable at once.
+            let Names { now, durable } = &mut state.names;
+            for names in [now, durable] {
+                let moved = |(path, file): (PathBuf, usize)| match path.strip_prefix(from) {
+                    Ok(rest) => (to.components().chain(rest.components()).collect(), file),
+                    Err(_) => (path, file),
+                };
+                *names = std::mem::take(names).into_iter().map(moved).collect();
+            }
+        }
         Ok(())
     }
 

@@ -162,9 +162,23 @@ impl LocalCopy for ClusterLog {
         self.wait_for_read_index().await
     }
 
-    async fn peer_copy(&self, offset: Offset, error: &ServiceError) -> Option<Record> {
+    async fn peer_copy(
+        &self,
+        from: Offset,
+        limits: ScanLimits,
+        error: &ServiceError,
+    ) -> Option<Chunk> {
         self.note_damage(error).then_some(())?;
-        peer_copy::read_from_peer(&self.frontend.member, self.log.id, offset).await
+        let member = &self.frontend.member;
+        let own = self.with_records(|log| Ok(log.pack_status())).await.ok();
+        let is_compacted = member.consensus.replica().settings(&self.log.name).compact
+            || own.is_some_and(|own| own.compacted_to > Offset(0));
+        if is_compacted {
+            let rest = from..self.log.extent().next;
+            return peer_copy::scan_from_peer(member, self.log.id, rest, &own?, limits).await;
+        }
+        let record = peer_copy::read_from_peer(member, self.log.id, from).await?;
+        Some(Chunk { next: from.next(), records: vec![record], missing: Vec::new() })
     }
 }
 

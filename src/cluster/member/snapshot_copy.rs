@@ -13,8 +13,8 @@ use super::disk::{Claimant, Reservation, Space};
 use super::local_member::Member;
 use super::snapshot_fetch::Source;
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::replica::{Checkpoint, Extent, LogCopy};
-use crate::log::{LogEntry, LogError, LogId, Offset};
+use crate::log::replica::{Checkpoint, Extent, LogCopy, Replica};
+use crate::log::{Frames, LogEntry, LogError, LogId, Offset};
 use crate::wire::peers;
 
 /// How many logs are copied at a time. Each takes at least a round trip.
@@ -158,13 +158,21 @@ impl Member {
         let entry = Arc::new(entry);
         let mut counted = replica.lacks(entry.id, extent).start;
         let _directory = self.reserve_for_copy(Space::LOG).await?;
+        let mut is_stale = false;
         loop {
             let opened = (Arc::clone(replica), Arc::clone(&entry));
-            let copy = blocking(move || opened.0.copy(&opened.1, extent)).await?;
+            let open = if is_stale { Replica::copy_afresh } else { Replica::copy };
+            let copy = blocking(move || open(&opened.0, &opened.1, extent)).await?;
             self.receiving.note_skipped(copy.missing().start.0.saturating_sub(counted.0));
             match self.fill(source, entry.id, copy).await? {
                 Filled::Whole => return Ok((entry.id, extent)),
+                Filled::Stale if !is_stale => is_stale = true,
+                Filled::Stale | Filled::Short => {
+                    let name = &entry.name;
+                    return Err(Status::unavailable(format!("log {name} was compacted meanwhile")));
+                }
                 Filled::Removed { copied, lowest } => {
+                    is_stale = false;
                     counted = copied;
                     extent.lowest = lowest.min(extent.next);
                 }
@@ -180,10 +188,14 @@ impl Member {
             false => Ok(None),
         };
         let mut fetched = fetch_from(copy.missing().start).await;
-        while let Ok(Some(peers::Frames { frames, next_offset, lowest_offset: None, .. })) = fetched
-        {
+        while let Ok(Some(response @ peers::Frames { lowest_offset: None, .. })) = fetched {
+            let frames = Frames::from(response);
+            if copy.is_stale_for(&frames) {
+                return blocking(move || copy.close()).await.and(Ok(Filled::Stale));
+            }
+            let next_offset = frames.next;
             let start = copy.missing().start;
-            let space = Space { n_bytes: frames.len() as u64, n_inodes: 0 };
+            let space = Space { n_bytes: frames.bytes.len() as u64, n_inodes: 0 };
             let reservation = match self.reserve_for_copy(space).await {
                 Ok(reservation) => reservation,
                 Err(status) => return blocking(move || copy.close()).await.and(Err(status)),
@@ -193,15 +205,16 @@ impl Member {
                 copy.append(&frames).map(|()| copy)
             });
             // The next frames arrive while these are written.
-            let (written, next) = tokio::join!(written, fetch_from(Offset(next_offset)));
+            let (written, next) = tokio::join!(written, fetch_from(next_offset));
             copy = written?;
             fetched = next;
             self.receiving.note_copied(n_records(start..copy.missing().start));
         }
         let copied = copy.missing().start;
+        let filled = if copy.needs_later_snapshot() { Filled::Short } else { Filled::Whole };
         blocking(move || copy.close()).await?;
         let lowest = fetched?.and_then(|frames| frames.lowest_offset).map(Offset);
-        Ok(lowest.map_or(Filled::Whole, |lowest| Filled::Removed { copied, lowest }))
+        Ok(lowest.map_or(filled, |lowest| Filled::Removed { copied, lowest }))
     }
 
     async fn reserve_for_copy(&self, space: Space) -> Result<Reservation, Status> {
@@ -216,6 +229,10 @@ impl Member {
 /// How fetching a log has ended.
 enum Filled {
     Whole,
+    /// The copy lacks the newest value of some keys, which a later snapshot has.
+    Short,
+    /// The source has purged delete markers that this node lacks, so it needs all of the log again.
+    Stale,
     /// The copy ends at `copied`, and the cluster has removed the records below `lowest`.
     Removed {
         copied: Offset,

@@ -9,7 +9,7 @@ use tonic::Status;
 use super::local_member::Member;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer_table::MAX_SILENCE;
-use crate::log::{LogId, Offset};
+use crate::log::{Frames, LogId, Offset};
 use crate::wire::peers::{self, FramesRequest};
 
 /// How long a peer may take to send some megabytes.
@@ -26,6 +26,34 @@ pub(super) struct Source {
     pub(super) leader: u64,
     /// The index after the snapshot.
     pub(super) next_index: u64,
+}
+
+impl From<Frames> for peers::Frames {
+    fn from(frames: Frames) -> peers::Frames {
+        peers::Frames {
+            frames: frames.bytes.into(),
+            next_offset: frames.next.0,
+            lowest_offset: None,
+            previous_tag: frames.previous_tag,
+            compacted_to: frames.compacted_to.0,
+            purged_to: frames.purged_to.0,
+            // A node rolls plain segments by its own size.
+            starts_pack: frames.starts_segment && frames.compacted_to > Offset(0),
+        }
+    }
+}
+
+impl From<peers::Frames> for Frames {
+    fn from(frames: peers::Frames) -> Frames {
+        Frames {
+            bytes: frames.frames.into(),
+            next: Offset(frames.next_offset),
+            starts_segment: frames.starts_pack,
+            previous_tag: frames.previous_tag,
+            compacted_to: Offset(frames.compacted_to),
+            purged_to: Offset(frames.purged_to),
+        }
+    }
 }
 
 impl Member {

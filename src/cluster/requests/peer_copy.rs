@@ -1,28 +1,88 @@
-//! Reads a record from a peer, when this node's copy is damaged.
+//! Reads records from a peer, when this node's copy is damaged.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::timeout;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
-use crate::log::{LogId, Offset};
-use crate::service::Record;
-use crate::wire::peers::RecordRequest;
+use crate::log::{Frames, LogId, Offset, PackStatus};
+use crate::service::{Chunk, Record, ScanLimits};
+use crate::wire::peers::{FramesRequest, RecordRequest};
 
 /// How long a peer may take to read a record.
 const RPC_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The most offsets that one request for frames covers. A block of a pack has fewer records.
+const MAX_OFFSETS: u64 = 1 << 16;
+
+fn peers(member: &Member) -> Vec<u64> {
+    let members = member.consensus.status().members.into_iter();
+    members.map(|other| other.id).filter(|id| *id != member.id()).collect()
+}
+
 /// A peer's copy of the record at `offset`. `None` if no peer returns one.
 pub(crate) async fn read_from_peer(member: &Member, log: LogId, offset: Offset) -> Option<Record> {
-    let others = member.consensus.status().members.into_iter();
-    for other in others.filter(|other| other.id != member.id()) {
-        let Ok(mut client) = member.client(other.id, Lane::Clients) else { continue };
-        let route = Some(member.links.route_about(log, other.id));
+    for peer in peers(member) {
+        let Ok(mut client) = member.client(peer, Lane::Clients) else { continue };
+        let route = Some(member.links.route_about(log, peer));
         let request = RecordRequest { route, offset: offset.0, log: log.0 };
         if let Ok(Ok(record)) = timeout(RPC_TIMEOUT, client.get_record(request)).await {
             return Some(Record::from(record.into_inner()));
         }
     }
     None
+}
+
+/// A peer's first records of a compacted log, of which this node has the offsets `rest` and the packs `own`. `None` if no
+/// peer has frames that fit those packs.
+pub(crate) async fn scan_from_peer(
+    member: &Member,
+    log: LogId,
+    rest: Range<Offset>,
+    own: &PackStatus,
+    limits: ScanLimits,
+) -> Option<Chunk> {
+    let start = rest.start;
+    let end = limits.end.unwrap_or(rest.end).min(rest.end).min(start.plus(MAX_OFFSETS));
+    for peer in peers(member) {
+        let Ok(mut client) = member.client(peer, Lane::Entries) else { continue };
+        let route = Some(member.links.route_about(log, peer));
+        let request = FramesRequest {
+            route,
+            log: log.0,
+            start: start.0,
+            end: end.0,
+            snapshot_next_index: None,
+        };
+        let Ok(Ok(response)) = timeout(RPC_TIMEOUT, client.get_frames(request)).await else {
+            continue;
+        };
+        let frames = Frames::from(response.into_inner());
+        if frames.next > start
+            && frames.may_patch(start, own, rest.end)
+            && let Some(chunk) = first_chunk(&frames, limits)
+        {
+            return Some(chunk);
+        }
+    }
+    None
+}
+
+/// `None` if a frame within the limits has no record.
+fn first_chunk(frames: &Frames, limits: ScanLimits) -> Option<Chunk> {
+    let mut chunk = Chunk { next: frames.next, ..Chunk::default() };
+    let mut n_bytes = 0;
+    for record in frames.records() {
+        let record = Record::from(record?);
+        n_bytes += record.memory_bytes();
+        let is_full = chunk.records.len() >= limits.max_records || n_bytes > limits.max_bytes;
+        if is_full && !chunk.records.is_empty() {
+            chunk.next = record.offset;
+            break;
+        }
+        chunk.records.push(record);
+    }
+    Some(chunk)
 }

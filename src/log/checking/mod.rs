@@ -11,6 +11,7 @@ pub(in crate::log) mod losses;
 mod quarantine;
 pub(in crate::log) mod repair;
 pub(in crate::log) mod repair_plan;
+pub(in crate::log) mod replacement;
 pub(in crate::log) mod replica;
 pub(in crate::log) mod rewrite;
 mod segment_check;

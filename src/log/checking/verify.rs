@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::all_segments::check_all;
 use super::finding::{Finding, FindingKind};
 use super::segment_check::{Counts, SegmentCheck};
-use super::{entries, losses, replica};
+use super::{entries, losses, replacement, replica};
 use crate::log::catalog::Checkpoint;
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::State;
@@ -173,7 +173,8 @@ fn compare_with_checkpoint(
         if let Some(log) = checkpoint.logs.get(&id).filter(|_| !runs) {
             let offsets = log.extent.lowest..log.extent.next;
             findings.retain(|found| !found.kind.is_damage() || offsets.contains(&found.offset));
-            replica::check_log(root, dir, log)?;
+            let staged = replacement::find(dir, &checkpoint)?;
+            replica::check_log(root, staged.as_ref().unwrap_or(dir), log)?;
         }
         if id != LogId::default() {
             return Ok(());

@@ -4,6 +4,8 @@ pub(in crate::log) mod ends;
 mod fingerprint;
 pub(in crate::log) mod frames;
 pub(in crate::log) mod pack_status;
+#[cfg(feature = "directory")]
+mod patch;
 pub(in crate::log) mod scan;
 pub(in crate::log) mod time_search;
 pub(in crate::log) mod view;

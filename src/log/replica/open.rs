@@ -12,7 +12,7 @@ use super::wal_entry::WalEntry;
 use super::{Replica, State, migrate};
 use crate::locks::Mutex;
 use crate::log::catalog::{Checkpoint, LogsFolder};
-use crate::log::checking::{losses, replica as checks};
+use crate::log::checking::{losses, replacement, replica as checks};
 use crate::log::format::item::FileKind;
 use crate::log::format::message::DecodeError;
 use crate::log::member::{Boundary, MemberLog, StoredPayload};
@@ -46,6 +46,7 @@ pub(super) fn check(
     checks::check_wal(root, &checkpoint)?;
     let segments = checkpoint.catalog.logs().map(|log| {
         let dir = folder.log_dir(&log.name, log.id);
+        let dir = replacement::find(&dir, &checkpoint)?.unwrap_or(dir);
         Ok((log.id, checks::check_log(root, &dir, &checkpoint.logs[&log.id])?))
     });
     let segments = segments.collect::<Result<_, LogError>>()?;
@@ -162,6 +163,7 @@ impl Replica {
 
     /// Removes all that the checkpoint doesn't list.
     fn roll_back(&self) -> Result<(), LogError> {
+        self.finish_replacements()?;
         let checkpoint = self.durable();
         let raft = RaftDir::of(&self.folder.root);
         for log in checkpoint.catalog.logs() {

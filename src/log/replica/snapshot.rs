@@ -3,6 +3,9 @@
 //!
 //! A committed trim or deletion may take effect before its entry: those records are gone in any case, and the entry
 //! then changes less. So a node drops what a snapshot lacks before it copies, and skips what was removed since.
+//!
+//! Invariant: a copy that lacks purged delete markers begins at the log's lowest offset, and replaces all of the log.
+//! The node's own records may include the values that those markers have deleted.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,15 +13,16 @@ use std::sync::Arc;
 
 use super::applied_log::AppliedLog;
 use super::log_files::open_unsynced;
+use super::replacing;
 use super::rollback::roll_back;
 use super::{Replica, State};
 use crate::log::catalog::{Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
-use crate::log::log::Log;
 use crate::log::open_logs::Files;
+use crate::log::reading::frames::Frames;
+use crate::log::receiver::Receiver;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogConfig, LogError, LogId, Offset};
-use crate::log::writing::writer::WriteBuffer;
 
 /// A copy is synced in the background after this many bytes. The disk is hardly faster than the peer, so it has to
 /// begin at once, or the final sync would take long.
@@ -27,30 +31,46 @@ const BYTES_PER_SYNC: usize = 16 << 20;
 /// The records of one log that are being copied.
 #[derive(Debug)]
 pub(crate) struct LogCopy {
-    log: Log,
-    end: Offset,
-    buffer: WriteBuffer,
+    receiver: Receiver,
+    /// The offsets of the log in the snapshot.
+    offsets: Range<Offset>,
     bytes_since_sync_request: usize,
 }
 
 impl LogCopy {
     /// The records that it still lacks.
     pub(crate) fn missing(&self) -> Range<Offset> {
-        self.log.next_offset()..self.end
+        self.receiver.next()..self.offsets.end
     }
 
-    pub(crate) fn append(&mut self, frames: &[u8]) -> Result<(), LogError> {
-        self.bytes_since_sync_request += frames.len();
+    /// Whether the log has to be copied again with [`Replica::copy_afresh`], instead of appending these frames.
+    pub(crate) fn is_stale_for(&self, frames: &Frames) -> bool {
+        let continues_own = self.receiver.log.lowest_offset() > self.offsets.start;
+        continues_own && frames.purged_to > Offset(0) || self.receiver.is_stale_for(frames)
+    }
+
+    /// Whether the source has removed records for successors that only a later snapshot has.
+    pub(crate) fn needs_later_snapshot(&self) -> bool {
+        self.receiver.whole_at() > self.offsets.end
+    }
+
+    fn lacks_markers(&self) -> bool {
+        self.receiver.log.pack_status().purged_to > Offset(0)
+    }
+
+    pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
+        self.bytes_since_sync_request += frames.bytes.len();
         if self.bytes_since_sync_request >= BYTES_PER_SYNC {
             self.bytes_since_sync_request = 0;
-            self.log.writer().request_early_sync();
+            self.receiver.log.writer().request_early_sync();
         }
-        self.log.append_frames(frames, None, &mut self.buffer)
+        self.receiver.append(frames)
     }
 
     /// Syncs what was copied. A later copy continues there.
-    pub(crate) fn close(self) -> Result<(), LogError> {
-        self.log.close()
+    pub(crate) fn close(mut self) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
+        self.receiver.log.close()
     }
 }
 
@@ -102,32 +122,54 @@ impl Replica {
     /// Begins to copy what a log lacks of its `extent` in a snapshot, or continues an earlier copy.
     pub(crate) fn copy(&self, entry: &LogEntry, extent: Extent) -> Result<LogCopy, LogError> {
         let missing = self.lacks(entry.id, extent);
-        let incoming = self.incoming();
-        let dir = LogDir { path: incoming.path.join(entry.id.to_string()), ..incoming.clone() };
-        let config = entry.settings.apply_to(&self.config.log);
-        let config = LogConfig { initial_offset: missing.start, observer: None, ..config };
-        let open = || {
-            self.folder.create(&incoming)?;
-            self.folder.create(&dir)?;
-            open_unsynced(&dir, config.clone())
-        };
-        let mut log = open()?;
-        let continues = (log.lowest_offset()..=log.next_offset()).contains(&missing.start);
-        if !continues || log.refusal().is_some() {
-            drop(log);
-            self.folder.remove_tree(&dir.path)?;
-            log = open()?;
+        let copy = self.open_copy(entry, extent, missing.start)?;
+        let log = &copy.receiver.log;
+        let start = if copy.lacks_markers() { extent.lowest } else { missing.start };
+        let continues = (log.lowest_offset()..=log.next_offset()).contains(&start);
+        // The snapshot of a new leader may be older than the last one, and packs can't be cut.
+        let is_too_long = log.next_offset() > missing.end;
+        if !continues || log.refusal().is_some() || is_too_long && log.pack_status().n_packs > 0 {
+            drop(copy);
+            self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
+            return self.open_copy(entry, extent, missing.start);
         }
-        // The snapshot of a new leader may be older than the last one.
-        log.truncate_after(missing.end.min(log.next_offset()))?;
-        log.commit(missing.start);
-        log.truncate_before(missing.start)?;
-        Ok(LogCopy {
-            log,
-            end: missing.end,
-            buffer: WriteBuffer::default(),
-            bytes_since_sync_request: 0,
-        })
+        if is_too_long {
+            log.truncate_after(missing.end)?;
+        }
+        log.commit(start);
+        log.truncate_before(start)?;
+        Ok(copy)
+    }
+
+    /// Discards a stale copy, and begins one of all the log's records.
+    pub(crate) fn copy_afresh(
+        &self,
+        entry: &LogEntry,
+        extent: Extent,
+    ) -> Result<LogCopy, LogError> {
+        self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
+        self.open_copy(entry, extent, extent.lowest)
+    }
+
+    fn copy_dir(&self, id: LogId) -> LogDir {
+        let incoming = self.incoming();
+        LogDir { path: incoming.path.join(id.to_string()), ..incoming }
+    }
+
+    fn open_copy(
+        &self,
+        entry: &LogEntry,
+        extent: Extent,
+        initial_offset: Offset,
+    ) -> Result<LogCopy, LogError> {
+        let dir = self.copy_dir(entry.id);
+        let config = entry.settings.apply_to(&self.config.log);
+        self.folder.create(&self.incoming())?;
+        self.folder.create(&dir)?;
+        let log = open_unsynced(&dir, LogConfig { initial_offset, observer: None, ..config })?;
+        let mut receiver = Receiver::new(Arc::new(log));
+        receiver.compresses = entry.settings.compress == Some(true);
+        Ok(LogCopy { receiver, offsets: extent.lowest..extent.next, bytes_since_sync_request: 0 })
     }
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records were copied. Any failure is final.
@@ -152,6 +194,7 @@ impl Replica {
         self.save(checkpoint)?;
         self.join_wal()?;
         let checkpoint = self.durable();
+        self.finish_replacements()?;
         let mut logs = BTreeMap::new();
         for entry in checkpoint.catalog.logs() {
             let dir = self.folder.log_dir(&entry.name, entry.id);
@@ -191,16 +234,20 @@ impl Replica {
         let Extent { lowest, last_timestamp_us, .. } = own.unwrap_or_default();
         extent.lowest = extent.lowest.max(lowest);
         extent.last_timestamp_us = extent.last_timestamp_us.max(last_timestamp_us);
-        let dir = match own {
+        let mut dir = match own {
             Some(_) => self.folder.log_dir(&entry.name, entry.id),
             None => self.create_dir(&entry.name, entry.id)?,
         };
         if self.needs_copy(entry.id, extent) {
             let copy = self.copy(entry, snapshot.logs[&entry.id].extent)?;
-            if !copy.missing().is_empty() {
+            if !copy.missing().is_empty() || copy.needs_later_snapshot() {
                 return Err(self.damaged(format!("its copy of log `{}` is incomplete", entry.name)));
             }
-            match own.filter(|own| own.next > copy.log.lowest_offset()) {
+            match own.filter(|own| own.next > copy.receiver.log.lowest_offset()) {
+                Some(_) if copy.lacks_markers() && !entry.name.is_default() => {
+                    copy.close()?;
+                    dir = replacing::stage(&self.copy_dir(entry.id), &dir, snapshot)?;
+                }
                 // This node has applied entries since the copy began.
                 Some(_) => append_rest(&copy, &dir, self.config_of(&entry.name, Offset(0)))?,
                 None => move_segments(copy, &dir)?,
@@ -216,17 +263,16 @@ impl Replica {
 }
 
 fn append_rest(copy: &LogCopy, dir: &LogDir, config: LogConfig) -> Result<(), LogError> {
-    let log = open_unsynced(dir, config)?;
-    let mut buffer = WriteBuffer::default();
-    while log.next_offset() < copy.end {
-        let frames = copy.log.read_frames(log.next_offset()..copy.end)?;
-        log.append_frames(&frames.bytes, None, &mut buffer)?;
+    let mut own = Receiver::new(Arc::new(open_unsynced(dir, config)?));
+    while own.next() < copy.offsets.end {
+        own.append(&copy.receiver.log.read_frames(own.next()..copy.offsets.end)?)?;
     }
-    log.close()
+    own.end_pack()?;
+    own.log.close()
 }
 
 fn move_segments(copy: LogCopy, to: &LogDir) -> Result<(), LogError> {
-    let from = copy.log.dir().clone();
+    let from = copy.receiver.log.dir().clone();
     copy.close()?;
     for base in from.list()?.segments.iter().map(|files| files.base) {
         for (old, new) in [

@@ -46,12 +46,6 @@ impl<'a> ReceivedBatch<'a> {
         ReceivedBatch::check(frames, entry, false)
     }
 
-    /// The same frames for a standalone log.
-    #[cfg(feature = "directory")]
-    pub(in crate::log) const fn standalone(self) -> ReceivedBatch<'a> {
-        ReceivedBatch { is_standalone: true, ..self }
-    }
-
     fn check(
         frames: &'a [u8],
         entry: Option<EntryId>,

@@ -16,6 +16,7 @@ use crate::server::admission::Action;
 use crate::service::{self, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self as v1, cursor_update};
+use crate::wire::status::with_code;
 
 type Responded<T> = Result<Response<T>, Status>;
 
@@ -100,11 +101,19 @@ impl v1::logs_server::Logs for LogService {
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
         let read = || log.frames(Offset(message.offset)..Offset(message.end_offset));
         let read = ResponseMemory::of(&request)?.read(read, |frames| frames.bytes.len()).await;
+        let is_compacted = read.as_ref().is_ok_and(|frames| frames.compacted_to > Offset(0));
+        if is_compacted && !message.accepts_compacted {
+            let message = format!("log {name} is compacted, and this client is too old to copy it");
+            let hint = "upgrade the client; other programs set `accepts_compacted`";
+            return Err(with_code(tonic::Code::FailedPrecondition, "compacted", &message, hint));
+        }
         respond(read, |frames| v1::ReadFramesResponse {
             frames: frames.bytes.into(),
             next_offset: frames.next.0,
             starts_segment: frames.starts_segment,
             previous_tag: frames.previous_tag,
+            compacted_to: frames.compacted_to.0,
+            purged_to: frames.purged_to.0,
         })
     }
 

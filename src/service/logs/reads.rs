@@ -30,12 +30,13 @@ pub(crate) trait LocalCopy: Sync {
         async { Ok(()) }
     }
 
-    /// Fetches the record at `offset` from a peer, if `error` means that this copy is unreadable.
+    /// Fetches a chunk that ends after `from` from a peer, if `error` means that this copy is unreadable.
     fn peer_copy(
         &self,
-        _offset: Offset,
+        _from: Offset,
+        _limits: ScanLimits,
         _error: &ServiceError,
-    ) -> impl Future<Output = Option<Record>> + Send {
+    ) -> impl Future<Output = Option<Chunk>> + Send {
         async { None }
     }
 }
@@ -44,10 +45,12 @@ pub(crate) async fn read(log: &impl LocalCopy, offset: Offset) -> Result<Record,
     let started = log.meter().start();
     log.read_barrier(Some(offset)).await?;
     let mut read = log.with_records(move |log| log.read(offset)).await.map(Record::from);
+    let end = Some(Offset(offset.0.saturating_add(1)));
+    let limits = ScanLimits { end, max_records: 1, max_bytes: 0, skips_corrupt: false };
     if let Err(error) = &read
-        && let Some(copy) = log.peer_copy(offset, error).await
+        && let Some(mut copy) = log.peer_copy(offset, limits, error).await
     {
-        read = Ok(copy);
+        read = copy.records.pop().ok_or_else(|| LogError::Compacted { offset }.into());
     }
     log.meter().read(started, &read);
     read
@@ -65,8 +68,8 @@ pub(crate) async fn scan<L: LocalCopy>(
     let skips_corrupt = limits.skips_corrupt && !L::HAS_PEERS;
     let mut chunk = scan(ScanLimits { skips_corrupt, ..limits }).await;
     if let Err(error) = &chunk {
-        if let Some(copy) = log.peer_copy(from, error).await {
-            chunk = Ok(Chunk { next: from.next(), records: vec![copy], missing: Vec::new() });
+        if let Some(copy) = log.peer_copy(from, limits, error).await {
+            chunk = Ok(copy);
         } else if limits.skips_corrupt && L::HAS_PEERS {
             chunk = scan(limits).await;
         }

@@ -68,6 +68,35 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
     about(Failure::new(Exit::NotInLog, "backup_gap", message), log, lost).hint(hint)
 }
 
+/// The source has purged delete markers among these offsets, so the backup may keep keys that were deleted.
+pub(super) fn stale(log: &LogName, offsets: &Range<Offset>, backup: &Path) -> Failure {
+    let message = format!(
+        "the source has purged delete markers among {} of {log}, which the backup lacks",
+        describe(offsets)
+    );
+    let hint = match log.is_default() {
+        true => "start another backup in a new directory".to_owned(),
+        false => format!(
+            "give up this copy with `proglog -d {} logs delete {log} --yes`, and the next run copies the log anew. \
+             Back up more often than its --retain-deletes",
+            quoted(backup.as_os_str())
+        ),
+    };
+    about(Failure::new(Exit::NotInLog, "backup_gap", message), log, offsets).hint(hint)
+}
+
+/// The copy of a compacted log has ended before the successors of records that it lacks.
+pub(super) fn partial(log: &LogName, backup: &Path) -> Failure {
+    let dir = quoted(backup.as_os_str());
+    let message = format!("the copy of {log} in {dir} hasn't finished: some keys may be missing");
+    Failure::new(Exit::Damaged, "incomplete_copy", message).field("log", log.as_str()).hint(
+        format!(
+            "copy it from a source that has all of it, or accept the copy as it is with \
+         `proglog -d {dir} repair --yes --accept-loss`"
+        ),
+    )
+}
+
 /// The source lacks logs of the backup, and may be another one, such as a server that has started on a new disk.
 pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: &Path) -> Failure {
     let lacking = &all_lacking[0];

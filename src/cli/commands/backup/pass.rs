@@ -87,7 +87,7 @@ impl Pass<'_> {
         }
         let deleted = self.check_source(&catalog, &logs, outcome)?;
         for log in checked.iter().filter(|log| self.has_prunable(log)) {
-            let copy = self.own(self.backup.open_log(&log.entry))?;
+            let mut copy = self.own(self.backup.open_log(&log.entry))?;
             self.own(copy.prune(log.bounds.offsets.start).and_then(|()| copy.finish()))?;
         }
         let deleted = self.set_aside_old_partitions(deleted, &catalog, &checked, outcome)?;
@@ -97,7 +97,7 @@ impl Pass<'_> {
             true => progress::of_records(self.context, "copying", n_missing),
             false => ProgressBar::hidden(),
         };
-        let copied = checked.into_iter().map(|log| self.copy(log, &bar, outcome));
+        let copied = checked.into_iter().map(|log| self.copy(log, is_first, &bar, outcome));
         let entries: Result<Vec<_>, _> = copied.filter_map(Result::transpose).collect();
         bar.finish_and_clear();
         self.own(self.backup.update(&entries?))?;
@@ -216,6 +216,12 @@ impl Pass<'_> {
         let is_final =
             |failure: &Failure| failure.exit == Exit::Damaged && !self.options.is_restore;
         if !outcome.failures.iter().all(is_final) {
+            return Ok(());
+        }
+        if let Some(log) = self.own(self.backup.find_partial())? {
+            if outcome.failures.is_empty() {
+                outcome.failures.push(mismatch::partial(&log, self.path));
+            }
             return Ok(());
         }
         let is_begun = |name: &LogName| !name.is_default() || self.backup.has_default_records();

@@ -2,6 +2,7 @@
 //!
 //! - `crashes`: the applier, checkpoints and the start
 //! - `snapshots`, `migration`: the other ways to a node's state
+//! - `packs`: a compacted log, its passes and its snapshots
 //! - `producers`: the producer tables
 //! - `topics`: rounds that change all logs of a topic
 //! - `golden`: the bytes
@@ -19,6 +20,7 @@ mod history;
 mod memory_disk;
 mod migration;
 mod node;
+mod packs;
 mod producers;
 #[path = "../../../../tests/support/random.rs"]
 mod random;

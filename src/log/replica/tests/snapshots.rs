@@ -22,7 +22,7 @@ pub(super) fn copy(
         let mut copy = follower.copy(entry, extent)?;
         let log = leader.log(entry.id).unwrap();
         while !copy.missing().is_empty() {
-            copy.append(&leader.with_log(&log, |log| log.read_frames(copy.missing()))?.bytes)?;
+            copy.append(&leader.with_log(&log, |log| log.read_frames(copy.missing()))?)?;
         }
         copy.close()?;
     }

@@ -21,10 +21,13 @@ impl Pass<'_> {
     pub(super) fn copy(
         &self,
         log: Checked,
+        is_first: bool,
         bar: &ProgressBar,
         outcome: &mut Outcome,
     ) -> Result<Option<LogEntry>, Failure> {
-        let is_current = log.is_current() && !self.has_prunable(&log);
+        let settings = log.entry.settings;
+        let is_packed = settings.compress == Some(true) || settings.compact && self.options.prunes;
+        let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
         let Checked { entry, bounds, copied, .. } = log;
         let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
         let (offsets, result) = match &copied {
@@ -35,6 +38,7 @@ impl Pass<'_> {
                     return Ok(None);
                 };
                 let result = self.catch_up(&entry, &mut copy, bounds.offsets.end, &mut report, bar);
+                let result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
                 (self.own(copy.finish())?, result)
             }
         };
@@ -44,6 +48,12 @@ impl Pass<'_> {
             entry.with_cursors(entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end)));
         outcome.logs.push(Copied { offsets: Some(offsets), ..report });
         Ok(Some(entry))
+    }
+
+    /// Packs a copy by its log's settings. Compaction removes records, so it needs `--prune`.
+    fn pack(&self, log: &LogEntry, copy: &mut LogCopy, is_first: bool) -> Result<(), Failure> {
+        let may_compact = self.options.prunes && (is_first || copy.is_dirty());
+        self.own(copy.pack(log, may_compact, now_us(), &|| self.stop.check().is_err()))
     }
 
     /// A cursor for a copy that ends at `end`. A backup has no members, so a restore renews a group's offsets, as the
@@ -78,12 +88,12 @@ impl Pass<'_> {
         Ok(dir)
     }
 
-    /// Copies the records before `end`. Retention may remove some of them meanwhile.
+    /// Copies the records before `end`. Retention may remove some of them meanwhile, and compaction may move the end.
     fn catch_up(
         &self,
         log: &LogEntry,
         copy: &mut LogCopy,
-        end: Offset,
+        mut end: Offset,
         report: &mut Copied,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
@@ -95,6 +105,15 @@ impl Pass<'_> {
             report.n_lost += copy.offsets().end.since(next);
             let failure = match self.transfer(log, copy, end, report, bar) {
                 Err(failure) if failure.code == "offset_out_of_range" => failure,
+                Ok(()) if copy.whole_at() > copy.offsets().end => {
+                    end = copy.whole_at();
+                    let offsets = self.source.bounds(log, end)?.offsets;
+                    if offsets.end < end {
+                        return Err(mismatch::partial(&log.name, self.path));
+                    }
+                    lowest = offsets.start;
+                    continue;
+                }
                 result => break result?,
             };
             lowest = self.source.bounds(log, end)?.offsets.start;
@@ -137,13 +156,16 @@ impl Pass<'_> {
                 let first = copy.offsets().end;
                 // The source may have been replaced since the last read.
                 self.follows(log, copy, first, &frames)?;
+                if copy.is_stale_for(&frames) {
+                    return Err(mismatch::stale(&log.name, &(first..frames.purged_to), self.path));
+                }
                 match copy.append(&frames) {
                     Err(LogError::EntryRefused { reason, .. }) => {
                         return Err(mismatch::rejected(&log.name, &(first..frames.next), &reason));
                     }
                     appended => self.own(appended)?,
                 }
-                report.n_copied += frames.next.since(first);
+                report.n_copied += frames.n_records(first);
                 bar.inc(frames.next.since(first));
                 Ok(())
             })

@@ -1,0 +1,111 @@
+//! Appends the frames of another log to a copy: a backup, or that of a snapshot. Compacted frames become packs.
+//!
+//! Two rules hold for each response, since a source goes on packing and may be replaced by a peer:
+//! 1. A copy continues only if the source has purged no delete marker beyond the copy's `clean_to`. Otherwise it is
+//!    *stale*: it may hold a value whose marker it will never see.
+//! 2. A copy is *whole* only once it reaches the highest `compacted_to` in it. Before that, a key may have neither its
+//!    old value nor its new one.
+
+use std::sync::Arc;
+
+use crate::log::PackOptions;
+use crate::log::log::Log;
+use crate::log::packing::new_pack::NewPack;
+use crate::log::reading::frames::Frames;
+use crate::log::types::{LogError, Offset};
+use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::writer::WriteBuffer;
+
+#[cfg(feature = "directory")]
+impl Frames {
+    /// The number of records in verified frames that were requested from `start` on.
+    pub(crate) fn n_records(&self, start: Offset) -> u64 {
+        match self.compacted_to {
+            Offset(0) => self.next.since(start),
+            _ => self.records().count() as u64,
+        }
+    }
+}
+
+/// The only writer of a copy.
+#[derive(Debug)]
+pub(in crate::log) struct Receiver {
+    /// The pack that is being written. The log gets it when it ends.
+    pack: Option<NewPack>,
+    pub(in crate::log) log: Arc<Log>,
+    buffer: WriteBuffer,
+    /// Whether segments are compressed as they are sealed, so that the copy needs no more space than its source.
+    pub(in crate::log) compresses: bool,
+    /// Whether the frames lose their Raft index.
+    pub(in crate::log) is_standalone: bool,
+}
+
+impl Receiver {
+    pub(in crate::log) fn new(log: Arc<Log>) -> Receiver {
+        let buffer = WriteBuffer::default();
+        Receiver { pack: None, log, buffer, compresses: false, is_standalone: false }
+    }
+
+    /// The offset at which the next frames have to begin.
+    pub(in crate::log) fn next(&self) -> Offset {
+        self.pack.as_ref().map_or_else(|| self.log.next_offset(), |pack| pack.head().end)
+    }
+
+    /// Whether these frames must not continue the copy: rule 1.
+    pub(in crate::log) fn is_stale_for(&self, frames: &Frames) -> bool {
+        let of_pack = self.pack.as_ref().map_or(Offset(u64::MAX), |pack| pack.head().clean_to());
+        frames.purged_to > Offset(0)
+            && frames.purged_to > self.log.pack_status().clean_to.min(of_pack)
+    }
+
+    /// The offset that the copy has to reach to be whole: rule 2.
+    pub(in crate::log) fn whole_at(&self) -> Offset {
+        let of_pack = self.pack.as_ref().map_or(Offset(0), |pack| pack.head().compacted_to);
+        self.log.pack_status().compacted_to.max(of_pack)
+    }
+
+    /// Verifies frames that continue the copy, and appends them. The caller has checked rule 1.
+    pub(in crate::log) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
+        let is_other = |pack: &NewPack| pack.head().compacted_to != frames.compacted_to;
+        if frames.starts_segment || self.pack.as_ref().is_some_and(is_other) {
+            self.end_pack()?;
+        }
+        if frames.compacted_to == Offset(0) {
+            return self.append_dense(frames);
+        }
+        let mut pack = match self.pack.take() {
+            Some(pack) => pack,
+            None => self.log.begin_pack(self.compresses, frames.compacted_to)?,
+        };
+        // A pack that has taken only some of the frames is dropped.
+        pack.put_copied(frames, self.is_standalone)?;
+        self.pack = Some(pack);
+        Ok(())
+    }
+
+    fn append_dense(&mut self, frames: &Frames) -> Result<(), LogError> {
+        let mut batch = ReceivedBatch::copied(&frames.bytes, None)?;
+        batch.is_standalone = self.is_standalone;
+        let count = |log: &Log| log.view().segments().len();
+        let n_segments = count(&self.log);
+        if frames.starts_segment {
+            self.log.seal()?;
+        }
+        self.log.append_received(&batch, &mut self.buffer)?;
+        if self.compresses && count(&self.log) > n_segments {
+            self.log.commit(self.log.next_offset());
+            // Without merging, a pass rewrites only the new segment.
+            self.log.pack(&PackOptions {
+                compress: true,
+                merge_bytes: 0,
+                ..PackOptions::default()
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Adds the pack that is being written to the log, durably.
+    pub(in crate::log) fn end_pack(&mut self) -> Result<(), LogError> {
+        self.pack.take().map_or(Ok(()), |pack| self.log.append_pack(pack))
+    }
+}
