@@ -14,17 +14,17 @@ use crate::serving::Serving;
 use crate::support::{Place, RunOutput, signal, wait};
 
 /// A directory that is changed while no server runs, and backed up directly or through one.
-struct Source {
-    place: Place,
+pub(crate) struct Source {
+    pub(crate) place: Place,
     is_served: bool,
 }
 
-fn from_both(test: impl Fn(&Source)) {
+pub(crate) fn from_both(test: impl Fn(&Source)) {
     [false, true].map(|is_served| Source { place: Place::new(), is_served }).iter().for_each(test);
 }
 
 impl Source {
-    fn run(&self, words: &str) -> String {
+    pub(crate) fn run(&self, words: &str) -> String {
         self.place.run(words).success()
     }
 
@@ -44,23 +44,23 @@ impl Source {
         (server, flag.unwrap_or_default())
     }
 
-    fn back_up(&self, flags: &str) -> RunOutput {
+    pub(crate) fn back_up(&self, flags: &str) -> RunOutput {
         let (server, from) = self.serve();
         let output = self.place.run(&format!("backup copy{flags}{from}"));
         server.map(|server| server.stop(Signal::TERM));
         output
     }
 
-    fn in_copy(&self, words: &str) -> String {
+    pub(crate) fn in_copy(&self, words: &str) -> String {
         self.place.run_bare(&format!("-d copy {words}")).success()
     }
 
-    fn copy(&self) -> PathBuf {
+    pub(crate) fn copy(&self) -> PathBuf {
         self.place.log().with_file_name("copy")
     }
 
     #[track_caller]
-    fn assert_equal(&self, log: &str) {
+    pub(crate) fn assert_equal(&self, log: &str) {
         for words in ["read --format json", "cursors list --output json"] {
             let words = format!("--log {log} {words}");
             assert_eq!(self.in_copy(&words), self.run(&words), "DIFFERENT");

@@ -27,6 +27,7 @@
 //! `support` gives each test a directory, `http` sends requests.
 
 mod backup;
+mod backup_packs;
 mod catalog;
 mod cluster;
 mod compaction;

@@ -8,6 +8,7 @@
 //! - `logs`, `retries`: named logs, cursors and idempotent appends, through any node
 //! - `members`: who may get or lose a vote
 //! - `metrics`: what each node shows of the others
+//! - `packs`: snapshots and damage of a compacted log
 //! - `readiness`: when clients should ask another one
 //! - `released`: directories that a released version has written
 //! - `offline`: clusters of one, begun or made out of a node that is left
@@ -32,6 +33,7 @@ mod metrics;
 #[path = "../support/nodes.rs"]
 mod nodes;
 mod offline;
+mod packs;
 mod processes;
 mod readiness;
 mod released;

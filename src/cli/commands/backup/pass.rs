@@ -51,7 +51,7 @@ pub(super) struct Pass<'a> {
 }
 
 /// A log that may be copied.
-struct Checked {
+pub(super) struct Checked {
     /// The log's catalog entry, with the cursors as they were before the bounds were read.
     entry: LogEntry,
     bounds: Bounds,

@@ -13,6 +13,7 @@ mod memory_disk;
 #[allow(dead_code, reason = "shared with other tests")]
 mod random;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -29,7 +30,7 @@ use crate::log::backup::BackupDir;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{
     Append, CatalogReader, CursorUpdate, FindingKind, Log, LogConfig, LogEntry, LogName, LogSet,
-    NewRecord, Offset, Record, SyncPolicy, verify_on,
+    NewRecord, Offset, PackOptions, Record, SyncPolicy, verify_on,
 };
 
 const BACKUP: &str = "/backup";
@@ -53,6 +54,14 @@ fn grow(dir: &Path) {
 
 /// One pass that leaves the backup open, as `--follow` does.
 fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
+    with_pass(dir, disk, |pass, outcome| pass.run(false, outcome))
+}
+
+fn with_pass(
+    dir: &Path,
+    disk: &MemoryDisk,
+    work: impl FnOnce(&Pass<'_>, &mut Outcome) -> Result<(), Failure>,
+) -> Result<BackupDir, Failure> {
     let root = dir.to_owned();
     let log = LogName::default();
     let output = OutputFormat::default();
@@ -71,8 +80,8 @@ fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
     let backup = backup.map_err(|error| Failure::from(&error))?;
     let options = &Options::default();
     let mut outcome = Outcome::default();
-    Pass { source, backup: &backup, path, options, context, stop: &Stop::default() }
-        .run(false, &mut outcome)?;
+    let stop = &Stop::default();
+    work(&Pass { source, backup: &backup, path, options, context, stop }, &mut outcome)?;
     outcome.take_worst().map_or(Ok(backup), Err)
 }
 
@@ -131,6 +140,83 @@ fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
         }
         if !was_interrupted {
             return assert!(n_calls > 50, "the backup does nothing");
+        }
+    }
+}
+
+/// Sets keys of the log `kv`, and compacts it into several packs.
+fn update_and_compact(dir: &Path, keys: &str) {
+    let config = LogConfig { segment_bytes: 1024, sync: SyncPolicy::Never, ..LogConfig::default() };
+    let default = Arc::new(Log::open(dir, config).unwrap());
+    let logs = LogSet::beside(&default).unwrap();
+    let name = LogName::new("kv").unwrap();
+    let _ = logs.create(&name, Default::default());
+    let log = logs.get(&name).unwrap();
+    for key in keys.as_bytes().chunks(1) {
+        let record = NewRecord { key: Some(key), ..NewRecord::new(&[7; 300]) };
+        log.append(&Append::new(&[record])).unwrap();
+    }
+    log.seal().unwrap();
+    log.pack(&PackOptions { compact: true, merge_bytes: 0, ..PackOptions::default() }).unwrap();
+}
+
+/// Checks that the backup has the newest value of each of the `keys` before its end, and returns that end.
+#[track_caller]
+fn check_keys(disk: &MemoryDisk, keys: &str) -> usize {
+    let reader = CatalogReader::open_on(Arc::new(disk.clone()), Path::new(BACKUP)).unwrap();
+    let log =
+        reader.read(reader.load().unwrap().get(&LogName::new("kv").unwrap()).unwrap()).unwrap();
+    let mut found = BTreeMap::new();
+    let mut scan = log.scan(Offset(0)).unwrap();
+    while let Some(record) = scan.next_record().map(Result::unwrap) {
+        found.insert(record.key.unwrap()[0], record.offset.0);
+    }
+    let end = log.next_offset().0;
+    assert_eq!(found, BTreeMap::from_iter(keys.bytes().zip(0..end)), "OTHER VALUES");
+    end as usize
+}
+
+#[test]
+fn a_backup_moves_its_end_when_the_source_is_compacted_meanwhile() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = MemoryDisk::new(true);
+    update_and_compact(dir.path(), "abc");
+    let copied = with_pass(dir.path(), &disk, |pass, outcome| {
+        let entry = super::source::logs(pass.source, Some(&LogName::new("kv").unwrap()))?.remove(0);
+        let checked = pass.check(&entry, &pass.backup.catalog().unwrap())?;
+        update_and_compact(dir.path(), "adbe");
+        pass.copy(checked, false, &indicatif::ProgressBar::hidden(), outcome).map(drop)
+    });
+    drop(copied.unwrap());
+    assert_eq!(check_keys(&disk, "abcadbe"), 7);
+}
+
+#[test]
+fn a_backup_that_ends_within_compacted_records_is_marked() {
+    const KEYS: &str = "abcdefghdiefgha";
+    let older = tempfile::tempdir().unwrap();
+    let newer = tempfile::tempdir().unwrap();
+    update_and_compact(older.path(), &KEYS[..3]);
+    let copied =
+        std::process::Command::new("cp").arg("-aT").args([older.path(), newer.path()]).status();
+    assert!(copied.unwrap().success());
+    update_and_compact(newer.path(), &KEYS[3..]);
+    let random = &mut Random::new(1);
+    for n_calls in 0.. {
+        let disk = MemoryDisk::new(n_calls % 2 == 0);
+        drop(pass(older.path(), &disk).unwrap());
+        disk.end_after(n_calls);
+        let result = pass(newer.path(), &disk).map(drop);
+        let was_interrupted = disk.has_ended();
+        assert!(result.is_ok() || was_interrupted, "{result:?}");
+        let disk = disk.after(if n_calls % 3 == 0 { End::Killed } else { End::PowerCut }, random);
+        if !is_marked(&disk) {
+            check_keys(&disk, KEYS);
+        }
+        drop(pass(newer.path(), &disk).unwrap());
+        assert!(!is_marked(&disk) && check_keys(&disk, KEYS) == KEYS.len());
+        if !was_interrupted {
+            return assert!(n_calls > 20, "the backup does nothing");
         }
     }
 }

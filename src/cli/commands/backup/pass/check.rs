@@ -11,7 +11,11 @@ use crate::log::{Catalog, Frames, LogEntry, Offset};
 
 impl Pass<'_> {
     /// Fails unless the backup's log with this id, if there is one, is a prefix of the source's.
-    pub(super) fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, Failure> {
+    pub(in crate::cli::commands::backup) fn check(
+        &self,
+        log: &LogEntry,
+        catalog: &Catalog,
+    ) -> Result<Checked, Failure> {
         let entry = self.source.with_cursors(log)?;
         if catalog.find(&log.name, Some(log.id)).is_ok() {
             return self.check_copy(entry);

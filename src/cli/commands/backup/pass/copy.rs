@@ -18,7 +18,7 @@ use crate::text::time::now_us;
 
 impl Pass<'_> {
     /// Copies a log, and syncs it. Returns its entry for the backup's catalog, unless it has none.
-    pub(super) fn copy(
+    pub(in crate::cli::commands::backup) fn copy(
         &self,
         log: Checked,
         is_first: bool,

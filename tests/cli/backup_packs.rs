@@ -1,0 +1,127 @@
+//! Backups of compacted and compressed logs: no copy lacks a key's newest value, and no deleted key comes back.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use proglog::log::{
+    Append, CatalogReader, Header, Log, LogConfig, LogName, LogSet, NewRecord, PackOptions,
+    PackStatus, SyncPolicy,
+};
+
+use crate::backup::{Source, from_both};
+use crate::logs::assert_fails;
+
+fn with_log(source: &Source, work: impl FnOnce(&Log)) {
+    let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
+    let default = Arc::new(Log::open(source.place.log(), config).expect("a directory"));
+    let logs = LogSet::beside(&default).expect("its logs");
+    work(&logs.get(&LogName::new("kv").expect("a name")).expect("a log"));
+}
+
+/// Appends a record for each letter, which is its key. A capital letter deletes that key.
+fn update(source: &Source, keys: &str) {
+    let null = [Header { name: "proglog-null-value".to_owned(), value: Vec::new() }];
+    with_log(source, |log| {
+        for letter in keys.bytes() {
+            let key = Some(&[letter.to_ascii_lowercase()][..]);
+            let record = match letter.is_ascii_uppercase() {
+                true => NewRecord { key, headers: &null, ..NewRecord::default() },
+                false => NewRecord { key, ..NewRecord::new(&[b'v'; 300]) },
+            };
+            log.append(&Append::new(&[record])).expect("an append");
+        }
+    });
+}
+
+fn compact(source: &Source, purges: bool) {
+    let mut options = PackOptions::default();
+    options.compact = true;
+    options.compress = true;
+    options.retain_deletes = purges.then_some(Duration::from_secs(1));
+    with_log(source, |log| {
+        log.seal().expect("sealed");
+        for hour in 1..=4 {
+            options.now_us = Some(hour * 3_600_000_000);
+            log.pack(&options).expect("a pass");
+        }
+        assert_eq!(log.pack_status().purged_to.0 > 0, purges);
+    });
+}
+
+fn status_of_copy(source: &Source) -> PackStatus {
+    let reader = CatalogReader::open(source.copy()).expect("a backup");
+    let catalog = reader.load().expect("a catalog");
+    let entry = catalog.logs().find(|log| log.name.as_str() == "kv").expect("a log");
+    reader.read(entry).expect("a reader").pack_status()
+}
+
+fn n_in_copy(source: &Source) -> usize {
+    source.in_copy("--log kv read --format json").lines().count()
+}
+
+#[test]
+fn a_compacted_log_is_copied_continued_and_restored() {
+    from_both(|source| {
+        source.run("logs create kv --compact --segment-bytes 1KiB --retain-deletes 30d");
+        update(source, "abababababcAbb");
+        compact(source, false);
+        let said = source.back_up("").success();
+        assert!(said.contains("kv: 3 records copied; lowest offset 0, next offset 14"), "{said}");
+        source.assert_equal("kv");
+
+        // The last record of the copy is gone from the source, and so are the first new ones.
+        update(source, "bbbbbbbbCd");
+        compact(source, false);
+        update(source, "e");
+        source.back_up("").success();
+        assert_eq!(n_in_copy(source), 7);
+        source.in_copy("verify --all");
+        source.place.run_bare("-d restored restore copy").success();
+        for words in ["--log kv read --format json", "logs list --output json"] {
+            let restored = source.place.run_bare(&format!("-d restored {words}")).success();
+            assert_eq!(restored.lines().count(), source.in_copy(words).lines().count());
+            assert!(
+                words.starts_with("--log") || restored.contains(r#""compact":true"#),
+                "{restored}"
+            );
+        }
+
+        source.back_up(" --prune").success();
+        source.assert_equal("kv");
+    });
+}
+
+#[test]
+fn a_backup_that_has_missed_a_purged_marker_says_how_to_go_on() {
+    from_both(|source| {
+        source.run("logs create kv --compact --segment-bytes 1KiB");
+        update(source, "ab");
+        source.back_up("").success();
+        update(source, "Abbbb");
+        compact(source, true);
+        let output = source.back_up(" --accept-loss");
+        let command = output.stderr.split('`').nth(1).expect("a command").to_owned();
+        assert_fails(output, 4, "has purged delete markers");
+        assert_eq!(n_in_copy(source), 2);
+
+        source.place.run_bare(command.strip_prefix("proglog ").expect("our program")).success();
+        source.back_up("").success();
+        source.assert_equal("kv");
+        assert_eq!(n_in_copy(source), 1);
+    });
+}
+
+#[test]
+fn a_backup_is_compressed_by_the_settings_and_compacted_only_with_prune() {
+    from_both(|source| {
+        source.run("logs create kv --compact --compress --segment-bytes 1KiB");
+        update(source, "abababababab");
+        source.back_up("").success();
+        let status = status_of_copy(source);
+        assert!(status.n_packs > 0 && status.uncompressed_bytes == 0, "{status:?}");
+        assert_eq!(n_in_copy(source), 12);
+        source.back_up(" --prune").success();
+        assert_eq!(n_in_copy(source), 2);
+        source.in_copy("verify --all");
+    });
+}

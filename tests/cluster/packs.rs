@@ -1,0 +1,93 @@
+//! A compacted log in a cluster: a node that was away while markers were purged, and one with a damaged pack.
+
+use std::fs;
+
+use rustix::process::Signal;
+
+use crate::nodes::until;
+use crate::servers::Servers;
+
+const FLAGS: [&str; 2] = ["--wal-bytes=32KiB", "--compact-delay=10ms"];
+const CREATE: &str = "logs create kv --compact --compact-max-lag 100ms";
+
+/// Appends a record, whose value is JSON.
+async fn put(servers: &Servers, number: usize, key: &str, value: &str) {
+    let body = format!(r#"{{"key":"{key}","value":{value}}}"#);
+    let json = "Content-Type: application/x-ndjson\r\n";
+    let response = servers.call(number, "POST /v1/logs/kv/records", json, &body).await;
+    assert!(matches!(response, Some((200 | 201, _))), "{response:?}");
+}
+
+async fn read(servers: &Servers, number: usize) -> String {
+    until("a read", async || servers.run(number, "--log kv read --format json").await.ok()).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_key_that_was_deleted_while_a_node_was_away_stays_deleted() {
+    let mut servers = Servers::start_with(&FLAGS).await;
+    let leader = servers.leader().await;
+    let [late, other] = [1, 2].map(|step| (leader + step) % 3);
+    servers.run(leader, &format!("{CREATE} --retain-deletes 100ms")).await.expect("a log");
+    put(&servers, leader, "gone", r#""old""#).await;
+    put(&servers, leader, "kept", r#""old""#).await;
+    servers.wait_for_status(late, "/v1/logs/kv/records/1", 200).await;
+    servers.end(late, Signal::TERM);
+
+    put(&servers, leader, "gone", "null").await;
+    let first = servers.log_dir(leader).join("wal/0.store");
+    until("the WAL is purged", async || {
+        put(&servers, leader, "busy", &format!(r#""{}""#, "x".repeat(4000))).await;
+        (!first.exists()).then_some(())
+    })
+    .await;
+    put(&servers, leader, "busy", r#""newest""#).await;
+    for number in [leader, other] {
+        servers.wait_for_status(number, "/v1/logs/kv/records/2", 410).await;
+    }
+
+    servers.start_one(late);
+    let expected = until("all is compacted", async || {
+        Some(read(&servers, leader).await).filter(|all| all.lines().count() == 2)
+    })
+    .await;
+    assert!(expected.contains("kept") && expected.contains("newest"), "{expected}");
+    until("a snapshot", async || {
+        servers.said(late).contains("a snapshot was installed").then_some(())
+    })
+    .await;
+    until("the same records", async || (read(&servers, late).await == expected).then_some(()))
+        .await;
+    servers.end(late, Signal::KILL);
+    servers.start_one(late);
+    servers.wait_for_status(late, "/v1/logs/kv/records/0", 410).await;
+    servers.wait_for_status(late, "/v1/logs/kv/records/1", 200).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_pack_is_read_from_a_peer() {
+    let mut servers = Servers::start_with(&FLAGS).await;
+    let leader = servers.leader().await;
+    let hurt = (leader + 1) % 3;
+    servers.run(leader, CREATE).await.expect("a log");
+    for (key, value) in [("a", "first"), ("b", "precious"), ("a", "second")] {
+        put(&servers, leader, key, &format!(r#""{value}""#)).await;
+    }
+    for number in 0..3 {
+        servers.wait_for_status(number, "/v1/logs/kv/records/0", 410).await;
+    }
+    let expected = read(&servers, leader).await;
+    servers.end(hurt, Signal::TERM);
+    let mut logs = servers.log_dir(hurt).join("logs").read_dir().expect("a folder");
+    let store = logs.next().expect("a log").expect("a name").path().join("0.store");
+    let mut bytes = fs::read(&store).expect("a pack");
+    let at = bytes.windows(8).position(|window| window == b"precious").expect("the value");
+    bytes[at] ^= 1;
+    fs::write(store, bytes).expect("written");
+
+    servers.start_one(hurt);
+    let record = servers.wait_for_status(hurt, "/v1/logs/kv/records/1", 200).await;
+    assert!(record.contains("precious"), "{record}");
+    servers.wait_for_status(hurt, "/v1/logs/kv/records/0", 410).await;
+    assert_eq!(read(&servers, hurt).await, expected);
+    servers.wait_for_problem(hurt, "damaged").await;
+}
