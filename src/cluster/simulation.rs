@@ -1,15 +1,18 @@
 //! Nodes in a deterministic simulation, for the project's own tests.
 
 use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use turmoil::net::{TcpListener, TcpStream};
 
+use super::ClusterLogSet;
 use super::member::config::{NodeConfig, NodeLimits};
 use super::node::Node;
-use super::runtime::machine::Listener;
+use super::runtime::machine::{Listener, now_us, spawn_blocking};
 pub use super::runtime::simulated_machine::Machine;
-use crate::log::LogError;
+use crate::log::{LogError, LogId, PackOptions, Packed};
 use crate::service::KafkaAddresses;
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
@@ -34,6 +37,25 @@ pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'stati
         NodeLimits { wal_bytes: Some(32 << 10), max_open_logs: 8, ..NodeLimits::default() };
     Node::start_on(Filtered(listener, filter), config, limits, KafkaAddresses::default(), None)
         .await
+}
+
+/// Seals a node's log and packs it, as the thread of a server would.
+///
+/// # Errors
+/// The errors of a checkpoint or a pass.
+pub async fn pack(
+    logs: &ClusterLogSet,
+    id: LogId,
+    options: PackOptions,
+) -> Result<Packed, LogError> {
+    let replica = Arc::clone(logs.0.member.consensus.replica());
+    let pass = spawn_blocking(move || {
+        let Some(log) = replica.log(id) else { return Ok(Packed::default()) };
+        replica.seal(&log)?;
+        replica.checkpoint()?;
+        replica.pack(&log, &options, now_us(), &mut |_| ControlFlow::Continue(()))
+    });
+    pass.await.unwrap_or(Err(LogError::Panicked))
 }
 
 struct Filtered<F>(TcpListener, F);

@@ -7,13 +7,15 @@
 //!
 //! Helpers: the `cluster`, which `healing` makes whole again and of which `progress` is demanded; its nodes in
 //! `server`, with their `firewall`, their `clients` and the
-//! `owners` of named logs; the `world` that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
+//! `owners` of named logs, and one with `compaction`;
+//! the `world` that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
 //!
 //! For `random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how many there are.
 
 mod cases;
 mod clients;
 mod cluster;
+mod compaction;
 #[path = "../support/disk_call.rs"]
 #[allow(dead_code, reason = "this disk makes only some of the calls")]
 mod disk_call;
@@ -23,6 +25,8 @@ mod healing;
 #[path = "../support/history/mod.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod history;
+#[path = "../support/key_updates.rs"]
+mod key_updates;
 #[path = "../support/log_owner.rs"]
 mod log_owner;
 #[path = "../support/memory_disk.rs"]

@@ -60,6 +60,11 @@ impl Owners {
         state.wrong.clone().map_or_else(|| Ok(summary(state.idle.iter())), Err)
     }
 
+    /// Notes a wrong response about another named log.
+    pub(crate) fn report(&self, wrong: String) {
+        self.state().wrong.get_or_insert(wrong);
+    }
+
     pub(crate) fn are_settled(&self) -> bool {
         let state = self.state();
         let are_idle = state.idle.len() as u64 == N_LOGS;

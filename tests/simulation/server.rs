@@ -15,11 +15,11 @@ use proglog::service::{
 use tokio::time::sleep;
 use turmoil::net::TcpListener;
 
-use crate::clients;
 use crate::firewall::Filtered;
 use crate::history::{Batch, Records};
 use crate::runs::note;
 use crate::world::{Order, World, now};
+use crate::{clients, compaction};
 
 const PORT: u16 = 8401;
 
@@ -109,6 +109,7 @@ pub(crate) async fn run(
     tokio::spawn(clients::read(node.log(), world.clone()));
     let owners = world.state().owners.clone();
     tokio::spawn(owners.call(node.logs(), world.clone()));
+    tokio::spawn(compaction::run(node.logs(), world.clone()));
     follow_orders(name, &node, &world).await
 }
 

@@ -10,6 +10,7 @@
 mod archive;
 mod clients;
 mod cluster;
+mod compaction;
 mod device;
 #[path = "../../power_cut/src/disk/mod.rs"]
 mod disk;
@@ -19,6 +20,8 @@ mod fuse;
 #[path = "../../support/history/mod.rs"]
 mod history;
 mod http;
+#[path = "../../support/key_updates.rs"]
+mod key_updates;
 mod liveness;
 #[path = "../../support/log_owner.rs"]
 mod log_owner;

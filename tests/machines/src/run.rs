@@ -10,11 +10,11 @@ use crate::clients::Clients;
 use crate::cluster::{Cluster, TIMEOUT};
 use crate::fault::Kind;
 use crate::history::{History, Records};
-use crate::liveness;
 use crate::numbers::Numbers;
 use crate::owners::{self, Owners};
 use crate::rounds::Rounds;
 use crate::server::Server;
+use crate::{compaction, liveness};
 
 /// Checks the harness itself: what disks that only pretend to sync lose with the power has to be found.
 pub(crate) fn check_harness(dir: &Path, seed: u64) -> Result<(), String> {
@@ -51,6 +51,7 @@ fn run_cluster(
     let clients = Clients::start(12, 6, seed);
     let progress = Arc::clone(&clients.progress);
     let owners = Owners::start(&progress, seed);
+    let updater = compaction::start(&progress);
     let mut rounds = Rounds::new(dir, Arc::clone(&progress), seed)?;
     let mut result = progress.wait_for_append(Duration::ZERO, TIMEOUT);
     while result.is_ok() && progress.check_responses().is_ok() && progress.now() < time {
@@ -58,18 +59,20 @@ fn run_cluster(
     }
     let history = clients.end();
     let owners = owners.end();
+    updater.join().expect("no client panics");
     result.and_then(|()| rounds.check_links())?;
     liveness::all_catch_up(progress.end())?;
     let records = cluster.records(rounds.take_archive())?;
     let summary = history.check(&records).inspect_err(|_| keep(dir, &history, &records))?;
     progress.check_responses()?;
     let named = owners::check_all(owners)?;
+    let compacted = compaction::check_all()?;
     notices_a_lost_batch(&history, records)?;
     cluster.stop_and_verify()?;
     let n_snapshots: usize = cluster.servers.iter().map(Server::n_snapshots).sum();
     let longest = progress.longest_pause().as_secs_f64();
     Ok(format!(
-        "{rounds}: {summary}, longest pause {longest:.1} s; {named}; {n_snapshots} snapshots; 0 lost, 0 wrong"
+        "{rounds}: {summary}, longest pause {longest:.1} s; {named}; {compacted}; {n_snapshots} snapshots; 0 lost, 0 wrong"
     ))
 }
 

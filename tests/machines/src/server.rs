@@ -78,7 +78,7 @@ impl Server {
         command.arg(needs::proglog()).arg("--dir").arg(self.log_dir());
         command.args(["serve", "--insecure", "--segment-bytes", "64KiB", "--node-name", self.name]);
         // Small, so that a node which was away for some seconds needs a snapshot.
-        command.args(["--wal-bytes", "1MiB", "--max-open-logs", "16"]);
+        command.args(["--wal-bytes", "1MiB", "--max-open-logs", "16", "--compact-delay", "100ms"]);
         command.args(["--initial-nodes", &list.collect::<Vec<_>>().join(",")]);
         command.args(["--http-addr", &format!("{}:8080", self.address)]);
         command.args(["--grpc-addr", &format!("{}:8400", self.address)]);
