@@ -52,8 +52,9 @@ pub async fn pack(
     let pass = spawn_blocking(move || {
         let Some(log) = replica.log(id) else { return Ok(Packed::default()) };
         replica.seal(&log)?;
-        replica.checkpoint()?;
-        replica.pack(&log, &options, now_us(), &mut |_| ControlFlow::Continue(()))
+        replica.prepare_pass(&log, now_us())?;
+        let progress = &mut |_| ControlFlow::Continue(());
+        replica.with_log(&log, |open| replica.pack((&log, open), &options, now_us(), progress))
     });
     pass.await.unwrap_or(Err(LogError::Panicked))
 }

@@ -9,13 +9,13 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::log::PackOptions;
 use crate::log::catalog::{Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::format::frame::{self, Stamp};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::log_set::LogSet;
+use crate::log::packing::options::DEFAULT_COMPACT_MEMORY_BYTES;
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
 use crate::log::receiver::Receiver;
@@ -277,22 +277,12 @@ impl LogCopy {
         self.receiver.end_pack()?;
         let log = self.log();
         let settings = entry.settings;
-        let mut options = PackOptions {
-            compress: self.receiver.compresses,
-            compact: settings.compact && may_compact && self.is_whole(),
-            keep_from: entry.hold().unwrap_or(Offset(u64::MAX)),
-            retain_deletes: settings.retain_deletes,
-            merge_bytes: settings.retain_bytes.map_or(u64::MAX, |bytes| bytes / 4),
-            merge_age: settings.retain_age.map(|age| age / 4),
-            ..PackOptions::default()
-        };
+        let mut options = settings.pack_options(false, None, DEFAULT_COMPACT_MEMORY_BYTES);
+        options.compact &= may_compact && self.is_whole();
         if options.compact {
             log.seal()?;
-            if let Some(lag) = settings.compact_min_lag {
-                let lag_us = u64::try_from(lag.as_micros()).unwrap_or(u64::MAX);
-                let young = log.offset_at_time(now_us.saturating_sub(lag_us))?;
-                options.keep_from = options.keep_from.min(young);
-            }
+            let young = settings.first_within_lag(log, now_us)?;
+            options.keep_from = entry.hold().map_or(young, |hold| hold.min(young));
         } else if !options.compress || log.pack_status().uncompressed_bytes == 0 {
             return Ok(());
         }

@@ -20,8 +20,8 @@
 //! checking   verify, repair, dump
 //! ```
 //!
-//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `open_logs.rs`, `producers`, `member.rs` and
-//! `replica.rs` put them together.
+//! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `receiver.rs`, `open_logs.rs`, `producers`,
+//! `member.rs` and `replica.rs` put them together.
 //!
 //! Invariants
 //! - Offsets are dense: a log holds every offset from its lowest up to its next one, unless compaction has removed it.

@@ -8,9 +8,9 @@
 
 use std::sync::Arc;
 
-use crate::log::PackOptions;
 use crate::log::log::Log;
 use crate::log::packing::new_pack::NewPack;
+use crate::log::packing::options::PackOptions;
 use crate::log::reading::frames::Frames;
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::received::ReceivedBatch;
@@ -94,12 +94,7 @@ impl Receiver {
         self.log.append_received(&batch, &mut self.buffer)?;
         if self.compresses && count(&self.log) > n_segments {
             self.log.commit(self.log.next_offset());
-            // Without merging, a pass rewrites only the new segment.
-            self.log.pack(&PackOptions {
-                compress: true,
-                merge_bytes: 0,
-                ..PackOptions::default()
-            })?;
+            self.log.pack(&PackOptions { compress: true, ..PackOptions::default() })?;
         }
         Ok(())
     }

@@ -41,6 +41,7 @@ mod tests;
 mod wal_entry;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::applied_log::AppliedLog;
@@ -66,6 +67,8 @@ pub(crate) struct Replica {
     config: ReplicaConfig,
     default: Arc<AppliedLog>,
     ballast: Ballast,
+    /// Whether logs without a setting of their own are compressed.
+    compresses: AtomicBool,
     producer_budget: Arc<ProducerBudget>,
     /// Held during a checkpoint or an installation. Locked first.
     checkpointing: Mutex<()>,

@@ -73,6 +73,7 @@ impl Frontend {
     }
 
     pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {
+        self.member.consensus.replica().set_compression(packing.compress);
         let hold_bytes = self.state.limits.hold_bytes;
         start_packer(Arc::clone(&self.table) as _, packing, hold_bytes, &self.threads)
     }

@@ -2,7 +2,7 @@
 //! and replicates the new lowest offset.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
@@ -10,11 +10,13 @@ use tokio::sync::watch;
 
 use crate::cluster::health::monitor::Health;
 use crate::cluster::member::local_member::Member;
+use crate::cluster::runtime::machine::now_us;
 use crate::locks::Mutex;
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
-    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, Offset, PackStatus, SegmentInfo,
+    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, Offset, PackOptions,
+    PackProgress, PackStatus, Packed, SegmentInfo,
 };
 use crate::service::{LogTable, Meter, RetainedLog, ServedLog, ServiceError, timestamps_of_open};
 
@@ -103,9 +105,17 @@ impl ServedLog for NodeLog<'_> {
         self.table.replica().with_log(&self.log, |log| Ok(log.pack_status()))
     }
 
-    /// No segment of a node may be rewritten: a start cuts its checkpoint's last one by position.
     fn prepare_pass(&self) -> Result<Offset, LogError> {
-        Ok(Offset(0))
+        self.table.replica().prepare_pass(&self.log, now_us())
+    }
+
+    fn pack(
+        &self,
+        files: &Log,
+        options: &PackOptions,
+        progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+    ) -> Result<Packed, LogError> {
+        self.table.replica().pack((&self.log, files), options, now_us(), progress)
     }
 
     fn with_files(

@@ -183,8 +183,11 @@ impl Consensus {
     /// Begins a checkpoint if one `is_due`, and purges the WAL up to an entry. openraft keeps the entries that it is
     /// still replicating.
     pub(crate) async fn compact(&self, is_due: bool, last_purged: Option<u64>) {
+        // openraft purges only up to its own snapshot, and hasn't seen the checkpoints of the packer.
+        let known = self.raft.metrics().borrow_watched().snapshot.as_ref().map(|last| last.index);
+        let is_unknown = known < self.replica().durable().last.map(|last| last.index);
         // These triggers fail only if Raft has stopped, which the status reports.
-        if is_due {
+        if is_due || is_unknown && known < last_purged {
             let _ = self.raft.trigger().snapshot().await;
         }
         if let Some(index) = last_purged {

@@ -74,9 +74,10 @@ pub(in crate::log) fn check_log(
     if let Some(damage) = plan.recovery.damage.first() {
         return Err(damaged(root, damage.to_string()));
     }
-    let mut segments = Vec::from_iter(
-        plan.kept.iter().map(|kept| info(kept.base(), kept.next(), kept.extent.end)),
-    );
+    let mut segments = Vec::from_iter(plan.kept.iter().map(|kept| {
+        let plain = info(kept.base(), kept.next(), kept.extent.end);
+        if kept.pack.is_some() { SegmentInfo { index_bytes: ENTRY_BYTES, ..plain } } else { plain }
+    }));
     let has_last = listed.iter().any(|files| files.base == log.segment && files.has_store);
     let first = segments.first().map_or(log.segment, |first| first.base_offset);
     let sealed_end = segments.last().map_or(log.segment, |last| last.next_offset);

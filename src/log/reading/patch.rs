@@ -4,7 +4,7 @@ use super::frames::Frames;
 use crate::log::format::frame;
 use crate::log::format::record::{Record, TYPE_LOST};
 #[cfg(any(test, feature = "program"))]
-use crate::log::{Offset, PackStatus};
+use crate::log::{reading::pack_status::PackStatus, types::Offset};
 
 impl Frames {
     /// Whether a reader gets each key's newest value from a log that has the status `own` and ends at `next`, with

@@ -1,7 +1,7 @@
 //! One log of a node, whether its files are open or not.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::catalog::{Extent, StoredLog};
@@ -22,8 +22,6 @@ pub(crate) struct AppliedLog {
     extent: Mutex<Extent>,
     files: LogFiles,
     is_deleted: AtomicBool,
-    /// The threads that wait for exclusive use of the files.
-    n_waiting: AtomicUsize,
     /// The time until which a peer is taken to copy the log.
     pub(super) copied_until_us: Mutex<u64>,
 }
@@ -46,6 +44,7 @@ impl AppliedLog {
         let extent = Mutex::new(extent);
         let files = LogFiles::new(id, Files::Closed(segments));
         let is_deleted = AtomicBool::new(false);
+        let copied_until_us = Mutex::new(0);
         Arc::new(AppliedLog {
             id,
             name,
@@ -54,8 +53,7 @@ impl AppliedLog {
             extent,
             files,
             is_deleted,
-            n_waiting: AtomicUsize::new(0),
-            copied_until_us: Mutex::new(0),
+            copied_until_us,
         })
     }
 
@@ -70,15 +68,7 @@ impl AppliedLog {
     }
 
     pub(super) fn exclusive(&self) -> RwLockWriteGuard<'_, Files> {
-        self.n_waiting.fetch_add(1, Ordering::Relaxed);
-        let files = self.files.lock.write();
-        self.n_waiting.fetch_sub(1, Ordering::Relaxed);
-        files
-    }
-
-    /// Whether a long use of the files has to end, since they are to be closed.
-    pub(super) fn is_awaited(&self) -> bool {
-        self.n_waiting.load(Ordering::Relaxed) > 0 || self.check_exists().is_err()
+        self.files.lock.write()
     }
 
     /// The bounds of the log's applied records. Never blocks.

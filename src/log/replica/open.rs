@@ -129,6 +129,7 @@ impl Replica {
             config,
             default,
             ballast: Ballast::of(root),
+            compresses: Default::default(),
             producer_budget: budget,
             checkpointing: Default::default(),
             applier: Default::default(),

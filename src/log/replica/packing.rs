@@ -1,13 +1,14 @@
 //! Packs the logs of a node. Each node does so by itself, and only where its checkpoint never cuts.
 
 use std::ops::ControlFlow;
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use crate::log::log::Log;
+use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::types::{LogError, Offset};
-use crate::log::{PackOptions, PackProgress, Packed};
 
 /// How long a log isn't compacted after a peer's request for its frames. The peer's next request comes sooner.
 const COPY_HOLD: Duration = Duration::from_secs(120);
@@ -25,11 +26,29 @@ impl AppliedLog {
 }
 
 impl Replica {
-    /// One pass over the segments before the last one of the durable checkpoint. It is stopped when a peer begins to
-    /// copy a log that is being compacted, and when the applier or a snapshot waits for the log's files.
+    /// Sets whether the copies of a snapshot are compressed, if their log has no setting.
+    pub(crate) fn set_compression(&self, compresses: bool) {
+        self.compresses.store(compresses, Ordering::Relaxed);
+    }
+
+    /// Takes a checkpoint for a pass, unless a peer's copy may hold that up. Returns the limit of the pass.
+    pub(crate) fn prepare_pass(&self, log: &AppliedLog, now_us: u64) -> Result<Offset, LogError> {
+        if !log.is_being_copied(now_us) {
+            self.checkpoint()?;
+        }
+        Ok(self.pass_limit(log))
+    }
+
+    /// The base of the checkpoint's last segment. A start cuts that one by position, and replays what follows.
+    fn pass_limit(&self, log: &AppliedLog) -> Offset {
+        self.durable().logs.get(&log.id).map_or(Offset(0), |stored| stored.segment)
+    }
+
+    /// One pass within [`Replica::with_log`], so that no snapshot is installed meanwhile. Compaction stops when a peer
+    /// copies the log.
     pub(crate) fn pack(
         &self,
-        log: &Arc<AppliedLog>,
+        (log, open): (&AppliedLog, &Log),
         options: &PackOptions,
         now_us: u64,
         progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
@@ -39,17 +58,11 @@ impl Replica {
         if is_held() {
             return Ok(Packed { is_stopped: true, ..Packed::default() });
         }
-        let mut progress =
-            |done| match is_held() || log.is_awaited() || self.failure.get().is_some() {
-                true => ControlFlow::Break(()),
-                false => progress(done),
-            };
-        self.with_log(log, |open| {
-            // A start cuts that segment by position, and replays what follows. No snapshot is installed meanwhile.
-            let limit = self.durable().logs.get(&log.id).map_or(Offset(0), |it| it.segment);
-            let before = options.before.min(limit);
-            let keep_from = options.keep_from.min(limit);
-            open.pack_with(&PackOptions { before, keep_from, ..options.clone() }, &mut progress)
-        })
+        let mut progress = |done| match is_held() || self.failure.get().is_some() {
+            true => ControlFlow::Break(()),
+            false => progress(done),
+        };
+        let before = options.before.min(self.pass_limit(log));
+        open.pack_with(&PackOptions { before, ..options.clone() }, &mut progress)
     }
 }

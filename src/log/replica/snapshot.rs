@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::applied_log::AppliedLog;
 use super::log_files::open_unsynced;
@@ -168,7 +169,8 @@ impl Replica {
         self.folder.create(&dir)?;
         let log = open_unsynced(&dir, LogConfig { initial_offset, observer: None, ..config })?;
         let mut receiver = Receiver::new(Arc::new(log));
-        receiver.compresses = entry.settings.compress == Some(true);
+        receiver.compresses =
+            entry.settings.compress.unwrap_or(self.compresses.load(Ordering::Relaxed));
         Ok(LogCopy { receiver, offsets: extent.lowest..extent.next, bytes_since_sync_request: 0 })
     }
 

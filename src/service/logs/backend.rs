@@ -1,14 +1,14 @@
 //! What the `Logs` service needs of a standalone server or of a cluster node.
 
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
 use super::handle::LogHandle;
 use crate::log::{
-    Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, Offset, PackStatus,
-    TopicChange,
+    Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, Offset, PackOptions,
+    PackProgress, PackStatus, Packed, TopicChange,
 };
 use crate::service::{BrokerInfo, Meter, RetainedLog, ServiceError};
 
@@ -120,6 +120,16 @@ pub(crate) trait ServedLog: RetainedLog {
         &self,
         work: &mut dyn FnMut(&Log) -> Result<(), LogError>,
     ) -> Result<(), LogError>;
+
+    /// Runs a pass on the `files` of [`ServedLog::with_files`].
+    fn pack(
+        &self,
+        files: &Log,
+        options: &PackOptions,
+        progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+    ) -> Result<Packed, LogError> {
+        files.pack_with(options, progress)
+    }
 
     /// Whether a pass has to stop, because the log is to be closed, reconfigured or deleted.
     fn is_pass_in_the_way(&self) -> bool;

@@ -190,7 +190,7 @@ impl Packer {
             let space = rustix::fs::statvfs(files.path());
             options.free_bytes =
                 space.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize));
-            packed = files.pack_with(&options, &mut progress)?;
+            packed = log.pack(files, &options, &mut progress)?;
             Ok(())
         })?;
         report(entry, &packed);

@@ -132,7 +132,8 @@ fn pack(replica: &Replica, now_us: u64, compress: bool) -> Result<Packed, LogErr
         ..PackOptions::default()
     };
     let log = replica.log(LOG).unwrap();
-    replica.pack(&log, &options, now_us, &mut |_| ControlFlow::Continue(()))
+    let progress = &mut |_| ControlFlow::Continue(());
+    replica.with_log(&log, |open| replica.pack((&log, open), &options, now_us, progress))
 }
 
 fn pass(replica: &Replica, now_us: u64, compress: bool) -> Result<Packed, LogError> {
