@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::log::catalog::LogSettings;
 use crate::log::log::Log;
-use crate::log::packing::PackOptions;
+use crate::log::packing::options::PackOptions;
 use crate::log::types::{LogError, Offset};
 
 impl LogSettings {

@@ -32,22 +32,27 @@ pub(crate) struct Settings {
     /// Whether records are removed once their key has a newer one. Such a log rejects records without a key, and has
     /// only its own retention.
     #[serde(deserialize_with = "flag", serialize_with = "write_flag")]
+    #[serde(skip_serializing_if = "is_unset")]
     #[cfg_attr(feature = "program", schema(value_type = Option<bool>))]
     compact: Setting,
     /// Whether sealed segments are compressed.
     #[serde(deserialize_with = "flag", serialize_with = "write_flag")]
+    #[serde(skip_serializing_if = "is_unset")]
     #[cfg_attr(feature = "program", schema(value_type = Option<bool>))]
     compress: Setting,
     /// Records younger than this are left out of compaction, such as `1h`.
     #[serde(deserialize_with = "lag", serialize_with = "write_age")]
+    #[serde(skip_serializing_if = "is_unset")]
     #[cfg_attr(feature = "program", schema(value_type = Option<String>))]
     compact_min_lag: Setting,
     /// The longest time that new records wait for compaction, such as `1d`; or `unlimited`.
     #[serde(deserialize_with = "lag", serialize_with = "write_age")]
+    #[serde(skip_serializing_if = "is_unset")]
     #[cfg_attr(feature = "program", schema(value_type = Option<String>))]
     compact_max_lag: Setting,
     /// How long delete markers stay after they were compacted, such as `7d`; or `unlimited`.
     #[serde(deserialize_with = "lag", serialize_with = "write_age")]
+    #[serde(skip_serializing_if = "is_unset")]
     #[cfg_attr(feature = "program", schema(value_type = Option<String>))]
     retain_deletes: Setting,
 }
@@ -193,6 +198,11 @@ fn lag<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
 
 fn flag<'de, D: Deserializer<'de>>(json: D) -> Result<Setting, D::Error> {
     Ok(Some(Option::<bool>::deserialize(json)?.map(u64::from)))
+}
+
+/// The settings about packing are shown only if they are set, so that other logs look as they do in version 0.1.1.
+fn is_unset(setting: &Setting) -> bool {
+    setting.flatten().is_none()
 }
 
 fn write_flag<S: Serializer>(flag: &Setting, json: S) -> Result<S::Ok, S::Error> {

@@ -39,6 +39,7 @@ impl From<LogError> for ServiceError {
             | LogError::Catalog(_)
             | LogError::Producer(_)
             | LogError::KeyRequired { .. }
+            | LogError::Compacted { .. }
             | LogError::UpgradeNeeded
             // These are transient.
             | LogError::WaitsForCluster { .. }
@@ -65,8 +66,7 @@ impl From<LogError> for ServiceError {
             | LogError::EntryRefused { .. }
             | LogError::NoSuchEntry { .. }
             // A panic of the storage thread ends the process, so no caller ever gets this one.
-            | LogError::Compacted { .. }
- | LogError::Panicked => ServiceError::Internal { message: error.to_string() },
+            | LogError::Panicked => ServiceError::Internal { message: error.to_string() },
         }
     }
 }

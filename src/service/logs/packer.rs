@@ -174,8 +174,7 @@ impl Packer {
         // Passes of other logs may have taken long since `entry` was read.
         let catalog = self.table.refresh_catalog()?;
         let current = catalog.find(&entry.name, Some(entry.id))?;
-        let mut packed = Packed::default();
-        packed.is_stopped = true;
+        let mut packed = Packed { is_stopped: true, ..Packed::default() };
         if current.settings != entry.settings {
             return Ok(packed);
         }
