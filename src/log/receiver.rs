@@ -86,13 +86,13 @@ impl Receiver {
     fn append_dense(&mut self, frames: &Frames) -> Result<(), LogError> {
         let mut batch = ReceivedBatch::copied(&frames.bytes, None)?;
         batch.is_standalone = self.is_standalone;
-        let count = |log: &Log| log.view().segments().len();
-        let n_segments = count(&self.log);
+        let active = |log: &Log| log.view().segments().last().map(|active| active.base);
+        let before = active(&self.log);
         if frames.starts_segment {
             self.log.seal()?;
         }
         self.log.append_received(&batch, &mut self.buffer)?;
-        if self.compresses && count(&self.log) > n_segments {
+        if self.compresses && active(&self.log) > before {
             self.log.commit(self.log.next_offset());
             self.log.pack(&PackOptions { compress: true, ..PackOptions::default() })?;
         }

@@ -275,7 +275,7 @@ fn a_pass_leaves_the_last_segment_of_the_checkpoint_alone() {
     let replica = updates.node(&disk, 15);
     let last = snapshot_of(&replica).logs[&LOG].segment;
     (15..N_ROUNDS).for_each(|_| receive(&replica, &updates.history).unwrap());
-    replica.wal().sync().and_then(|()| apply_all(&replica)).unwrap();
+    replica.wal().sync().and_then(|_| apply_all(&replica)).unwrap();
     assert!(pack(&replica, HOUR_US, true).unwrap().n_removed > 0);
     assert!(status(&replica).compacted_to <= last);
     let replica = updates.restart(&disk.after(End::PowerCut, &mut Random::new(6)));
