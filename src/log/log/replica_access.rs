@@ -7,22 +7,12 @@ use crate::log::log::Log;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::index::Index;
 use crate::log::system::fs::Access;
-use crate::log::types::{EntryId, LogError, Offset};
+use crate::log::types::{LogError, Offset};
 use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
 
 impl Log {
-    /// Appends frames that have the next offsets, all or none. They are stamped with `entry`, if there is one. After a
-    /// full disk the call can be repeated.
-    pub(in crate::log) fn append_frames(
-        &self,
-        frames: &[u8],
-        entry: Option<EntryId>,
-        buffer: &mut WriteBuffer,
-    ) -> Result<(), LogError> {
-        self.append_received(&ReceivedBatch::copied(frames, entry)?, buffer)
-    }
-
+    /// Appends frames that have the next offsets, all or none. After a full disk the call can be repeated.
     pub(in crate::log) fn append_received(
         &self,
         batch: &ReceivedBatch<'_>,
