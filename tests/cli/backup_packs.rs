@@ -13,7 +13,7 @@ use crate::logs::assert_fails;
 
 fn with_log(source: &Source, work: impl FnOnce(&Log)) {
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
-    let default = Arc::new(Log::open(source.place.log(), config).expect("a directory"));
+    let default = Arc::new(Log::open(&source.place.log(), config).expect("a directory"));
     let logs = LogSet::beside(&default).expect("its logs");
     work(&logs.get(&LogName::new("kv").expect("a name")).expect("a log"));
 }
@@ -49,7 +49,7 @@ fn compact(source: &Source, purges: bool) {
 }
 
 fn status_of_copy(source: &Source) -> PackStatus {
-    let reader = CatalogReader::open(source.copy()).expect("a backup");
+    let reader = CatalogReader::open(&source.copy()).expect("a backup");
     let catalog = reader.load().expect("a catalog");
     let entry = catalog.logs().find(|log| log.name.as_str() == "kv").expect("a log");
     reader.read(entry).expect("a reader").pack_status()
