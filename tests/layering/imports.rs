@@ -8,7 +8,7 @@ use super::source::Source;
 const LOOSE: &str = "";
 
 /// What each folder of a layer may import from the rest of that layer.
-const FOLDERS: [(&str, &str, &[&str]); 27] = [
+const FOLDERS: [(&str, &str, &[&str]); 28] = [
     ("log", "types", &[]),
     ("log", "system", &["types"]),
     ("log", "format", &["types"]),
