@@ -151,5 +151,8 @@ fn repair_segments(
 /// damage.
 fn check(dir: &LogDir) -> Result<RecoveryPlan, LogError> {
     let checks = check_all(dir, false, &|_| {})?;
-    Ok(recover::make_plan(dir, checks.into_iter().map(|check| check.examined).collect()))
+    let examined = checks.into_iter().map(|check| check.examined).collect();
+    let mut planned = recover::make_plan(dir, examined);
+    planned.check_end(dir);
+    Ok(planned)
 }

@@ -111,7 +111,10 @@ pub fn verify_on(
         untold += check.n_unlisted;
         examined.push(check.examined);
     }
-    let planned = recover::make_plan(&dir, examined);
+    let mut planned = recover::make_plan(&dir, examined);
+    if !live_writer && node.is_none() {
+        planned.check_end(&dir);
+    }
     findings.extend(planned_findings(&dir, &planned));
     if !live_writer && entries::are_being_removed(&dir)? {
         findings.retain(|finding| !finding.kind.is_damage());
@@ -145,8 +148,8 @@ fn incomplete_copy(dir: &LogDir, lowest_offset: Offset) -> Option<Finding> {
         "the copy into {} hasn't finished: records, logs and cursors may be missing",
         root.path.display()
     );
-    let is_incomplete = root.list().is_ok_and(|listing| listing.is_incomplete);
-    is_incomplete.then(|| Finding::of_node(FindingKind::IncompleteCopy, lowest_offset, message))
+    root.is_in_incomplete_copy()
+        .then(|| Finding::of_node(FindingKind::IncompleteCopy, lowest_offset, message))
 }
 
 /// The directory of the node that applies entries to this log, and the log's id.

@@ -84,12 +84,6 @@ impl CommittedLog {
         PackStatus::of(&self.view)
     }
 
-    /// See [`Log::pack_timestamp_us`](crate::log::Log::pack_timestamp_us).
-    #[cfg(feature = "program")]
-    pub(crate) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
-        self.view.pack_timestamp_us(base)
-    }
-
     /// The timestamps and checksums of the oldest and the newest committed record.
     ///
     /// # Errors

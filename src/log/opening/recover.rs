@@ -39,14 +39,28 @@ pub(in crate::log) struct RecoveryPlan {
     /// For each kept segment, the first offset that is read from it.
     pub(in crate::log) first_visible: Vec<Offset>,
     pub(in crate::log) recovery: Recovery,
+    /// Where the log has to end, if its newest records are missing.
+    lost_end: Option<Offset>,
 }
 
 impl RecoveryPlan {
     /// The offsets that are missing between a kept segment and the next one.
     pub(in crate::log) fn gap_behind(&self, number: usize) -> Option<Range<Offset>> {
-        let next_base = self.kept.get(number + 1)?.base();
+        let next_base = self.kept.get(number + 1).map(SegmentReport::base).or(self.lost_end)?;
         let end = self.kept[..=number].iter().map(SegmentReport::next).max()?;
         (end < next_base).then_some(end..next_base)
+    }
+
+    /// Reports damage if the log ends below a pack's `compacted_to`: records were removed for successors that are
+    /// missing. Only for a plan of all segments, which nobody is writing.
+    pub(in crate::log) fn check_end(&mut self, dir: &LogDir) {
+        let Some(last) = self.kept.last() else { return };
+        let end = self.kept.iter().map(SegmentReport::next).max().unwrap_or_default();
+        let reached = self.kept.iter().map(SegmentReport::compacted_to).max().unwrap_or_default();
+        if end < reached {
+            self.recovery.damage.push(missing(dir, last, end..reached));
+            self.lost_end = Some(reached);
+        }
     }
 
     /// The segments as readers see them, without those whose offsets are all in another one. `intact` returns the
@@ -74,6 +88,7 @@ pub(in crate::log) fn make_plan(dir: &LogDir, segments: Vec<SegmentReport>) -> R
         shadowed: Vec::new(),
         first_visible: Vec::new(),
         recovery: Recovery::default(),
+        lost_end: None,
     };
     let mut next: Option<Offset> = None;
     for segment in segments {
@@ -118,18 +133,19 @@ fn misplaced(
     expected: Offset,
 ) -> Corruption {
     match kept.last() {
-        Some(before) if segment.base() > expected => {
-            let position = Position(before.extent.end);
-            let at = RecordPosition { offset: expected, position };
-            let reason = CorruptReason::Missing { next: segment.base() };
-            corruption(before.base(), at, reason, &dir.store_path(before.base()))
-        }
+        Some(before) if segment.base() > expected => missing(dir, before, expected..segment.base()),
         _ => {
             let at = RecordPosition { offset: segment.base(), position: Position(0) };
             let path = dir.store_path(segment.base());
             corruption(segment.base(), at, CorruptReason::Overlap, &path)
         }
     }
+}
+
+fn missing(dir: &LogDir, before: &SegmentReport, offsets: Range<Offset>) -> Corruption {
+    let at = RecordPosition { offset: offsets.start, position: Position(before.extent.end) };
+    let reason = CorruptReason::Missing { next: offsets.end };
+    corruption(before.base(), at, reason, &dir.store_path(before.base()))
 }
 
 fn note_state(recovery: &mut Recovery, segment: &SegmentReport) {

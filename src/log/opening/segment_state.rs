@@ -216,10 +216,11 @@ impl SegmentReport {
         self.pack.as_ref().map_or(Offset(0), |head| head.compacted_to)
     }
 
-    /// Whether this is a pack that has taken the place of a later segment.
+    /// Whether this is a pack that has taken the place of a later segment. A damaged one hasn't, since that segment may
+    /// hold the only copy of a record.
     pub(in crate::log) fn shadows(&self, later: &SegmentReport) -> bool {
         let is_inside = later.base() < self.next() && later.next() <= self.next();
-        self.pack.is_some() && self.base() <= later.base() && is_inside
+        self.pack.is_some() && self.damage().is_none() && self.base() <= later.base() && is_inside
     }
 
     pub(in crate::log) fn is_empty(&self) -> bool {

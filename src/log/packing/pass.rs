@@ -152,7 +152,8 @@ impl Pass<'_> {
         let n_bytes: u64 = segments.iter().map(|it| it.extent().end + it.index_bytes()).sum();
         let head = self.head_of(&segments, filter);
         let saved_bytes = self.packed.bytes_before.saturating_sub(self.packed.bytes_after);
-        if n_bytes > self.options.free_bytes.saturating_add(saved_bytes) {
+        let needed_bytes = segments.iter().map(|it| plan::max_packed_bytes(it, &self.options));
+        if needed_bytes.sum::<u64>() > self.options.free_bytes.saturating_add(saved_bytes) {
             let path = self.dir.store_path(head.base);
             return Err(LogError::io("rewrite", &path, io::ErrorKind::StorageFull.into()).into());
         }

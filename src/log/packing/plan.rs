@@ -86,7 +86,7 @@ pub(super) fn groups(
     let mut group_bytes = 0;
     for input in inputs {
         let is_compacted = compaction.is_some_and(|compaction| compaction.takes(&input.segment));
-        let n_bytes = input.segment.extent().end;
+        let n_bytes = max_packed_bytes(&input.segment, options);
         group_bytes += n_bytes;
         let fits = is_compacted && group_bytes <= options.merge_bytes;
         match groups.last_mut().filter(|group| fits && group.continues_with(&input, options)) {
@@ -105,6 +105,11 @@ pub(super) fn groups(
             || (group.is_compacted && compaction.is_some_and(changes))
     });
     groups
+}
+
+/// About the most that a segment adds to a pack. Without compression, a compressed one grows.
+pub(super) fn max_packed_bytes(segment: &Segment, options: &PackOptions) -> u64 {
+    if options.compress { segment.extent().end } else { segment.frame_bytes() }
 }
 
 impl Group {

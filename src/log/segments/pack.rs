@@ -138,6 +138,9 @@ impl Pack {
 
     /// The block that covers `offset`, which lies in the pack.
     pub(in crate::log) fn span_holding(&self, offset: Offset) -> io::Result<Span> {
+        if offset >= self.head.end {
+            return Err(io::Error::other(format!("the pack ends before offset {offset}")));
+        }
         let mut span = self.span_before(offset)?;
         while span.end().offset <= offset {
             span = self.span_at(span.end())?;

@@ -258,6 +258,12 @@ impl LogDir {
         self.sync()
     }
 
+    /// Whether this log, or the directory that it belongs to, has that mark.
+    pub(in crate::log) fn is_in_incomplete_copy(&self) -> bool {
+        let root = self.as_named().map_or_else(|| self.clone(), |(root, _)| root);
+        root.list().is_ok_and(|listing| listing.is_incomplete)
+    }
+
     /// Makes the name of the directory itself durable.
     pub(in crate::log) fn sync_parent(&self) -> Result<(), LogError> {
         sync_parent(&*self.fs, &self.path)

@@ -7,8 +7,8 @@ use proglog::log::{
     Consent, DumpedBlock, Log, LogConfig, LogError, Offset, Record, Verdict, dump_blocks, repair,
 };
 
-use super::{all, compaction, config, pack_fully, put};
-use crate::support::{LogDir, intact_records, verify};
+use super::{all, compaction, config, fill, pack_fully, put};
+use crate::support::{LogDir, bases, intact_records, verify};
 
 /// One pack of several blocks, its records, and its blocks.
 fn packed(compress: bool) -> (LogDir, Vec<Record>, Vec<DumpedBlock>) {
@@ -102,4 +102,52 @@ fn a_pack_that_is_cut_short_is_damage_and_keeps_its_offsets() {
     repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
     let report = verify(&dir.path());
     assert_eq!((report.lost, report.next_offset), (1500 - blocks[1].offsets.start.0, Offset(1500)));
+}
+
+#[test]
+fn a_log_that_ends_below_the_successors_of_removed_records_is_damaged() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    fill(&log);
+    let mut options = compaction(1);
+    options.merge_bytes = 0;
+    pack_fully(&log, &options);
+    drop(log);
+    let bases = bases(&dir.path());
+    for base in &bases[1..] {
+        fs::remove_file(dir.file(&format!("{base}.store"))).expect("a store");
+        fs::remove_file(dir.file(&format!("{base}.index"))).expect("an index");
+    }
+
+    assert_eq!(verify(&dir.path()).verdict(), Verdict::Damaged);
+    assert!(Log::open(&dir.path(), config()).expect("a log").refusal().is_some());
+    repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+    let report = verify(&dir.path());
+    assert_eq!(report.findings, []);
+    assert_eq!((report.lost, report.next_offset), (100 - bases[1], Offset(100)));
+}
+
+#[test]
+fn a_repair_quarantines_the_inputs_of_a_damaged_pack() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    fill(&log);
+    let input = format!("{}.store", bases(&dir.path())[1]);
+    let bytes = fs::read(dir.file(&input)).expect("a store");
+    let mut options = compaction(1);
+    options.compress = false;
+    drop(log);
+    let log = Log::open(&dir.path(), LogConfig { segment_bytes: 1 << 20, ..config() });
+    pack_fully(&log.expect("a log"), &options);
+    // As a crash in mid-swap leaves it.
+    fs::write(dir.file(&input), &bytes).expect("a store");
+    let mut pack = fs::read(dir.file("0.store")).expect("a store");
+    pack[400] ^= 1;
+    fs::write(dir.file("0.store"), pack).expect("a store");
+
+    repair(&dir.path(), Consent::Lossless).expect("a repair");
+    assert_eq!(fs::read(dir.file(&input)).expect("the input"), bytes);
+    let quarantine = repair(&dir.path(), Consent::AcceptLoss).expect("a repair").quarantine;
+    assert_eq!(fs::read(quarantine.expect("a quarantine").join(&input)).expect("a copy"), bytes);
+    assert_eq!(verify(&dir.path()).findings, []);
 }
