@@ -10,9 +10,12 @@ use crate::servers::Servers;
 const FLAGS: [&str; 2] = ["--wal-bytes=32KiB", "--compact-delay=10ms"];
 const CREATE: &str = "logs create kv --compact --compact-max-lag 100ms";
 
-/// Appends a record, whose value is JSON.
-async fn put(servers: &Servers, number: usize, key: &str, value: &str) {
-    let body = format!(r#"{{"key":"{key}","value":{value}}}"#);
+/// Appends a record; without a text, a delete marker.
+async fn put(servers: &Servers, number: usize, key: &str, text: Option<&str>) {
+    let body = match text {
+        Some(text) => format!(r#"{{"key":"{key}","text":"{text}"}}"#),
+        None => format!(r#"{{"key":"{key}","value":null}}"#),
+    };
     let json = "Content-Type: application/x-ndjson\r\n";
     let response = servers.call(number, "POST /v1/logs/kv/records", json, &body).await;
     assert!(matches!(response, Some((200 | 201, _))), "{response:?}");
@@ -28,19 +31,19 @@ async fn a_key_that_was_deleted_while_a_node_was_away_stays_deleted() {
     let leader = servers.leader().await;
     let [late, other] = [1, 2].map(|step| (leader + step) % 3);
     servers.run(leader, &format!("{CREATE} --retain-deletes 100ms")).await.expect("a log");
-    put(&servers, leader, "gone", r#""old""#).await;
-    put(&servers, leader, "kept", r#""old""#).await;
+    put(&servers, leader, "gone", Some("old")).await;
+    put(&servers, leader, "kept", Some("old")).await;
     servers.wait_for_status(late, "/v1/logs/kv/records/1", 200).await;
     servers.end(late, Signal::TERM);
 
-    put(&servers, leader, "gone", "null").await;
+    put(&servers, leader, "gone", None).await;
     let first = servers.log_dir(leader).join("wal/0.store");
     until("the WAL is purged", async || {
-        put(&servers, leader, "busy", &format!(r#""{}""#, "x".repeat(4000))).await;
+        put(&servers, leader, "busy", Some(&"x".repeat(4000))).await;
         (!first.exists()).then_some(())
     })
     .await;
-    put(&servers, leader, "busy", r#""newest""#).await;
+    put(&servers, leader, "busy", Some("newest")).await;
     for number in [leader, other] {
         servers.wait_for_status(number, "/v1/logs/kv/records/2", 410).await;
     }
@@ -70,15 +73,16 @@ async fn a_damaged_pack_is_read_from_a_peer() {
     let hurt = (leader + 1) % 3;
     servers.run(leader, CREATE).await.expect("a log");
     for (key, value) in [("a", "first"), ("b", "precious"), ("a", "second")] {
-        put(&servers, leader, key, &format!(r#""{value}""#)).await;
+        put(&servers, leader, key, Some(value)).await;
     }
     for number in 0..3 {
         servers.wait_for_status(number, "/v1/logs/kv/records/0", 410).await;
     }
     let expected = read(&servers, leader).await;
     servers.end(hurt, Signal::TERM);
-    let mut logs = servers.log_dir(hurt).join("logs").read_dir().expect("a folder");
-    let store = logs.next().expect("a log").expect("a name").path().join("0.store");
+    let logs = servers.log_dir(hurt).join("logs").read_dir().expect("a folder");
+    let log_dir = logs.flatten().map(|it| it.path()).find(|it| it.is_dir()).expect("a log");
+    let store = log_dir.join("0.store");
     let mut bytes = fs::read(&store).expect("a pack");
     let at = bytes.windows(8).position(|window| window == b"precious").expect("the value");
     bytes[at] ^= 1;
@@ -89,5 +93,5 @@ async fn a_damaged_pack_is_read_from_a_peer() {
     assert!(record.contains("precious"), "{record}");
     servers.wait_for_status(hurt, "/v1/logs/kv/records/0", 410).await;
     assert_eq!(read(&servers, hurt).await, expected);
-    servers.wait_for_problem(hurt, "damaged").await;
+    servers.wait_for_problem(hurt, "checksum mismatch").await;
 }

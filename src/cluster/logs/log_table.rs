@@ -115,7 +115,11 @@ impl ServedLog for NodeLog<'_> {
         options: &PackOptions,
         progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
     ) -> Result<Packed, LogError> {
-        self.table.replica().pack((&self.log, files), options, now_us(), progress)
+        let packed = self.table.replica().pack((&self.log, files), options, now_us(), progress);
+        if let Err(damage @ LogError::Corrupt(_)) = &packed {
+            self.table.member.links.damage.note(damage);
+        }
+        packed
     }
 
     fn with_files(

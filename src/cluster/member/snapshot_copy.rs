@@ -89,7 +89,7 @@ impl Member {
 
     /// Copies all logs. Returns the snapshot without the records that the cluster has removed meanwhile.
     async fn copy_all(&self, mut snapshot: Checkpoint, leader: u64) -> Result<Checkpoint, Status> {
-        let source = Source { leader, next_index: snapshot.next_index() };
+        let source = Source { peer: leader, next_index: snapshot.next_index() };
         if source.next_index <= self.consensus.visible().borrow().next_index {
             return Ok(snapshot);
         }
@@ -131,7 +131,7 @@ impl Member {
     /// Whether a log that has grown to `later` has another record where this node's copy ends.
     async fn last_record_differs(
         &self,
-        source: Source,
+        mut source: Source,
         id: LogId,
         later: Extent,
     ) -> Result<bool, Status> {
@@ -141,7 +141,7 @@ impl Member {
         if next <= lowest.max(later.lowest) || next >= later.next {
             return Ok(false);
         }
-        let theirs = self.fetch(source, id, next..next).await?.previous_tag;
+        let theirs = self.fetch(&mut source, id, next..next).await?.previous_tag;
         let own =
             blocking(move || replica.with_log(&log, |log| log.read_frames(next..next))).await?;
         Ok(own.previous_tag.zip(theirs).is_some_and(|(own, theirs)| own != theirs))
@@ -150,7 +150,7 @@ impl Member {
     /// Copies one log, and returns what is left of its extent.
     async fn copy_log(
         &self,
-        source: Source,
+        mut source: Source,
         entry: LogEntry,
         mut extent: Extent,
     ) -> Result<(LogId, Extent), Status> {
@@ -164,7 +164,7 @@ impl Member {
             let open = if is_stale { Replica::copy_afresh } else { Replica::copy };
             let copy = blocking(move || open(&opened.0, &opened.1, extent)).await?;
             self.receiving.note_skipped(copy.missing().start.0.saturating_sub(counted.0));
-            match self.fill(source, entry.id, copy).await? {
+            match self.fill(&mut source, entry.id, copy).await? {
                 Filled::Whole => return Ok((entry.id, extent)),
                 Filled::Stale if !is_stale => is_stale = true,
                 Filled::Stale | Filled::Short => {
@@ -181,13 +181,14 @@ impl Member {
     }
 
     /// Fetches what a copy lacks, and closes it.
-    async fn fill(&self, source: Source, id: LogId, mut copy: LogCopy) -> Result<Filled, Status> {
+    async fn fill(
+        &self,
+        source: &mut Source,
+        id: LogId,
+        mut copy: LogCopy,
+    ) -> Result<Filled, Status> {
         let end = copy.missing().end;
-        let fetch_from = async |start: Offset| match start < end {
-            true => self.fetch(source, id, start..end).await.map(Some),
-            false => Ok(None),
-        };
-        let mut fetched = fetch_from(copy.missing().start).await;
+        let mut fetched = self.fetch_missing(source, id, copy.missing()).await;
         while let Ok(Some(response @ peers::Frames { lowest_offset: None, .. })) = fetched {
             let frames = Frames::from(response);
             if copy.is_stale_for(&frames) {
@@ -205,7 +206,8 @@ impl Member {
                 copy.append(&frames).map(|()| copy)
             });
             // The next frames arrive while these are written.
-            let (written, next) = tokio::join!(written, fetch_from(next_offset));
+            let next = self.fetch_missing(source, id, next_offset..end);
+            let (written, next) = tokio::join!(written, next);
             copy = written?;
             fetched = next;
             self.receiving.note_copied(n_records(start..copy.missing().start));
@@ -215,6 +217,15 @@ impl Member {
         blocking(move || copy.close()).await?;
         let lowest = fetched?.and_then(|frames| frames.lowest_offset).map(Offset);
         Ok(lowest.map_or(filled, |lowest| Filled::Removed { copied, lowest }))
+    }
+
+    async fn fetch_missing(
+        &self,
+        source: &mut Source,
+        id: LogId,
+        missing: Range<Offset>,
+    ) -> Result<Option<peers::Frames>, Status> {
+        if missing.is_empty() { Ok(None) } else { self.fetch(source, id, missing).await.map(Some) }
     }
 
     async fn reserve_for_copy(&self, space: Space) -> Result<Reservation, Status> {

@@ -23,7 +23,8 @@ const PEER_UNAVAILABLE: &str = "the peer is unavailable";
 /// Where a snapshot comes from.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Source {
-    pub(super) leader: u64,
+    /// The peer that is asked first: the leader, until another one has to step in.
+    pub(super) peer: u64,
     /// The index after the snapshot.
     pub(super) next_index: u64,
 }
@@ -69,10 +70,11 @@ impl Member {
             .then(|| peers::Frames { lowest_offset: Some(lowest), ..peers::Frames::default() })
     }
 
-    /// The first frames of a range, from the leader or else from any peer.
+    /// The first frames of a range. A peer that steps in for the source stays the source: peers purge at different
+    /// times, so a copy that alternates between them may never end.
     pub(super) async fn fetch(
         &self,
-        source: Source,
+        source: &mut Source,
         id: LogId,
         range: Range<Offset>,
     ) -> Result<peers::Frames, Status> {
@@ -83,15 +85,17 @@ impl Member {
             end: range.end.0,
             snapshot_next_index: Some(source.next_index),
         };
-        let from_leader = self.fetch_from(source.leader, request).await;
-        if from_leader.is_err() {
-            for peer in self.links.peer_table.ids().into_iter().filter(|id| *id != source.leader) {
+        let first = source.peer;
+        let from_first = self.fetch_from(first, request).await;
+        if from_first.is_err() {
+            for peer in self.links.peer_table.ids().into_iter().filter(|id| *id != first) {
                 if let Ok(fetched) = self.fetch_from(peer, request).await {
+                    source.peer = peer;
                     return Ok(fetched);
                 }
             }
         }
-        from_leader
+        from_first
     }
 
     async fn fetch_from(&self, peer: u64, request: FramesRequest) -> Result<peers::Frames, Status> {
@@ -134,7 +138,7 @@ mod tests {
             ..peers::NodeInfo::default()
         };
         member.links.peer_table.note_gossip(peer.clone());
-        let source = Source { leader: peer.id, next_index: 1 };
+        let source = &mut Source { peer: peer.id, next_index: 1 };
         let mut fetch = Box::pin(member.fetch(source, LogId::default(), Offset(0)..Offset(1)));
         assert!((&mut fetch).now_or_never().is_none(), "it waits for an available peer");
         let unavailable_reason = "its disk hasn't finished a write for 3 s".to_owned();

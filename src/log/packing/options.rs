@@ -7,6 +7,9 @@ use crate::log::types::Offset;
 /// Default of [`PackOptions::memory_bytes`]: 100 MiB, which hold 3.6 million keys.
 pub const DEFAULT_COMPACT_MEMORY_BYTES: u64 = 100 << 20;
 
+/// A compressed log's active segment is sealed at this size.
+pub(crate) const MAX_ACTIVE_BYTES: u64 = 64 << 20;
+
 /// The options of [`Log::pack`](crate::log::Log::pack). By default a pass does nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -66,6 +69,8 @@ pub struct Packed {
     pub bytes_after: u64,
     /// Whether the pass was stopped before its end.
     pub is_stopped: bool,
+    /// Whether keys were left for the next pass, since they didn't fit into memory.
+    pub has_more_keys: bool,
 }
 
 /// How far a pass has come.

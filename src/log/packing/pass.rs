@@ -133,6 +133,7 @@ impl Pass<'_> {
                 }
                 if record.key.is_some_and(|key| !keys.insert(key, record.offset)) {
                     limit = record.offset;
+                    self.packed.has_more_keys = true;
                 }
                 self.count(record.frame_bytes)?;
             }

@@ -109,7 +109,7 @@ pub(super) fn groups(
 
 /// About the most that a segment adds to a pack. Without compression, a compressed one grows.
 pub(super) fn max_packed_bytes(segment: &Segment, options: &PackOptions) -> u64 {
-    if options.compress { segment.extent().end } else { segment.frame_bytes() }
+    segment.extent().end.max(if options.compress { 0 } else { segment.frame_bytes() })
 }
 
 impl Group {

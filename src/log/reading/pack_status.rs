@@ -15,13 +15,15 @@ pub struct PackStatus {
     pub packed_bytes: u64,
     /// What their records would take in plain segments.
     pub unpacked_bytes: u64,
+    /// The number of offsets in compacted packs that have no record any more.
+    pub n_removed: u64,
     /// The size of the sealed segments that aren't compressed.
     pub uncompressed_bytes: u64,
     /// The size of the active segment.
     pub active_bytes: u64,
     /// No record is superseded by one below this offset. The greatest offset if there is no record.
     pub clean_to: Offset,
-    /// The size of the segments that end after `clean_to`, with the active one.
+    /// About the size of the records from `clean_to` on.
     pub dirty_bytes: u64,
     /// The size of the others.
     pub clean_bytes: u64,
@@ -42,18 +44,25 @@ impl PackStatus {
         let mut status = PackStatus { clean_to, ..PackStatus::default() };
         let active = segments.last().map(|active| active.base);
         for segment in segments.iter() {
-            status.add(segment, Some(segment.base) == active);
+            status.add(segment, Some(segment.base) == active, view.lowest());
         }
         status
     }
 
-    fn add(&mut self, segment: &Segment, is_active: bool) {
+    /// What the records of packs would take more in plain segments.
+    #[must_use]
+    pub const fn saved_bytes(&self) -> u64 {
+        self.unpacked_bytes.saturating_sub(self.packed_bytes)
+    }
+
+    fn add(&mut self, segment: &Segment, is_active: bool, lowest: Offset) {
         let n_bytes = segment.extent().end + segment.index_bytes();
-        if segment.next() > self.clean_to {
-            self.dirty_bytes += n_bytes;
-        } else {
-            self.clean_bytes += n_bytes;
-        }
+        let n_offsets = segment.extent().n_records;
+        let n_records = segment.pack.as_ref().map_or(n_offsets, |head| head.n_records);
+        let n_dirty = segment.next().since(self.clean_to).min(n_records);
+        let dirty_bytes = u128::from(n_bytes) * u128::from(n_dirty) / u128::from(n_records.max(1));
+        self.dirty_bytes += dirty_bytes as u64;
+        self.clean_bytes += n_bytes - dirty_bytes as u64;
         let Some(head) = &segment.pack else {
             *if is_active { &mut self.active_bytes } else { &mut self.uncompressed_bytes } +=
                 n_bytes;
@@ -61,6 +70,9 @@ impl PackStatus {
         };
         self.n_packs += 1;
         self.packed_bytes += n_bytes;
+        if head.compacted_to > Offset(0) {
+            self.n_removed += head.end.since(head.base.max(lowest)).saturating_sub(n_records);
+        }
         let index_bytes = head.n_records.saturating_mul(ENTRY_BYTES);
         self.unpacked_bytes =
             self.unpacked_bytes.saturating_add(head.frame_bytes).saturating_add(index_bytes);

@@ -20,6 +20,7 @@ use super::{Replica, State};
 use crate::log::catalog::{Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
 use crate::log::open_logs::Files;
+use crate::log::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::reading::frames::Frames;
 use crate::log::receiver::Receiver;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
@@ -164,13 +165,16 @@ impl Replica {
         initial_offset: Offset,
     ) -> Result<LogCopy, LogError> {
         let dir = self.copy_dir(entry.id);
-        let config = entry.settings.apply_to(&self.config.log);
+        let mut config = entry.settings.apply_to(&self.config.log);
+        let compresses = entry.settings.compress.unwrap_or(self.compresses.load(Ordering::Relaxed));
+        if compresses {
+            config.segment_bytes = config.segment_bytes.min(MAX_ACTIVE_BYTES);
+        }
         self.folder.create(&self.incoming())?;
         self.folder.create(&dir)?;
         let log = open_unsynced(&dir, LogConfig { initial_offset, observer: None, ..config })?;
         let mut receiver = Receiver::new(Arc::new(log));
-        receiver.compresses =
-            entry.settings.compress.unwrap_or(self.compresses.load(Ordering::Relaxed));
+        receiver.compresses = compresses;
         Ok(LogCopy { receiver, offsets: extent.lowest..extent.next, bytes_since_sync_request: 0 })
     }
 

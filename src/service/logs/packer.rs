@@ -122,7 +122,7 @@ impl Packer {
                 } else {
                     status.uncompressed_bytes
                 },
-                saved_bytes: status.unpacked_bytes.saturating_sub(status.packed_bytes),
+                saved_bytes: status.saved_bytes(),
                 last_pass_us: status.last_pass_us,
                 n_failures: schedule.n_failures,
             }));
@@ -155,7 +155,8 @@ impl Packer {
             }
             Step::Pass { compact_before } => {
                 let packed = self.pass(entry, log, compact_before)?;
-                schedule.passed(compact_before.is_some(), &packed, Instant::now());
+                schedule.status = log.pack_status()?;
+                schedule.passed(compact_before, &packed, Instant::now());
             }
         }
         Ok(())

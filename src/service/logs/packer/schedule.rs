@@ -3,13 +3,10 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use crate::log::{Offset, PackStatus, Packed};
+use crate::log::{MAX_ACTIVE_BYTES, Offset, PackStatus, Packed};
 
 /// Compaction is due once the bytes that it hasn't seen exceed this, and those that it has.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;
-
-/// A compressed log's active segment is sealed at this size.
-const MAX_ACTIVE_BYTES: u64 = 64 << 20;
 
 /// The pause after a pass that could do nothing, as behind a hold.
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
@@ -51,6 +48,8 @@ pub(super) struct Schedule {
     /// The limit and the time of a seal whose pass is still to come.
     seal: Option<(Offset, Instant)>,
     last_compaction: Option<Instant>,
+    /// The dirty bytes that the last compaction had to leave, for a hold or the minimum lag.
+    left_bytes: u64,
     /// When the last pass ended, if it did nothing.
     idle_since: Option<Instant>,
     /// The time of the last failure and the pause after it, until a pass succeeds.
@@ -68,7 +67,9 @@ impl Schedule {
         let is_rested = self.idle_since.is_none_or(|since| now - since >= IDLE_PAUSE);
         let has_work = status.clean_to < next || (policy.purges && status.has_purgeable_markers);
         let is_late = self.last_compaction.is_none_or(|last| now - last >= policy.max_lag);
-        let is_large = status.dirty_bytes > MIN_DIRTY_BYTES.max(status.clean_bytes) && is_rested;
+        let new_bytes = status.dirty_bytes.saturating_sub(self.left_bytes);
+        let old_bytes = status.clean_bytes + self.left_bytes;
+        let is_large = new_bytes > MIN_DIRTY_BYTES.max(old_bytes) && is_rested;
         match self.seal.filter(|_| policy.compact) {
             Some((limit, at)) if now - at >= policy.delay => {
                 Step::Pass { compact_before: Some(limit) }
@@ -77,10 +78,10 @@ impl Schedule {
             Some(_) => Step::Wait,
             None if policy.compact && has_work && (is_late || is_large) => Step::SealForCompaction,
             None if !policy.compress => Step::Wait,
-            None if status.active_bytes >= MAX_ACTIVE_BYTES => Step::Seal,
             None if status.uncompressed_bytes > 0 && is_rested => {
                 Step::Pass { compact_before: None }
             }
+            None if status.active_bytes >= MAX_ACTIVE_BYTES => Step::Seal,
             None => Step::Wait,
         }
     }
@@ -89,17 +90,23 @@ impl Schedule {
         self.seal = Some((limit, now));
     }
 
-    /// A pass that was stopped is due again at once.
-    pub(super) fn passed(&mut self, has_compacted: bool, packed: &Packed, now: Instant) {
-        self.shape = None;
-        if packed.is_stopped {
+    /// A pass that was stopped, or has left keys, is due again at once. `status` has to be up to date.
+    pub(super) fn passed(
+        &mut self,
+        compacted_before: Option<Offset>,
+        packed: &Packed,
+        now: Instant,
+    ) {
+        if packed.is_stopped || (packed.has_more_keys && packed.n_segments > 0) {
             return;
         }
         self.seal = None;
         self.failure = None;
         self.idle_since = (packed.n_segments == 0).then_some(now);
-        if has_compacted {
+        if let Some(limit) = compacted_before {
             self.last_compaction = Some(now);
+            self.left_bytes =
+                if self.status.clean_to < limit { self.status.dirty_bytes } else { 0 };
         }
     }
 
@@ -133,7 +140,7 @@ mod tests {
         let now = start + MINUTE;
         let pass = Step::Pass { compact_before: Some(Offset(5)) };
         assert_eq!(schedule.next_step(COMPACT, Offset(9), now), pass);
-        schedule.passed(true, &Packed::default(), now);
+        schedule.passed(Some(Offset(5)), &Packed::default(), now);
         assert_eq!(schedule.next_step(COMPACT, Offset(9), now + MINUTE), Step::Wait);
         assert_eq!(schedule.next_step(COMPACT, Offset(9), now + HOUR), Step::SealForCompaction);
         schedule.status.dirty_bytes = MIN_DIRTY_BYTES + 1;
@@ -142,12 +149,34 @@ mod tests {
     }
 
     #[test]
+    fn what_a_pass_had_to_leave_does_not_make_the_next_one_due() {
+        let now = Instant::now();
+        let mut schedule = Schedule::default();
+        schedule.status.dirty_bytes = 2 * MIN_DIRTY_BYTES;
+        schedule.passed(Some(Offset(5)), &Packed { n_segments: 1, ..Packed::default() }, now);
+        assert_eq!(schedule.next_step(COMPACT, Offset(9), now), Step::Wait);
+        schedule.status.dirty_bytes = 4 * MIN_DIRTY_BYTES + 1;
+        assert_eq!(schedule.next_step(COMPACT, Offset(9), now), Step::SealForCompaction);
+    }
+
+    #[test]
+    fn keys_that_did_not_fit_are_compacted_at_once() {
+        let now = Instant::now();
+        let mut schedule = Schedule::default();
+        schedule.sealed(Offset(5), now);
+        let packed = Packed { n_segments: 1, has_more_keys: true, ..Packed::default() };
+        schedule.passed(Some(Offset(5)), &packed, now + MINUTE);
+        let pass = Step::Pass { compact_before: Some(Offset(5)) };
+        assert_eq!(schedule.next_step(COMPACT, Offset(9), now + MINUTE), pass);
+    }
+
+    #[test]
     fn failures_back_off_until_a_pass_succeeds() {
         let now = Instant::now();
         let mut schedule = Schedule::default();
         assert_eq!([schedule.failed(now), schedule.failed(now)], [FIRST_RETRY, 2 * FIRST_RETRY]);
         assert!(!schedule.may_try(now + FIRST_RETRY) && schedule.may_try(now + 2 * FIRST_RETRY));
-        schedule.passed(false, &Packed::default(), now);
+        schedule.passed(None, &Packed::default(), now);
         assert_eq!((schedule.failed(now), schedule.n_failures), (FIRST_RETRY, 3));
     }
 }
