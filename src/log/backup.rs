@@ -19,7 +19,7 @@ use crate::log::packing::options::DEFAULT_COMPACT_MEMORY_BYTES;
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
 use crate::log::receiver::Receiver;
-use crate::log::system::dir::{BACKUP_ID_FILE, LogDir};
+use crate::log::system::dir::{BACKUP_ID_FILE, LogDir, SegmentFiles};
 use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
 use crate::log::system::writer_lock::WriterLock;
@@ -50,8 +50,8 @@ pub(crate) struct LogCopy {
     /// The directory of the backup.
     root: LogDir,
     is_default: bool,
-    /// Whether this copy has marked the backup as incomplete, and removes the mark once it is whole.
-    has_marked: bool,
+    /// Where the log ended when this copy marked the backup as incomplete, for its first pack.
+    marked_at: Option<Offset>,
 }
 
 /// A copy seals its segments where its source does, so its own limit is higher than the usual one.
@@ -148,7 +148,7 @@ impl BackupDir {
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
         receiver.compresses = entry.settings.compress == Some(true);
-        Ok(LogCopy { receiver, root: self.default.dir().clone(), is_default, has_marked: false })
+        Ok(LogCopy { receiver, root: self.default.dir().clone(), is_default, marked_at: None })
     }
 
     /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.
@@ -230,9 +230,12 @@ impl LogCopy {
 
     /// Verifies frames that have the next offsets, and appends them.
     pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
-        if frames.compacted_to > Offset(0) && !self.has_marked && !self.root.list()?.is_incomplete {
+        if frames.compacted_to > Offset(0)
+            && self.marked_at.is_none()
+            && !self.root.list()?.is_incomplete
+        {
             self.root.mark_incomplete()?;
-            self.has_marked = true;
+            self.marked_at = Some(self.receiver.next());
         }
         self.receiver.append(frames)
     }
@@ -291,15 +294,32 @@ impl LogCopy {
         log.pack_with(&options, &mut progress).map(drop)
     }
 
-    /// Makes all records durable, and returns their offsets.
+    /// Makes all records durable, and returns their offsets. A backup that was complete stays so: if the log isn't
+    /// whole, it ends before this copy's first pack again.
     pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
         self.receiver.end_pack()?;
         let log = self.log();
         // The default log holds the directory's lock.
         if self.is_default { log.sync().map(drop) } else { log.close() }?;
-        if self.has_marked && self.is_whole() {
-            self.root.mark_complete()?;
+        let mut offsets = self.offsets();
+        let Some(marked_at) = self.marked_at else { return Ok(offsets) };
+        if !self.is_whole() {
+            if self.is_default {
+                return Ok(offsets);
+            }
+            remove_segments_from(log.dir(), marked_at)?;
+            offsets.end = marked_at;
         }
-        Ok(self.offsets())
+        self.root.mark_complete()?;
+        Ok(offsets)
     }
+}
+
+/// Removes a closed log's records from the segment at `base` on, the newest first. That segment stays, empty.
+fn remove_segments_from(dir: &LogDir, base: Offset) -> Result<(), LogError> {
+    for files in dir.list()?.segments.into_iter().rev().take_while(|files| files.base >= base) {
+        dir.remove_segment(SegmentFiles { has_store: files.base > base, ..files })?;
+    }
+    dir.replace_file(&dir.store_path(base), |_| Ok(()))?;
+    dir.replace_file(&dir.index_path(base), |_| Ok(())).map(drop)
 }

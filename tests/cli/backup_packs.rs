@@ -1,5 +1,6 @@
 //! Backups of compacted and compressed logs: no copy lacks a key's newest value, and no deleted key comes back.
 
+use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -123,5 +124,34 @@ fn a_backup_is_compressed_by_the_settings_and_compacted_only_with_prune() {
         source.back_up(" --prune").success();
         assert_eq!(n_in_copy(source), 2);
         source.in_copy("verify --all");
+    });
+}
+
+#[test]
+fn a_backup_stays_restorable_if_damage_ends_a_later_run_between_packs() {
+    from_both(|source| {
+        source.run("logs create kv --compact --segment-bytes 1KiB");
+        update(source, "ab");
+        source.back_up("").success();
+        update(source, "cdefghijklmnab");
+        let mut options = PackOptions::default();
+        options.compact = true;
+        let mut base = 0;
+        with_log(source, |log| {
+            log.seal().expect("sealed");
+            log.pack(&options).expect("a pass");
+            base = log.segments().iter().nth_back(1).expect("a pack").base_offset.0;
+        });
+        let logs = source.place.log().join("logs").read_dir().expect("a folder");
+        let log_dir = logs.flatten().map(|it| it.path()).find(|it| it.is_dir()).expect("a log");
+        let last_pack = log_dir.join(format!("{base}.store"));
+        let mut bytes = fs::read(&last_pack).expect("a store");
+        bytes[300] ^= 1;
+        fs::write(last_pack, bytes).expect("a store");
+
+        assert_fails(source.back_up(""), 3, "kv");
+        assert_eq!(n_in_copy(source), 2);
+        source.in_copy("verify --all");
+        source.place.run_bare("-d restored restore copy").success();
     });
 }

@@ -37,9 +37,13 @@ impl Pass<'_> {
                 let Some(mut copy) = self.tolerate(&entry, opened, outcome)? else {
                     return Ok(None);
                 };
+                let start = copy.offsets().end;
                 let result = self.catch_up(&entry, &mut copy, bounds.offsets.end, &mut report, bar);
                 let result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
-                (self.own(copy.finish())?, result)
+                let offsets = self.own(copy.finish())?;
+                // A copy that isn't whole gives up its packs.
+                report.n_copied = report.n_copied.min(offsets.end.since(start));
+                (offsets, result)
             }
         };
         self.tolerate(&entry, result.and(bounds.damage.map_or(Ok(()), Err)), outcome)?;
