@@ -98,7 +98,8 @@ fn only_the_delete_policy_lets_retention_trim_a_compacted_topic() {
     check(&[Subtract("cleanup.policy", "delete")], "compact", "-1");
     let keyless = Batch::of(&[Record::of(b"value")]).encode();
     assert_eq!(broker.connect().produce(TOPIC, &keyless), Err(code::INVALID_RECORD));
-    check(&[Delete("cleanup.policy")], "delete", "3600000");
+    check(&[Delete("cleanup.policy")], "delete", "-1");
+    check(&[Delete("retention.ms")], "delete", "3600000");
     assert_eq!(broker.connect().produce(TOPIC, &keyless), Ok(0));
 }
 
