@@ -7,7 +7,7 @@ mod log_error;
 
 use thiserror::Error;
 
-use self::hints::{catalog_hint, producer_hint};
+use self::hints::failure_hint;
 use crate::log::{Corruption, LogError, Offset, RecoveryProgress};
 use crate::text::time::display_time;
 
@@ -211,34 +211,7 @@ impl ServiceError {
             }
             ServiceError::EmptyBatch => "send at least one record",
             ServiceError::Busy { .. } => "retry shortly, with backoff",
-            ServiceError::Failed(LogError::NoLeader) => {
-                "retry shortly; if it lasts, `proglog cluster status` says why"
-            }
-            ServiceError::Failed(LogError::CatchingUp) => "use another node, or retry later",
-            ServiceError::Failed(LogError::Removed) => "use another node",
-            ServiceError::Failed(
-                LogError::TakesNoPart { .. }
-                | LogError::NodeDamaged { .. }
-                | LogError::MemberDamaged { .. },
-            ) => "use another node; `proglog cluster status` says what this one needs",
-            ServiceError::Failed(LogError::DiskHangs { .. }) => {
-                "use another node; this one resumes once its disk accepts writes again: if it is full, free some \
-                 space"
-            }
-            ServiceError::Failed(LogError::Catalog(error)) => catalog_hint(error),
-            ServiceError::Failed(LogError::Producer(error)) => producer_hint(error),
-            ServiceError::Failed(LogError::Compacted { .. }) => {
-                "read a range from this offset on, which begins with the next record"
-            }
-            ServiceError::Failed(LogError::KeyRequired { .. }) => {
-                "give each record a key, or use a log that isn't compacted"
-            }
-            ServiceError::Failed(LogError::UpgradeNeeded) => {
-                "upgrade all nodes, and start those that are down: `proglog cluster status` lists them"
-            }
-            ServiceError::Failed(_) => {
-                "records can still be read; look at the first failure, fix its cause, and restart the server"
-            }
+            ServiceError::Failed(error) => failure_hint(error),
             ServiceError::Closed => "the server is stopping; retry once it runs again",
             ServiceError::Damaged(_) => {
                 "records can still be read; stop the server, run `proglog verify`, then `proglog repair`, and start it \

@@ -22,8 +22,8 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 ///
 /// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
 /// `ProduceBatchResponse.duplicate`, `GetLogResponse.log_id`, `ConsumeBatchRequest.filter`,
-/// `ConsumeBatchResponse.next_offset`, `Cursor.group`, `LogSummary.saved_bytes` and the fields of `LogSettings` from
-/// `compact` on are missing here; [`crate::client::Client`] uses them.
+/// `ConsumeBatchResponse.next_offset`, `Cursor.group`, the fields of `LogSummary` from `saved_bytes` on and those of
+/// `LogSettings` from `compact` on are missing here; [`crate::client::Client`] uses them.
 /// Released services get no new methods either, so `Logs.TruncateLog` and those for topics and groups are missing, too.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
 pub mod v1 {

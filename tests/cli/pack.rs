@@ -48,6 +48,7 @@ fn pack_compacts_up_to_a_hold_and_readers_step_over_the_gaps() {
     assert_eq!(offsets(&place, "--log prices"), "0 292 293 294 295 296 297 298 299 300 ");
     place.run("--log prices cursors delete slow").success();
     assert!(place.run("pack").success().contains("6 records removed"));
+    assert!(place.run("info --log prices").success().contains("compaction has removed 297 "));
     for flags in
         ["--log prices", "--topic prices", "--log prices --latest", "--log prices --cursor c"]
     {
@@ -56,6 +57,16 @@ fn pack_compacts_up_to_a_hold_and_readers_step_over_the_gaps() {
     assert_eq!(offsets(&place, "--log prices --offset 5:299"), "298 ");
     assert!(place.run("--log prices dump-index --check").success().contains("raw"));
     place.run("verify --all").success();
+}
+
+#[test]
+fn a_name_selects_the_partitions_of_one_topic() {
+    let place = Place::new();
+    place.run("topics create prices --partitions 2 --compact").success();
+    place.run("logs create other --compact").success();
+    let report = place.run("pack --log prices").success();
+    let names = report.lines().filter_map(|line| Some(line.split_once(':')?.0));
+    assert_eq!(Vec::from_iter(names), ["prices", "prices~1"]);
 }
 
 #[test]
@@ -74,7 +85,7 @@ fn the_default_log_is_compressed_on_demand() {
     place.run_with("append", lines.as_bytes()).success();
     assert_fails(place.run("pack"), 2, "--compress");
     place.run("pack --compress").success();
-    assert!(saved_bytes(&place, "") > lines.len() as u64);
+    assert!(saved_bytes(&place, "--log @default") > lines.len() as u64);
     assert_eq!(place.run("read").success(), lines);
     let _server = place.serve();
     assert_fails(place.run("pack --compress"), 6, "packs its logs by itself");
@@ -98,6 +109,8 @@ fn a_server_removes_superseded_records_and_serves_the_rest() {
     let get = |path: &str, status| {
         call(server.http, &format!("GET /v1/logs/prices{path}"), &[], "", status)
     };
+    assert_eq!(get("", 200)["removed"], 297);
+    assert!(place.run(&format!("info {log}")).success().contains("compaction has removed 297 "));
     assert_eq!(get("/records/5", 410)["code"], "compacted");
     let page = get("/records?offset=5&limit=1&previous=0123456789abcdef", 200);
     assert_eq!((&page["records"][0]["offset"], &page["missing"]), (&298.into(), &Value::Null));

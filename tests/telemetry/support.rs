@@ -48,6 +48,7 @@ impl Server {
             observer: Some(service::observer(&metrics, ProgressNote::default())),
             ..LogConfig::default()
         };
+        create_packed_log(&dir.path().join("log"));
         let log = Log::open(&dir.path().join("log"), config).expect("a log");
         let log = LocalLogSet::start(log, LocalLogSetConfig::default(), Some(&metrics));
         let logs = Arc::new(log.expect("storage threads"));
@@ -55,7 +56,7 @@ impl Server {
         let catalog = reader.load().expect("a catalog");
         let default = catalog.logs().next().expect("the default log");
         reader.set_cursor(default, CursorUpdate::new("c", Offset(0))).expect("a cursor");
-        create_group(&dir.path().join("log"));
+        run(&dir.path().join("log"), "groups reset g --topic @default --to end --yes");
         let (http, http_address) = listener().await;
         let (grpc, grpc_address) = listener().await;
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };
@@ -85,6 +86,7 @@ impl Server {
         drop(stream);
         self.counted("code=\"CANCELLED\"").await;
         self.counted("proglog_cursor_lag_records{").await;
+        self.counted("proglog_pack_last_pass_timestamp_seconds{").await;
     }
 
     /// Waits until the metrics contain `what`, since a call is counted after its end.
@@ -99,9 +101,15 @@ impl Server {
     }
 }
 
-fn create_group(dir: &Path) {
+fn create_packed_log(dir: &Path) {
+    for words in ["logs create packed --compress", "append --log packed Cargo.toml", "pack"] {
+        run(dir, words);
+    }
+}
+
+fn run(dir: &Path, words: &str) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
-    command.args("groups reset g --topic @default --to end --yes --dir".split(' ')).arg(dir);
+    command.args(words.split(' ')).arg("--dir").arg(dir);
     let output = command.output().expect("proglog runs");
     assert!(output.status.success(), "{output:?}");
 }

@@ -18,8 +18,8 @@ use crate::text::time::now_us;
 
 const DETAILS: &str = "\
 Packs each named log by its settings, and with --compress also the default log; with --log, only that
-one. The newest records are packed, too, unless a cursor holds them or --compact-min-lag keeps them.
-It can be interrupted at any time. A server packs its logs by itself, and so does a cluster's node.
+log or topic. The newest records are packed, too, unless a cursor holds them or --compact-min-lag keeps
+them. It can be interrupted at any time. A server packs its logs by itself, and so does a cluster's node.
 
 Examples:
   proglog pack --compress
@@ -50,8 +50,13 @@ pub(crate) fn run(
     let options =
         |log: &LogEntry| log.settings.pack_options(compress, retain_deletes, compact_memory);
     let catalog = logs.list()?;
-    let chosen = catalog.logs().filter(|log| context.log.is_default() || log.name == context.log);
-    let chosen = chosen.filter(|log| options(log).compress || options(log).compact);
+    let is_chosen = |log: &&LogEntry| {
+        context.log.is_default() || log.name == context.log || log.name.topic_name() == context.log
+    };
+    let chosen = catalog
+        .logs()
+        .filter(is_chosen)
+        .filter(|log| options(log).compress || options(log).compact);
     let (default, named): (Vec<_>, Vec<_>) = chosen.partition(|log| log.name.is_default());
     if default.is_empty() && named.is_empty() {
         let hint = "add --compress, or choose a log's settings: `proglog logs set NAME --compact --compress`";

@@ -9,13 +9,14 @@ use crate::log::LogName;
 use crate::text::printable::printable;
 
 /// The subcommands that take `--log`.
-pub(crate) const LOG_COMMANDS: [&str; 10] = [
+pub(crate) const LOG_COMMANDS: [&str; 11] = [
     "append",
     "read",
     "info",
     "verify",
     "repair",
     "truncate",
+    "pack",
     "dump-index",
     "top",
     "cursors",

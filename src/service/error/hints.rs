@@ -1,8 +1,38 @@
-//! Hints for rejections that concern named logs, cursors and producers.
+//! Hints for the errors of a log that `ServiceError` has no variant for.
 
-use crate::log::{CatalogError, ProducerError};
+use crate::log::{CatalogError, LogError, ProducerError};
 
-pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
+pub(super) const fn failure_hint(error: &LogError) -> &'static str {
+    match error {
+        LogError::NoLeader => "retry shortly; if it lasts, `proglog cluster status` says why",
+        LogError::CatchingUp => "use another node, or retry later",
+        LogError::Removed => "use another node",
+
+        LogError::TakesNoPart { .. }
+        | LogError::NodeDamaged { .. }
+        | LogError::MemberDamaged { .. } => {
+            "use another node; `proglog cluster status` says what this one needs"
+        }
+        LogError::DiskHangs { .. } => {
+            "use another node; this one resumes once its disk accepts writes again: if it is full, free some \
+                 space"
+        }
+        LogError::Catalog(error) => catalog_hint(error),
+        LogError::Producer(error) => producer_hint(error),
+        LogError::Compacted { .. } => {
+            "read a range from this offset on, which begins with the next record"
+        }
+        LogError::KeyRequired { .. } => "give each record a key, or use a log that isn't compacted",
+        LogError::UpgradeNeeded => {
+            "upgrade all nodes, and start those that are down: `proglog cluster status` lists them"
+        }
+        _ => {
+            "records can still be read; look at the first failure, fix its cause, and restart the server"
+        }
+    }
+}
+
+const fn catalog_hint(error: &CatalogError) -> &'static str {
     match error {
         CatalogError::BadLogName { .. } => {
             "a name has 1 to 249 of A-Z a-z 0-9 . _ -, and @default is the default log"
@@ -58,7 +88,7 @@ pub(super) const fn catalog_hint(error: &CatalogError) -> &'static str {
     }
 }
 
-pub(super) const fn producer_hint(error: &ProducerError) -> &'static str {
+const fn producer_hint(error: &ProducerError) -> &'static str {
     match error {
         ProducerError::Invalid(_) => "correct it, or leave it out",
         ProducerError::SequenceReused { .. } => {

@@ -8,7 +8,7 @@ use super::backend::{Backend, LogTable};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
-    LogError, LogId, LogName, LogSettings, LogSummary, SettingsChange, describe_hole,
+    LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, describe_hole,
 };
 use crate::service::{NO_LEADER, ServiceError};
 
@@ -71,8 +71,12 @@ impl Logs {
         let name = name.clone();
         self.with_table(move |table| {
             let entry = catalog.find(&name, id)?;
-            let saved_bytes = saved_bytes(table, entry);
-            let found = summary(table, entry).map(|log| LogSummary { saved_bytes, ..log });
+            let packs = pack_status(table, entry);
+            let found = summary(table, entry).map(|log| LogSummary {
+                saved_bytes: packs.saved_bytes(),
+                n_removed: packs.n_removed,
+                ..log
+            });
             Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
         })
         .await
@@ -80,7 +84,7 @@ impl Logs {
 
     /// The bytes that packing saves in this server's copy of the default log. Needs no leader.
     pub(crate) async fn saved_in_default_log(&self) -> Result<u64, ServiceError> {
-        self.with_table(|table| Ok(saved_bytes(table, &LogEntry::default()))).await
+        self.with_table(|table| Ok(pack_status(table, &LogEntry::default()).saved_bytes())).await
     }
 
     /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
@@ -241,10 +245,9 @@ fn find<'a>(
     Ok(catalog.find(name, id)?)
 }
 
-/// 0 for a log that can't be read, whose summary says why.
-fn saved_bytes(table: &dyn LogTable, entry: &LogEntry) -> u64 {
-    let status = table.log(entry).and_then(|log| log.pack_status());
-    status.map_or(0, |status| status.unpacked_bytes.saturating_sub(status.packed_bytes))
+/// Empty for a log that can't be read, whose summary says why.
+fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> PackStatus {
+    table.log(entry).and_then(|log| log.pack_status()).unwrap_or_default()
 }
 
 /// `None` if the log has just been deleted.

@@ -25,6 +25,9 @@ pub(super) struct Info {
     pub(super) lowest_offset: u64,
     pub(super) next_offset: u64,
     pub(super) records: u64,
+    /// How many of them compaction has removed.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) removed: u64,
     pub(super) first_time: Option<String>,
     pub(super) last_time: Option<String>,
     pub(super) segments: u64,
@@ -76,11 +79,12 @@ impl Info {
             lowest_offset: lowest.0,
             next_offset: next.0,
             records: next.since(lowest),
+            removed: packs.n_removed,
             first_time: ends.first_timestamp_us.map(display_time),
             last_time: ends.last_timestamp_us.map(display_time),
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
-            saved_bytes: packs.unpacked_bytes.saturating_sub(packs.packed_bytes),
+            saved_bytes: packs.saved_bytes(),
             checksummed: ends.checksums.map(Checksums::as_str),
             state: if has_lost_data { "damaged" } else { state(&recovery, log.has_writer()) },
             damaged: recovery.damage.len() as u64
@@ -100,7 +104,7 @@ impl Info {
         let rows = [
             ("lowest offset", self.lowest_offset.to_string()),
             ("next offset", self.next_offset.to_string()),
-            ("records", self.records.to_string()),
+            ("records", self.records_sentence()),
             ("first time", self.first_time.clone().unwrap_or_else(none)),
             ("last time", self.last_time.clone().unwrap_or_else(none)),
             ("segments", self.segments.to_string()),
@@ -117,6 +121,13 @@ impl Info {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
         }
         out.flush()
+    }
+
+    fn records_sentence(&self) -> String {
+        match self.removed {
+            0 => self.records.to_string(),
+            removed => format!("{}; compaction has removed {removed} of them", self.records),
+        }
     }
 
     fn size_sentence(&self) -> String {

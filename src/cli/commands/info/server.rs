@@ -22,11 +22,11 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
     // A server of version 0.1.0 lists none.
     let logs = log.is_default().then(|| server.block_on(server.client.list_logs()).ok()).flatten();
     let other_logs = logs.iter().flatten().filter(|log| !log.name.is_default()).count() as u64;
-    let saved_bytes =
-        server.block_on(server.client.describe_log(log)).map_or(0, |log| log.saved_bytes);
+    let summary = server.block_on(server.client.describe_log(log)).unwrap_or_default();
     Ok(Info {
         other_logs,
-        saved_bytes,
+        removed: summary.n_removed,
+        saved_bytes: summary.saved_bytes,
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
     })
 }
@@ -57,6 +57,7 @@ impl Info {
             last_time: log.ends.last_timestamp_us.map(display_time),
             segments: log.n_segments,
             bytes: log.size_bytes,
+            removed: 0,
             saved_bytes: 0,
             checksummed: log.ends.checksums.map(Checksums::as_str),
             state: if log.n_damaged > 0 { "damaged" } else { "open" },

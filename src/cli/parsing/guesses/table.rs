@@ -51,7 +51,7 @@ pub(super) const FLAGS: [Flag; 21] = [
     ("get", &["N"], Value::Word, "--offset", same),
     ("read", &["-N"], Value::Word, "--offset", newest),
     ("read", &["--tail"], Value::Number("10"), "--offset", newest),
-    ("read", &["--last", "--newest"], Value::Number("1"), "--offset", newest),
+    ("read", &["--last", "--newest", "--latest"], Value::Number("1"), "--offset", newest),
     ("read", &["--head", "--first"], Value::Number("1"), "--count", same),
     ("read", &["--limit", "--max", "--lines", "--max-count"], Value::Word, "--count", same),
     ("read", &["--from", "--start"], Value::Word, "--offset", offset_or_time),

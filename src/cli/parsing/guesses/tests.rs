@@ -95,7 +95,8 @@ fn no_guess_stands_for_what_is_there() {
         let Some(subcommand) = root.find_subcommand(of) else { continue };
         let commands = [subcommand, &root];
         assert!(next_is_value(flag, &commands).is_some(), "{of} {flag}");
-        for typed in typed.iter().filter(|typed| typed.starts_with("--")) {
+        // The flag `--latest` takes no number, so `--latest N` keeps its released meaning.
+        for typed in typed.iter().filter(|typed| typed.starts_with("--") && **typed != "--latest") {
             assert_eq!(next_is_value(typed, &commands), None, "{of} {typed}");
         }
     }

@@ -11,8 +11,8 @@ import { problem } from "./dom.js";
 /** @typedef {{name: string, lag: bigint, behind_retention: boolean}} Lag */
 /** @typedef {Lag & {state: string, members: number, problem: string | null, topics: Lag[]}} ListedGroup */
 /**
- * @typedef {Partition & {settings: Settings, damaged: number, saved_bytes?: number, permissions: string[],
- *   refusal: {detail: string, hint: string} | null}} Log
+ * @typedef {Partition & {settings: Settings, damaged: number, saved_bytes?: number, removed?: number,
+ *   permissions: string[], refusal: {detail: string, hint: string} | null}} Log
  */
 /** @typedef {{text?: string, value?: string | null}} Bytes */
 /**

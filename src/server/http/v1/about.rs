@@ -9,7 +9,7 @@ use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::{Query, truth};
-use crate::log::{LogId, LogSettings};
+use crate::log::{LogId, LogSummary};
 use crate::service::{Checksums, ServiceError};
 use crate::text::settings_json::Settings;
 use crate::text::time::display_time;
@@ -45,6 +45,10 @@ pub(in crate::server::http) struct About {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     saved_bytes: Option<u64>,
+    /// The number of records that compaction has removed. Left out if it is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    removed: Option<u64>,
     /// The failure that acknowledged records survive: `fsync` a power loss, `os` only a crash of the server.
     durability: &'static str,
     /// Which records have a checksum: `none`, `some` or `all`; `null` for an empty log.
@@ -80,18 +84,14 @@ impl From<ServiceError> for Refusal {
     }
 }
 
-async fn settings_and_savings(
-    context: &Context,
-    id: LogId,
-) -> Result<(LogSettings, u64), ServiceError> {
+async fn settings_and_savings(context: &Context, id: LogId) -> Result<LogSummary, ServiceError> {
     let logs = context.app.logs.set();
     if !context.name().is_default() {
-        let log = logs?.describe(context.name(), Some(id)).await?;
-        return Ok((log.settings, log.saved_bytes));
+        return logs?.describe(context.name(), Some(id)).await;
     }
     // A program that embeds the server may offer only one log.
-    let Ok(logs) = logs else { return Ok((LogSettings::default(), 0)) };
-    Ok((LogSettings::default(), logs.saved_in_default_log().await?))
+    let Ok(logs) = logs else { return Ok(LogSummary::default()) };
+    Ok(LogSummary { saved_bytes: logs.saved_in_default_log().await?, ..LogSummary::default() })
 }
 
 /// Describe the log
@@ -118,7 +118,8 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
     }
     let details = log.details().await?;
     let info = log.info();
-    let (settings, saved_bytes) = settings_and_savings(&context, log.id).await?;
+    let LogSummary { settings, saved_bytes, n_removed, .. } =
+        settings_and_savings(&context, log.id).await?;
     let about = About {
         name: context.name().to_string(),
         log_id: log.id.to_string(),
@@ -132,6 +133,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         segments: details.n_segments,
         bytes: details.size_bytes,
         saved_bytes: Some(saved_bytes).filter(|bytes| *bytes > 0),
+        removed: Some(n_removed).filter(|n_removed| *n_removed > 0),
         durability: info.durability.as_str(),
         checksums: details.ends.checksums.map(Checksums::as_str),
         damaged: details.n_damaged,

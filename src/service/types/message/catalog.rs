@@ -112,6 +112,7 @@ impl From<LogSummary> for extended::LogSummary {
             n_segments: log.n_segments,
             size_bytes: log.size_bytes,
             saved_bytes: log.saved_bytes,
+            n_removed: log.n_removed,
             problem: log.problem.unwrap_or_default(),
         }
     }
@@ -129,6 +130,7 @@ impl extended::LogSummary {
             n_segments: self.n_segments,
             size_bytes: self.size_bytes,
             saved_bytes: self.saved_bytes,
+            n_removed: self.n_removed,
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
     }
