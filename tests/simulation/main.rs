@@ -6,9 +6,9 @@
 //! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
 //!
 //! Helpers: the `cluster`, which `healing` makes whole again and of which `progress` is demanded; its nodes in
-//! `server`, with their `firewall`, their `clients` and the
-//! `owners` of named logs, and one with `compaction`;
-//! the `world` that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each cluster.
+//! `server`, with their `firewall`, their `clients`, the `owners` of named logs and one log with `compaction`; the
+//! `world` that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each
+//! cluster.
 //!
 //! For `random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how many there are.
 

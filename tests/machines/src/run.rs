@@ -66,7 +66,7 @@ fn run_cluster(
     let summary = history.check(&records).inspect_err(|_| keep(dir, &history, &records))?;
     progress.check_responses()?;
     let named = owners::check_all(owners)?;
-    let compacted = compaction::check_all()?;
+    let compacted = compaction::check_all(dir)?;
     notices_a_lost_batch(&history, records)?;
     cluster.stop_and_verify()?;
     let n_snapshots: usize = cluster.servers.iter().map(Server::n_snapshots).sum();
