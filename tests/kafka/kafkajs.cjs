@@ -64,9 +64,15 @@ async function afterRepair() {
   assert.deepStrictEqual(await consume(2, impatient), ["one", "two"]);
 }
 
+// Compaction has left these values.
+async function afterCompaction() {
+  const expected = JSON.parse(process.argv[4]).map(String);
+  assert.deepStrictEqual(await consume(expected.length, impatient), expected);
+}
+
 async function main() {
   await Promise.all([admin.connect(), producer.connect()]);
-  await { basics, afterRetention, afterRepair }[process.argv[3] ?? "basics"]();
+  await { basics, afterRetention, afterRepair, afterCompaction }[process.argv[3] ?? "basics"]();
   await Promise.all([admin.disconnect(), producer.disconnect()]);
 }
 

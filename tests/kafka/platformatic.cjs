@@ -1,4 +1,4 @@
-// @platformatic/kafka, which speaks only the versions of Kafka 3. Usage: platformatic.cjs BROKER
+// @platformatic/kafka, which speaks only the versions of Kafka 3. Usage: platformatic.cjs BROKER [VALUES]
 const assert = require("node:assert");
 const { Admin, Consumer, Producer, stringDeserializers, stringSerializers } = require("@platformatic/kafka");
 
@@ -27,13 +27,23 @@ async function exchange(topic) {
   }
 }
 
-async function main() {
+async function basics() {
   await exchange("implicit");
   const [created] = await admin.createTopics({ topics: ["orders"], partitions: 2, replicas: 1 });
   assert.strictEqual(created.partitions, 2);
   await exchange("orders");
   await admin.deleteTopics({ topics: ["orders"] });
   assert.deepStrictEqual(await admin.listTopics(), ["implicit"]);
+}
+
+// Compaction has left these values. The deserializer for strings has no null.
+async function afterCompaction(values) {
+  const expected = values.map((value) => value ?? undefined);
+  assert.deepStrictEqual(await consume("orders", expected.length), expected);
+}
+
+async function main() {
+  await (process.argv[3] ? afterCompaction(JSON.parse(process.argv[3])) : basics());
   await Promise.all([admin.close(), producer.close()]);
 }
 
