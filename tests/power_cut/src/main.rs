@@ -3,17 +3,22 @@
 //!
 //! The binary works on a file system of this program's own, mounted by FUSE, which tracks what has been synced. A cut
 //! keeps that, and of everything else whatever a disk may keep: nothing, all, single sectors, single names.
-//! `PROGLOG_CUTS` is the number of cuts with one log; a third as many follow with many logs. `PROGLOG_SEED` repeats
-//! the choices of an earlier run, and `PROGLOG_BIN` names another binary.
+//! `PROGLOG_CUTS` is the number of cuts with one log; a third as many follow with many logs, and with a compacted one.
+//! `PROGLOG_SEED` repeats the choices of an earlier run, and `PROGLOG_BIN` names another binary.
 //!
 //! The same seed makes the same choices, but the program's threads are scheduled by the system. So a failure of `serve`
 //! may take a few runs to occur again.
 
 mod append;
+mod compaction;
 mod connection;
 mod device;
 mod disk;
 mod fuse;
+#[path = "../../support/key_lines.rs"]
+mod key_lines;
+#[path = "../../support/key_updates.rs"]
+mod key_updates;
 mod many_logs;
 mod model;
 mod numbers;
@@ -108,7 +113,8 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
     if tally.checked.new == 0 && n_cuts >= 20 {
         return Err("nothing was ever acknowledged, so nothing was tested".to_owned());
     }
-    many_logs::cut_often(mount.path(), n_cuts / 3, &mut numbers)
+    many_logs::cut_often(mount.path(), n_cuts / 3, &mut numbers)?;
+    compaction::cut_often(mount.path(), n_cuts / 3, &mut numbers)
 }
 
 fn explain(error: String, number: u64, round: &Round) -> String {
