@@ -15,7 +15,7 @@
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
-//! - `pack`: packing by the command and by a server
+//! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
 //! - `backup`: copies of a directory and of a server
 //! - `kafka`: requests that stock clients don't send on demand
 //! - `cluster`: the directory of a stopped node
@@ -39,11 +39,16 @@ mod exposure;
 mod filters;
 mod http;
 mod kafka;
+#[path = "../support/key_lines.rs"]
+mod key_lines;
+#[path = "../support/key_updates.rs"]
+mod key_updates;
 mod logs;
 mod messages;
 mod nonblocking_streams;
 mod own_files;
 mod pack;
+mod pack_kills;
 mod retries;
 mod server;
 #[path = "../support/serving/mod.rs"]
