@@ -137,6 +137,16 @@ fn a_server_purges_delete_markers_and_retention_removes_packs() {
 }
 
 #[test]
+fn a_forgotten_hold_stops_no_pass_beyond_hold_bytes() {
+    let place = Place::new();
+    place.run("logs create prices --compact").success();
+    fill(&place, "");
+    place.run("--log prices cursors set forgotten 0 --hold").success();
+    let server = place.serve_with("--compact-delay 0s --hold-bytes 1KiB");
+    wait_until(|| offsets(&place, &format!("--log prices --server {}", server.grpc)) == LEFT);
+}
+
+#[test]
 fn a_server_compresses_sealed_segments() {
     let place = Place::new();
     let server = place.serve_with("--compress --segment-bytes 64KiB");

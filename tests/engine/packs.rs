@@ -134,6 +134,32 @@ fn a_delete_marker_stays_for_its_time_after_the_values_are_gone() {
 }
 
 #[test]
+fn a_record_of_the_active_segment_supersedes_none() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    let durable = put(&log, 1, false);
+    log.seal().expect("a seal");
+    let unsynced = put(&log, 1, false);
+    pack_fully(&log, &compaction(1));
+    assert_eq!(all(&log), [durable, unsynced], "a power cut could take both");
+}
+
+#[test]
+fn a_pack_never_gets_a_lower_compacted_to() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), LogConfig { segment_bytes: 1 << 20, ..config() });
+    let log = log.expect("a log");
+    fill(&log);
+    let mut options = compaction(1);
+    options.compress = false;
+    pack_fully(&log, &options);
+    options.compress = true;
+    options.keep_from = Offset(50);
+    assert_eq!(log.pack(&options).expect("a pass").n_packs, 1);
+    assert_eq!(log.pack_status().compacted_to, Offset(100), "a copy could end early");
+}
+
+#[test]
 fn a_removed_offset_is_named_and_a_time_leads_to_a_record() {
     let dir = LogDir::quick();
     let log = Log::open(&dir.path(), config()).expect("a log");

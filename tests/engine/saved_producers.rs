@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use proglog::log::fs::{FileSystem, OsFileSystem};
 use proglog::log::{
-    CommitPolicy, Consent, Log, LogConfig, LogName, LogSettings, Offset, SyncPolicy, repair,
+    CommitPolicy, Consent, Log, LogConfig, LogName, LogSettings, Offset, PackOptions, SyncPolicy,
+    repair,
 };
 use proglog::service::{
     Batch, CommitLog, LocalLogSet, LocalLogSetConfig, NewRecord, Producer, ServiceError,
@@ -38,6 +39,12 @@ fn name(text: &str) -> LogName {
 
 fn value(key: u64) -> Vec<u8> {
     format!("{key:200}").into_bytes()
+}
+
+fn keyed(key: &str) -> Batch {
+    let mut record = NewRecord::new(b"x".to_vec());
+    record.key = Some(key.as_bytes().to_vec().into());
+    Batch::of(record)
 }
 
 fn file(dir: &LogDir) -> PathBuf {
@@ -82,6 +89,20 @@ impl Server {
 
     async fn send(&self, key: u64) -> Sent {
         self.send_to(DEFAULT, key, None).await
+    }
+
+    /// Sends a record with a key as the producer `p`. Returns its offset, or the code of the error.
+    async fn send_keyed(
+        &self,
+        sequence: u64,
+        key: &str,
+        not_before: Option<Offset>,
+    ) -> Result<Offset, &'static str> {
+        let producer = Producer::new("", b"p", 0, sequence).expect("a producer");
+        let producer = producer.not_before(not_before);
+        let log = self.log(DEFAULT).await.expect("a log");
+        let send = async { log.submit_as(keyed(key), producer).await?.receipt().await };
+        send.await.map(|receipt| receipt.appended.first_offset).map_err(|error| error.code())
     }
 
     /// Appends records without a producer.
@@ -222,6 +243,41 @@ async fn a_table_does_not_count_across_a_gap() {
         let retry = Server::start(&copy).await.send_to(DEFAULT, 1, Some(1)).await;
         assert_eq!(retry, Sent::Rejected("producer_unknown"), "TWICE");
     }
+}
+
+/// Appends records of the producer `p` with these keys, and one without a producer. Then compacts the log.
+async fn compacted_after(dir: &LogDir, keys: &[&str], superseding_key: &str) {
+    let server = Server::start(dir).await;
+    for (sequence, key) in (0..).zip(keys) {
+        server.send_keyed(sequence, key, None).await.expect("appended");
+    }
+    let log = server.log(DEFAULT).await.expect("a log");
+    log.append(keyed(superseding_key)).await.expect("appended");
+    drop(log);
+    server.stop().await;
+    let log = Log::open(&dir.path(), small_segments()).expect("a log");
+    let mut options = PackOptions::default();
+    options.compact = true;
+    assert_eq!(log.seal().and_then(|()| log.pack(&options)).expect("a pass").n_removed, 1);
+}
+
+#[tokio::test]
+async fn a_table_does_not_count_across_compacted_records() {
+    let dir = with_keys(1).await;
+    let old_table = fs::read(file(&dir)).expect("a table");
+    compacted_after(&dir, &["removed"], "removed").await;
+    fs::write(file(&dir), old_table).expect("written");
+    let retry = Server::start(&dir).await.send_keyed(0, "removed", Some(Offset(1))).await;
+    assert_eq!(retry, Err("producer_unknown"), "TWICE");
+}
+
+#[tokio::test]
+async fn a_producer_goes_on_after_its_last_batch_was_compacted() {
+    let dir = LogDir::quick();
+    compacted_after(&dir, &["kept", "removed"], "removed").await;
+    fs::remove_file(file(&dir)).expect("removed");
+    let next = Server::start(&dir).await.send_keyed(2, "next", None).await;
+    assert_eq!(next, Ok(Offset(3)), "NOT STORED");
 }
 
 #[tokio::test]

@@ -31,6 +31,16 @@ fn everything_is_kept_unless_something_is_limited() {
 }
 
 #[test]
+fn a_compacted_log_has_only_its_own_retention() {
+    let compacted = LogSettings { compact: true, ..LogSettings::default() };
+    for of_server in [by_age(1), by_bytes(1)] {
+        assert!(of_server.with(&compacted).keeps_all(), "the newest values would be trimmed");
+        let own = LogSettings { retain_bytes: Some(7), ..compacted };
+        assert_eq!(of_server.with(&own), by_bytes(7));
+    }
+}
+
+#[test]
 fn a_segment_goes_when_its_newest_record_is_too_old() {
     let segments = segments(&[(1, Some(100)), (1, Some(200)), (1, Some(300))]);
     for (now, cut) in [

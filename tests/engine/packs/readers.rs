@@ -1,10 +1,14 @@
 //! Readers that listed the segments before packs took their place.
 
+use std::fs::{self, File};
+use std::io::Read;
+use std::sync::Arc;
 use std::thread;
 
 use proglog::log::{Log, LogConfig, LogError, LogReader, Offset};
 
 use super::{assert_follows, compaction, config, fill, pack_fully, put};
+use crate::disk::{Call, Disk};
 use crate::support::{LogDir, bases, records, verify};
 
 #[test]
@@ -23,6 +27,42 @@ fn a_reader_finds_merged_segments_in_their_pack() {
     let trimmed = readers[1].read(Offset(0));
     assert!(matches!(trimmed, Err(LogError::OutOfRange { lowest, .. }) if lowest == second));
     assert_eq!(readers[1].read(Offset(99)).expect("a record"), history[99]);
+}
+
+#[test]
+fn a_reader_finds_the_pack_while_only_some_inputs_are_removed() {
+    let full = LogDir::quick();
+    let history = fill(&Log::open(&full.path(), config()).expect("a log"));
+    for n_removals in 0.. {
+        let dir = LogDir::copy_of(&full.path());
+        let reader = LogReader::open(&dir.path()).expect("a reader");
+        let disk = Disk::default().holding(&dir.path());
+        let merging = LogConfig { segment_bytes: 1 << 20, ..config() };
+        let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), merging).expect("a log");
+        disk.fail_after(n_removals, Call::Remove, 5);
+        let is_done = log.pack(&compaction(1)).is_ok();
+        // These records are the only ones of their keys.
+        for record in history.iter().skip(1).step_by(4) {
+            assert_eq!(reader.read(record.offset).expect("a record that stays"), *record);
+        }
+        if is_done {
+            return assert!(n_removals > 4, "nothing was merged");
+        }
+    }
+}
+
+#[test]
+fn an_index_stays_as_it_is_for_those_who_have_it_open() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    fill(&log);
+    let before = fs::read(dir.file("0.index")).expect("an index");
+    let mut open = File::open(dir.file("0.index")).expect("an index");
+    pack_fully(&log, &compaction(1));
+    let mut after = Vec::new();
+    open.read_to_end(&mut after).expect("its entries");
+    assert!(after == before, "a reader of the mapped index would get SIGBUS");
+    assert_eq!(fs::read(dir.file("0.index")).expect("an index"), [0; 12]);
 }
 
 #[test]
