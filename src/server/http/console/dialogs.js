@@ -86,7 +86,8 @@ function settingFields(settings) {
       ? choice(label, { name }, SWITCHES[name], `${settings[name] ?? ""}`)
       : field(label, { name, placeholder: example, value: `${settings[name] ?? ""}` }),
   );
-  const note = "Where a field is empty, the server's setting applies; but a compacted topic has only its own retention.";
+  const note =
+    "Where a field is empty, the server's setting applies; but a compacted topic has only its own retention.";
   return [...fields, element("p", { class: "muted" }, note)];
 }
 
