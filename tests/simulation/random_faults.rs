@@ -17,7 +17,7 @@ const N_ROUNDS: u64 = 8;
 const REMOVAL_WAIT: Duration = Duration::from_secs(20);
 
 /// How many clusters are simulated at a time.
-const N_PROCESSORS: usize = 2;
+const N_AT_ONCE: usize = 3;
 
 /// What goes wrong in a round.
 #[derive(Clone, Copy, Debug)]
@@ -187,7 +187,7 @@ fn clients_are_told_the_truth_whatever_fails() {
     };
     for seed in first..first + n_clusters {
         running.push_back(Run::start("random faults", seed));
-        if running.len() == N_PROCESSORS {
+        if running.len() == N_AT_ONCE {
             running.pop_front().into_iter().for_each(&mut finish);
         }
     }

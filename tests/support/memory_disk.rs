@@ -66,6 +66,14 @@ struct Names {
     durable: BTreeMap<PathBuf, usize>,
 }
 
+/// A directory and all names in it, at any depth. Paths sort by their components, so these are neighbours.
+fn below<'a>(
+    names: &'a BTreeMap<PathBuf, usize>,
+    dir: &'a Path,
+) -> impl Iterator<Item = (&'a PathBuf, &'a usize)> {
+    names.range(dir.to_path_buf()..).take_while(move |(path, _)| path.starts_with(dir))
+}
+
 /// The content of a disk at one moment.
 #[derive(Clone, Debug)]
 struct DiskImage {
@@ -417,7 +425,7 @@ impl FileSystem for MemoryDisk {
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
         self.check_running()?;
         let state = self.state();
-        let inside = state.names.now.iter().filter(|(path, _)| path.parent() == Some(dir));
+        let inside = below(&state.names.now, dir).filter(|(path, _)| path.parent() == Some(dir));
         let entry = |(path, file): (&PathBuf, &usize)| DirEntry {
             name: path.file_name().expect("a name").to_string_lossy().into_owned(),
             is_dir: *file == DIRECTORY,
@@ -483,8 +491,12 @@ impl FileSystem for MemoryDisk {
         let is_gone = |path: &PathBuf| {
             path.ancestors().any(|up| up.parent() == Some(dir) && !now.contains_key(up))
         };
-        durable.retain(|path, _| path.parent() != Some(dir) && !is_gone(path));
-        let inside = now.iter().filter(|(path, _)| path.parent() == Some(dir));
+        let outdated = below(durable, dir).map(|(path, _)| path);
+        let outdated = outdated.filter(|path| path.parent() == Some(dir) || is_gone(path));
+        for path in Vec::from_iter(outdated.cloned()) {
+            durable.remove(&path);
+        }
+        let inside = below(now, dir).filter(|(path, _)| path.parent() == Some(dir));
         durable.extend(inside.map(|(path, file)| (path.clone(), *file)));
         Ok(())
     }
