@@ -3,7 +3,7 @@
 //! A field that this version doesn't know means that a newer one wrote the message. Newer versions may only add fields
 //! with greater numbers, also in messages within messages.
 
-use crate::log::format::protobuf::{Fields, put_varint};
+use crate::log::format::protobuf::{Fields, put_varint, varint_len};
 use crate::log::types::CorruptReason;
 
 /// Why a file can't be used.
@@ -39,7 +39,19 @@ pub(in crate::log) struct MessageWriter {
     bytes: Vec<u8>,
 }
 
+/// The size of a field that [`MessageWriter::fixed_64`] writes.
+pub(in crate::log) const FIXED_64_FIELD_BYTES: usize = 9;
+
+/// The size of a field that holds `n_bytes` bytes, or a message of that size.
+pub(in crate::log) fn field_bytes(n_bytes: usize) -> usize {
+    1 + varint_len(n_bytes as u64) + n_bytes
+}
+
 impl MessageWriter {
+    pub(in crate::log) fn with_capacity(n_bytes: usize) -> MessageWriter {
+        MessageWriter { bytes: Vec::with_capacity(n_bytes) }
+    }
+
     pub(in crate::log) fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }
@@ -65,9 +77,14 @@ impl MessageWriter {
 
     /// Writes bytes, also if there are none.
     pub(in crate::log) fn bytes(&mut self, field: u8, bytes: &[u8]) {
-        self.bytes.push(tag(field, BYTES));
-        put_varint(&mut self.bytes, bytes.len() as u64);
+        self.begin(field, bytes.len());
         self.bytes.extend_from_slice(bytes);
+    }
+
+    /// Begins a field whose content is the `n_bytes` that are written next. A message of a known size needs no copy then.
+    pub(in crate::log) fn begin(&mut self, field: u8, n_bytes: usize) {
+        self.bytes.push(tag(field, BYTES));
+        put_varint(&mut self.bytes, n_bytes as u64);
     }
 
     /// Writes a message within this one, also if it has no fields.

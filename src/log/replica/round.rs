@@ -6,7 +6,9 @@ use std::sync::Arc;
 use crate::log::catalog::codec::{self, repeated};
 use crate::log::catalog::{Cursor, Extent, LogSettings};
 use crate::log::format::frame::{self, BatchFields, Stamp};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::message::{
+    DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
+};
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::types::{LogId, LogName, Offset};
@@ -38,14 +40,23 @@ pub(crate) enum Command<'a> {
 
 impl<'a> Round<'a> {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut message = MessageWriter::default();
+        let appends = self.commands.iter().filter_map(|(_, command)| command.append_bytes());
+        let n_bytes = 2 * FIXED_64_FIELD_BYTES + appends.map(field_bytes).sum::<usize>();
+        let mut message = MessageWriter::with_capacity(n_bytes);
         message.fixed_64(1, self.id);
         message.fixed_64(2, self.after);
         for (log, command) in &self.commands {
-            message.message(3, |message| {
+            let write = |message: &mut MessageWriter| {
                 message.fixed_64(1, log.0);
                 command.write(message);
-            });
+            };
+            match command.append_bytes() {
+                Some(n_bytes) => {
+                    message.begin(3, n_bytes);
+                    write(&mut message);
+                }
+                None => message.message(3, write),
+            }
         }
         message.into_bytes()
     }
@@ -66,6 +77,12 @@ impl<'a> Command<'a> {
     /// Whether the command creates, configures or deletes a log.
     pub(super) const fn changes_logs(&self) -> bool {
         matches!(self, Command::Create(..) | Command::Configure(_) | Command::Delete)
+    }
+
+    /// The encoded size of an append, with its log's id. So its frames are copied only once.
+    fn append_bytes(&self) -> Option<usize> {
+        let Command::Append(frames) = self else { return None };
+        Some(FIXED_64_FIELD_BYTES + field_bytes(frames.len()))
     }
 
     fn write(&self, message: &mut MessageWriter) {
