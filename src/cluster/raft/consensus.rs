@@ -170,6 +170,11 @@ impl Consensus {
         }
     }
 
+    /// Whether this node is known to have applied all that was acknowledged, since it is the only one and leads.
+    pub(crate) fn has_applied_all(&self) -> bool {
+        self.log.read_index_if_alone().is_some() && self.leader().is_some()
+    }
+
     /// The read index: it covers everything that was committed before the call. Only the leader returns one, after a
     /// quorum has confirmed its leadership.
     pub(crate) async fn read_index(&self) -> Result<u64, ProposeError> {

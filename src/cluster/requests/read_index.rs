@@ -47,6 +47,10 @@ impl ReadIndex {
     /// # Errors
     /// There is no leader, or this node doesn't catch up in time.
     pub(crate) async fn wait(&self) -> Result<(), ServiceError> {
+        // Every append to a named log comes here, and is spared a timer and two wake-ups.
+        if self.member.consensus.has_applied_all() {
+            return Ok(());
+        }
         let deadline = Instant::now() + WAIT;
         let (reader, confirmed) = oneshot::channel();
         let reader = Reader { deadline, confirmed: reader };
