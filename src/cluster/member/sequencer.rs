@@ -8,13 +8,14 @@
 use std::future::{Future, ready};
 use std::mem;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::config::NodeLimits;
@@ -57,6 +58,7 @@ pub(crate) struct Sequencer {
     disk: Arc<Disk>,
     waiting: mpsc::UnboundedSender<Proposal>,
     pending_bytes: Arc<AtomicU64>,
+    is_busy: Arc<AtomicBool>,
 }
 
 /// A request, and the channel for its outcome.
@@ -88,8 +90,14 @@ impl Sequencer {
     ) -> Sequencer {
         let (waiting, proposals) = mpsc::unbounded_channel();
         let rounds = Rounds::new(consensus.clone(), limits, max_record_bytes);
+        let is_busy = Arc::clone(&rounds.is_busy);
         consensus.spawn(rounds.run(proposals, Arc::clone(&disk)));
-        Sequencer { disk, waiting, pending_bytes: Arc::default() }
+        Sequencer { disk, waiting, pending_bytes: Arc::default(), is_busy }
+    }
+
+    /// Whether so many rounds are in flight that requests accumulate.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.is_busy.load(Ordering::Relaxed)
     }
 
     /// The bytes of values, keys and headers in all batches without an outcome yet.
@@ -187,6 +195,8 @@ struct Rounds {
     progress: Instant,
     /// Each future delivers the outcomes of one round. If that has failed, it returns its decider's first round.
     in_flight: FuturesUnordered<BoxFuture<'static, Option<u64>>>,
+    /// See [`Sequencer::is_busy`].
+    is_busy: Arc<AtomicBool>,
 }
 
 impl Rounds {
@@ -200,6 +210,7 @@ impl Rounds {
             gathered_bytes: 0,
             progress: Instant::now(),
             in_flight: FuturesUnordered::new(),
+            is_busy: Arc::default(),
         }
     }
 
@@ -209,8 +220,8 @@ impl Rounds {
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let waits = !self.gathered.is_empty();
-            let is_due = waits
-                && (self.in_flight.len() < MAX_IN_FLIGHT || self.progress.elapsed() >= MAX_WAIT);
+            let is_busy = self.publish_busy();
+            let is_due = waits && (!is_busy || self.progress.elapsed() >= MAX_WAIT);
             tokio::select! {
                 biased;
                 proposal = waiting.recv() => match proposal {
@@ -220,11 +231,23 @@ impl Rounds {
                 Some(failed) = self.in_flight.next() => {
                     self.progress = Instant::now();
                     self.decider.take_if(|(_, first_round)| Some(*first_round) == failed);
+                    if waits {
+                        // The requests in the router's queue join the next round.
+                        self.publish_busy();
+                        yield_now().await;
+                    }
                 }
                 () = ready(()), if is_due => self.propose().await,
                 _ = checks.tick(), if waits => {}
             }
         }
+    }
+
+    /// Updates [`Sequencer::is_busy`], and returns it.
+    fn publish_busy(&self) -> bool {
+        let is_busy = self.in_flight.len() >= MAX_IN_FLIGHT;
+        self.is_busy.store(is_busy, Ordering::Relaxed);
+        is_busy
     }
 
     async fn gather(&mut self, mut proposal: Proposal, disk: &Arc<Disk>) {
@@ -341,7 +364,12 @@ mod tests {
         }
         let (waiting, proposals) = mpsc::unbounded_channel();
         let running = tokio::spawn(rounds.run(proposals, Arc::default()));
-        let sequencer = Sequencer { disk: Arc::default(), waiting, pending_bytes: Arc::default() };
+        let sequencer = Sequencer {
+            disk: Arc::default(),
+            waiting,
+            pending_bytes: Arc::default(),
+            is_busy: Arc::default(),
+        };
         let batch = Batch::of(NewRecord::new("a record"));
         let request = Request::Append { log: Default::default(), batch, producer: None };
         let decided = timeout(Duration::from_secs(10), sequencer.submit(Arc::new(request))).await;

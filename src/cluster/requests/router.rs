@@ -89,8 +89,7 @@ impl Router {
                 break;
             }
             self.reject_expired();
-            let is_full = self.in_flight.len() >= MAX_IN_FLIGHT;
-            let takes_more = !is_drained && self.to_retry.is_empty() && !is_full;
+            let takes_more = !is_drained && self.takes_from(&queue);
             tokio::select! {
                 biased;
                 (routed, result) = self.in_flight.next(), if !self.in_flight.is_empty() => {
@@ -116,6 +115,14 @@ impl Router {
         while let Ok(submission) = queue.try_recv() {
             submission.respond(Outcome::NotLeader);
         }
+    }
+
+    /// Whether to take a request from the queue, or wait for one. While the sequencer is busy, a new request would wake
+    /// this thread only to wait there. So it stays in the queue until the next result or check.
+    fn takes_from(&self, queue: &mpsc::UnboundedReceiver<Submission>) -> bool {
+        let may_sleep =
+            self.member.sequencer.is_busy() && !self.in_flight.is_empty() && queue.is_empty();
+        self.to_retry.is_empty() && self.in_flight.len() < MAX_IN_FLIGHT && !may_sleep
     }
 
     fn admit(&mut self, submission: Submission) -> Routed {
