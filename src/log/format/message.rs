@@ -81,7 +81,7 @@ impl MessageWriter {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// Begins a field whose content is the `n_bytes` that are written next. A message of a known size needs no copy then.
+    /// Begins a field of the `n_bytes` that are written next. So a message of a known size needs no copy.
     pub(in crate::log) fn begin(&mut self, field: u8, n_bytes: usize) {
         self.bytes.push(tag(field, BYTES));
         put_varint(&mut self.bytes, n_bytes as u64);
