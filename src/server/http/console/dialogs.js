@@ -21,7 +21,10 @@ export const SETTINGS = [
   ["retain_deletes", "Keep delete markers for", "7d, or unlimited"],
 ];
 
-/** The choices of the settings that are on or off. */
+/**
+ * The choices of the settings that are on or off.
+ * @type {Record<string, string[][]>}
+ */
 const SWITCHES = {
   compact: [
     ["", "no"],

@@ -120,6 +120,7 @@ export function cursorsView({ name: log, log_id }, signal) {
 /** @param {import("./api.js").Settings} settings */
 export function settingsTable(settings) {
   const unlimited = settings.compact ? "unlimited" : undefined;
+  /** @type {Record<string, string | undefined>} */
   const defaults = {
     retain_age: unlimited,
     retain_bytes: unlimited,
