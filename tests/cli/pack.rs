@@ -48,7 +48,9 @@ fn pack_compacts_up_to_a_hold_and_readers_step_over_the_gaps() {
     assert_eq!(offsets(&place, "--log prices"), "0 292 293 294 295 296 297 298 299 300 ");
     place.run("--log prices cursors delete slow").success();
     assert!(place.run("pack").success().contains("6 records removed"));
-    assert!(place.run("info --log prices").success().contains("compaction has removed 297 "));
+    assert!(
+        place.run("info --log prices").success().contains("compaction or repair has removed 297 ")
+    );
     for flags in
         ["--log prices", "--topic prices", "--log prices --latest", "--log prices --cursor c"]
     {
@@ -110,7 +112,12 @@ fn a_server_removes_superseded_records_and_serves_the_rest() {
         call(server.http, &format!("GET /v1/logs/prices{path}"), &[], "", status)
     };
     assert_eq!(get("", 200)["removed"], 297);
-    assert!(place.run(&format!("info {log}")).success().contains("compaction has removed 297 "));
+    assert!(
+        place
+            .run(&format!("info {log}"))
+            .success()
+            .contains("compaction or repair has removed 297 ")
+    );
     assert_eq!(get("/records/5", 410)["code"], "compacted");
     let page = get("/records?offset=5&limit=1&previous=0123456789abcdef", 200);
     assert_eq!((&page["records"][0]["offset"], &page["missing"]), (&298.into(), &Value::Null));

@@ -28,7 +28,7 @@ pub struct LogSummary {
     pub size_bytes: u64,
     /// The bytes that packing saves. Only a server's description of a single log has them; in lists they are 0.
     pub saved_bytes: u64,
-    /// The number of records that compaction has removed. Like `saved_bytes`, 0 in lists.
+    /// The number of records that compaction or repair has removed. Like `saved_bytes`, 0 in lists.
     pub n_removed: u64,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,

@@ -92,7 +92,7 @@ pub(super) fn partial(log: &LogName, backup: &Path) -> Failure {
     Failure::new(Exit::Damaged, "incomplete_copy", message).field("log", log.as_str()).hint(
         format!(
             "copy it from a source that has all of it, or accept the copy as it is with \
-         `proglog -d {dir} repair --yes --accept-loss`"
+             `proglog -d {dir} --log {log} repair --yes --accept-loss`, and then the same without --log"
         ),
     )
 }

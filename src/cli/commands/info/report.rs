@@ -25,7 +25,7 @@ pub(super) struct Info {
     pub(super) lowest_offset: u64,
     pub(super) next_offset: u64,
     pub(super) records: u64,
-    /// How many of them compaction has removed.
+    /// How many of them compaction or repair has removed.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) removed: u64,
     pub(super) first_time: Option<String>,
@@ -126,7 +126,9 @@ impl Info {
     fn records_sentence(&self) -> String {
         match self.removed {
             0 => self.records.to_string(),
-            removed => format!("{}; compaction has removed {removed} of them", self.records),
+            removed => {
+                format!("{}; compaction or repair has removed {removed} of them", self.records)
+            }
         }
     }
 

@@ -45,7 +45,7 @@ pub(in crate::server::http) struct About {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     saved_bytes: Option<u64>,
-    /// The number of records that compaction has removed. Left out if it is 0.
+    /// The number of records that compaction or repair has removed. Left out if it is 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required = false, nullable = false)]
     removed: Option<u64>,

@@ -60,10 +60,12 @@ impl CleanupPolicy {
         if self.compact != own.compact || change.0[COMPACT].is_some() {
             change.0[COMPACT] = Some(self.compact.then_some(1));
         }
-        if !self.compact && !CleanupPolicy::of(&own).delete {
-            // The topic has shown no limits, so the server's must not begin to delete its records.
-            change.0[RETAIN_AGE].get_or_insert(Some(u64::MAX));
-            change.0[RETAIN_BYTES].get_or_insert(Some(u64::MAX));
+        if own.compact && !self.compact {
+            // Where the topic has shown no limit, the server's must not begin to delete its records.
+            for position in [RETAIN_AGE, RETAIN_BYTES] {
+                let limit = own.to_numbers()[position].unwrap_or(u64::MAX);
+                change.0[position].get_or_insert(Some(limit));
+            }
         }
         if CleanupPolicy::of(&own.changed(*change)) == self {
             return;
