@@ -82,8 +82,10 @@ fn readers_beside_the_packer_miss_nothing() {
         });
         while !packer.is_finished() {
             let reader = LogReader::open(&dir.path()).expect("a reader");
-            let end = reader.next_offset();
-            for scan in [reader.scan(Offset(0)), log.scan(Offset(0))] {
+            // The reader may see a segment's first record before the log does, so each has its own end.
+            let by_reader = (reader.next_offset(), reader.scan(Offset(0)));
+            let by_log = (log.next_offset(), log.scan(Offset(0)));
+            for (end, scan) in [by_reader, by_log] {
                 let found = records(scan.expect("a scan")).expect("records");
                 let offsets = found.iter().map(|record| record.offset.0);
                 let unique = offsets.filter(|offset| offset % 10 == 0 && *offset < end.0);
