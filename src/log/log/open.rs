@@ -16,7 +16,7 @@ use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::threading::Mutex;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{
-    CommitPolicy, LogConfig, LogError, Offset, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
+    CommitPolicy, LogConfig, LogError, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
 };
 use crate::log::writing::background_sync::BackgroundSync;
 use crate::log::writing::group_commit::GroupCommit;
@@ -145,8 +145,10 @@ fn recover_all(dir: &LogDir, config: &LogConfig) -> Result<RecoveryPlan, LogErro
     let examined: Result<Vec<_>, LogError> = (0..).zip(segments).map(examine).collect();
     let mut plan = recover::make_plan(dir, examined?);
     // A node's checkpoint says where its logs end, and a copy may not have got there yet.
-    let is_compacted = plan.kept.iter().any(|segment| segment.compacted_to() > Offset(0));
-    if is_compacted && config.commit == CommitPolicy::OnAppend && !dir.is_in_incomplete_copy() {
+    if plan.is_compacted()
+        && config.commit == CommitPolicy::OnAppend
+        && !dir.is_in_incomplete_copy()
+    {
         plan.check_end(dir);
     }
     if plan.recovery.damage.is_empty() {

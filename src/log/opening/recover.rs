@@ -40,7 +40,7 @@ pub(in crate::log) struct RecoveryPlan {
     pub(in crate::log) first_visible: Vec<Offset>,
     pub(in crate::log) recovery: Recovery,
     /// Where the log has to end, if its newest records are missing.
-    lost_end: Option<Offset>,
+    pub(in crate::log) lost_end: Option<Offset>,
 }
 
 impl RecoveryPlan {
@@ -49,6 +49,10 @@ impl RecoveryPlan {
         let next_base = self.kept.get(number + 1).map(SegmentReport::base).or(self.lost_end)?;
         let end = self.kept[..=number].iter().map(SegmentReport::next).max()?;
         (end < next_base).then_some(end..next_base)
+    }
+
+    pub(in crate::log) fn is_compacted(&self) -> bool {
+        self.kept.iter().any(|segment| segment.compacted_to() > Offset(0))
     }
 
     /// Reports damage if the log ends below a pack's `compacted_to`: records were removed for successors that are

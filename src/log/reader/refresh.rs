@@ -171,11 +171,16 @@ impl LogReader {
             examined = self.examine_all(has_writer, clean)?;
         }
         *clean = examined.iter().filter_map(CleanSegment::of).collect();
-        let plan = recover::make_plan(&self.dir, examined);
+        let mut plan = recover::make_plan(&self.dir, examined);
+        if !has_writer && plan.is_compacted() && self.must_be_whole()? {
+            plan.check_end(&self.dir);
+        }
         let recovery = plan.recovery.clone();
+        let lost_end = plan.lost_end;
         let view = plan.into_view(&self.dir, || Lookup::Read);
         self.view.set_lowest(view.lowest());
-        let next = self.committed(view.next())?;
+        // A scan has to reach the missing records, to report them.
+        let next = self.committed(lost_end.unwrap_or(view.next()))?;
         if next < self.view.next() {
             // `settle_end` decides later whether it stays so.
             self.view.set_end_sure(false);
@@ -184,6 +189,13 @@ impl LogReader {
         self.view.set_segments((*view.segments()).clone());
         self.view.set_next(next);
         Ok(recovery)
+    }
+
+    /// Whether the log has to reach its packs' `compacted_to`. A node's checkpoint says where its logs end, and a copy
+    /// may not have got there yet.
+    fn must_be_whole(&self) -> Result<bool, LogError> {
+        let root = self.dir.as_named().map_or_else(|| self.dir.clone(), |(root, _)| root);
+        Ok(!RaftDir::of(&root).is_member()? && !root.is_in_incomplete_copy())
     }
 
     /// Examines all segments. Those in `clean` that haven't changed are not read: a reader comes

@@ -4,11 +4,12 @@ use std::fs;
 use std::ops::ControlFlow;
 
 use proglog::log::{
-    Consent, DumpedBlock, Log, LogConfig, LogError, Offset, Record, Verdict, dump_blocks, repair,
+    Consent, DumpedBlock, Log, LogConfig, LogError, LogReader, Offset, Record, Verdict,
+    dump_blocks, repair,
 };
 
 use super::{all, compaction, config, fill, pack_fully, put};
-use crate::support::{LogDir, bases, intact_records, verify};
+use crate::support::{LogDir, bases, intact_records, records, verify};
 
 /// One pack of several blocks, its records, and its blocks.
 fn packed(compress: bool) -> (LogDir, Vec<Record>, Vec<DumpedBlock>) {
@@ -120,6 +121,10 @@ fn a_log_that_ends_below_the_successors_of_removed_records_is_damaged() {
     }
 
     assert_eq!(verify(&dir.path()).verdict(), Verdict::Damaged);
+    let reader = LogReader::open(&dir.path()).expect("a reader");
+    assert!(!reader.recovery().damage.is_empty());
+    let scanned = records(reader.scan(Offset(0)).expect("a scan"));
+    assert!(matches!(scanned, Err(LogError::Corrupt(_))), "{scanned:?}");
     assert!(Log::open(&dir.path(), config()).expect("a log").refusal().is_some());
     repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
     let report = verify(&dir.path());
