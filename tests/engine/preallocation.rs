@@ -56,9 +56,10 @@ fn a_quiet_log_takes_few_blocks_however_long_it_is() {
     };
     let log = with_six_more();
     assert!(n_bytes("0.store") + n_bytes("0.index") <= 20 << 10);
-    append(&log, &[&vec![7; 512 << 10]]).expect("an append");
+    append(&log, &[&vec![7; 2 << 20]]).expect("an append");
     drop(log);
-    assert!(n_zeros(&with_six_more(), &dir) <= 8 << 10);
+    let log = with_six_more();
+    assert!(n_bytes("0.store") <= log.segments()[0].store_bytes + (64 << 10));
 }
 
 #[test]

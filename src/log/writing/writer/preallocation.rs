@@ -9,10 +9,10 @@
 
 use crate::log::system::fs::{self, StorageFile};
 
-/// No blocks are reserved for smaller stores.
+/// No blocks are reserved until this store has got so many bytes since the log was opened.
 const MIN_RESERVING_BYTES: u64 = 1 << 20;
 
-/// A call reserves as many bytes as the store has, up to this number.
+/// A call reserves as many bytes as the store has got since then, up to this number.
 const MAX_RESERVED_BYTES: u64 = 32 << 20;
 
 /// Zeros are written only after this many writes that are synced, since they don't pay for a writer that syncs
@@ -41,8 +41,8 @@ pub(super) struct Preallocation {
     /// The end of the reserved blocks; `u64::MAX` if no more are to be reserved in this segment.
     reserved: u64,
     n_synced_writes: u32,
-    /// The bytes of those writes, in all segments.
-    n_synced_bytes: u64,
+    /// The bytes of all writes since the log was opened.
+    n_written_bytes: u64,
 }
 
 impl Preallocation {
@@ -52,7 +52,7 @@ impl Preallocation {
             zeroed: position,
             reserved: position,
             n_synced_writes: 0,
-            n_synced_bytes: 0,
+            n_written_bytes: 0,
         }
     }
 
@@ -67,8 +67,8 @@ impl Preallocation {
         self.zeroed > position || self.reserved > position
     }
 
-    /// Reserves blocks for a write of `n_bytes` at `position` and for later ones, unless it has
-    /// some. Reserves none after `end`, where the segment is full.
+    /// Counts a write of `n_bytes` at `position`, and reserves blocks for it and for later ones, unless it has some.
+    /// Reserves none after `end`, where the segment is full.
     pub(super) fn reserve(
         &mut self,
         store: &dyn StorageFile,
@@ -77,10 +77,12 @@ impl Preallocation {
         end: u64,
     ) {
         let needed = position + n_bytes;
-        if position < MIN_RESERVING_BYTES || needed <= self.reserved || needed > end {
+        let n_before = self.n_written_bytes.min(position);
+        self.n_written_bytes = self.n_written_bytes.saturating_add(n_bytes);
+        if n_before < MIN_RESERVING_BYTES || needed <= self.reserved || needed > end {
             return;
         }
-        let to = (needed + position.min(MAX_RESERVED_BYTES)).min(end);
+        let to = (needed + n_before.min(MAX_RESERVED_BYTES)).min(end);
         self.reserved = to;
         if store.reserve_ahead(to).is_err() {
             // The call may have taken the last free blocks of the disk. No more are reserved in this
@@ -117,7 +119,6 @@ impl Preallocation {
         end: u64,
     ) {
         self.n_synced_writes = self.n_synced_writes.saturating_add(1);
-        self.n_synced_bytes = self.n_synced_bytes.saturating_add(n_just_written);
         let is_worthwhile = self.n_synced_writes > WRITES_BEFORE_ZEROS
             && n_just_written < MAX_ZEROED_WRITE_BYTES
             && self.zeroed < position + n_just_written
@@ -127,7 +128,7 @@ impl Preallocation {
         }
         let n_bytes =
             (n_just_written * WRITES_PER_ZEROING).clamp(MIN_ZEROED_BYTES, MAX_ZEROED_BYTES);
-        let to = (position + n_bytes.min(self.n_synced_bytes.max(FIRST_ZEROED_BYTES))).min(end);
+        let to = (position + n_bytes.min(self.n_written_bytes.max(FIRST_ZEROED_BYTES))).min(end);
         if fs::write_zeros(store, position.max(self.zeroed), to).is_ok() {
             self.zeroed = to;
         } else if store.set_len(position).is_ok() {
