@@ -28,7 +28,8 @@ use crate::log::replica::Growth;
 use crate::log::{Change, GroupChange};
 use crate::service::ServiceError;
 
-/// With this many rounds in flight, requests accumulate. A full round never waits.
+/// With this many rounds in flight, requests accumulate, here and in the router's queue. A round that is full
+/// here doesn't wait.
 const MAX_IN_FLIGHT: usize = 2;
 
 /// How long requests accumulate without progress. After that the quorum may be lost, and only openraft knows whether

@@ -1,4 +1,5 @@
-//! Decompresses produced batches ahead of their turn, on all cores.
+//! Decompresses produced batches ahead of their turn, on all cores: those of one topic in a request, and those of
+//! different connections.
 //!
 //! The length of a compressed batch's records is unknown, and reserving the most that they may take lets only one batch
 //! run at a time. So each is first tried with a low limit, under one of the broker's permits. A batch that fails here,

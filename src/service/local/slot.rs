@@ -194,7 +194,10 @@ impl Slot {
     pub(in crate::service) fn close(&self) -> Result<(), LogError> {
         self.if_open(|log| self.producers.save_at_shutdown(log));
         if !self.name.is_default() {
-            return self.close_files(&mut self.files.lock.write());
+            let closed = self.close_files(&mut self.files.lock.write());
+            // A Kafka connection may keep the slot of a deleted log.
+            self.producers.forget();
+            return closed;
         }
         let closed = self.if_open(Log::close).unwrap_or(Ok(()));
         closed.inspect_err(|error| tracing::error!(%error, "closing the log failed"))
