@@ -17,6 +17,10 @@ fn with_log(source: &Source, work: impl FnOnce(&Log)) {
     let default = Arc::new(Log::open(&source.place.log(), config).expect("a directory"));
     let logs = LogSet::beside(&default).expect("its logs");
     work(&logs.get(&LogName::new("kv").expect("a name")).expect("a log"));
+    drop((logs, default));
+    // Another test's child process holds the lock until its `exec`.
+    let dir = fs::File::open(source.place.log()).expect("a directory");
+    dir.lock().and_then(|()| dir.unlock()).expect("the lock");
 }
 
 /// Appends a record for each letter, which is its key. A capital letter deletes that key.

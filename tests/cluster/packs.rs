@@ -48,12 +48,13 @@ async fn a_key_that_was_deleted_while_a_node_was_away_stays_deleted() {
         servers.wait_for_status(number, "/v1/logs/kv/records/2", 410).await;
     }
 
-    servers.start_one(late);
+    // The late node's copy would suspend the leader's compaction.
     let expected = until("all is compacted", async || {
         Some(read(&servers, leader).await).filter(|all| all.lines().count() == 2)
     })
     .await;
     assert!(expected.contains("kept") && expected.contains("newest"), "{expected}");
+    servers.start_one(late);
     until("a snapshot", async || {
         servers.said(late).contains("a snapshot was installed").then_some(())
     })
