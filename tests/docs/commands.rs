@@ -29,6 +29,12 @@ impl Help {
         Help { flags, subcommands: names.map(below).collect() }
     }
 
+    /// Whether any command has this flag, or a family of flags with this prefix.
+    fn has_flag(&self, flag: &str) -> bool {
+        let is_named = |name: &String| name == flag || name.starts_with(&format!("{flag}-"));
+        self.flags.keys().any(is_named) || self.subcommands.values().any(|it| it.has_flag(flag))
+    }
+
     /// Returns the first of the words after `proglog` that is an unknown subcommand or flag.
     fn unknown<'a>(&self, arguments: &'a str) -> Option<&'a str> {
         let mut command = self;
@@ -109,4 +115,23 @@ fn commands_of_the_manual_and_of_hints_exist() {
     let found = pages.iter().map(|page| (&page.path, help.mistakes(&page.text)));
     let found: Vec<_> = found.filter(|(_, mistakes)| !mistakes.is_empty()).collect();
     assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn flags_that_a_message_names_without_a_command_exist() {
+    let help = Help::of(&[]);
+    assert!(help.has_flag("--peer-tls") && !help.has_flag("--peer-tl"));
+    let mut pages = Vec::new();
+    add_sources(Path::new("src"), &mut pages);
+    pages.retain(|page| page.path.extension().is_some_and(|it| it == "rs"));
+    pages.retain(|page| !page.path.to_string_lossy().contains("/guesses"));
+    for page in pages {
+        let words = page.text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
+        for name in words.filter_map(|word| word.strip_prefix("--")) {
+            let is_flag = name.starts_with(|c: char| c.is_ascii_lowercase());
+            let flag = format!("--{}", name.trim_end_matches('-'));
+            let is_known = help.has_flag(&flag) || name == crate::FLAG_OF_CURL;
+            assert!(is_known || !is_flag, "{}: {flag}", page.path.display());
+        }
+    }
 }
