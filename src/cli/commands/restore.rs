@@ -45,7 +45,10 @@ pub(crate) fn run(
         Ok(failure) => explain(failure, from, &context.root).into(),
         Err(error) => error,
     })?;
-    context.note(&format!("`proglog -d {} serve` serves it", quoted(context.root.as_os_str())));
+    context.note(&format!(
+        "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",
+        quoted(context.root.as_os_str())
+    ));
     Ok(Exit::Done)
 }
 

@@ -85,12 +85,12 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
         "no_such_log" => Some(
             "`proglog logs list` shows the logs, and `proglog logs create NAME` creates one".into(),
         ),
-        "log_exists" => Some("`proglog logs set` changes its settings".into()),
+        "log_exists" => Some("`proglog logs set NAME` changes its settings".into()),
         "no_such_topic" => Some(
             "`proglog topics list` shows the topics, and `proglog topics create NAME` creates one"
                 .into(),
         ),
-        "topic_exists" => Some("`proglog topics set` changes its partitions and settings".into()),
+        "topic_exists" => Some("`proglog topics set NAME` changes its partitions and settings".into()),
         "bad_partitions" => Some("choose a number in that range; `proglog topics set` adds partitions, and removes none".into()),
         "no_such_cursor" => Some("`proglog cursors list` shows those of the log".into()),
         "cursor_mismatch" => {

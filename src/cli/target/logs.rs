@@ -7,7 +7,7 @@ use crate::log::{
     LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary, SettingsChange,
 };
 
-const THROUGH_SERVER: &str = "if a server has the directory, ask it, with --server; otherwise wait until the default log's writer ends";
+const THROUGH_SERVER: &str = "if a server has the directory, add --server with its gRPC address (127.0.0.1:8400 by default); otherwise wait until the default log's writer ends";
 
 impl Target {
     /// The logs that the caller may see; with `only`, just that one, or `no_such_log`. No log is opened for this.
