@@ -43,6 +43,18 @@ fn the_settings_are_stored_changed_and_unset() {
 }
 
 #[test]
+fn growing_a_compacted_topic_with_records_warns_of_keys_that_move() {
+    in_both_modes(|place, to| {
+        let notes = |flags: &str| place.run(&format!("topics set prices {flags}{to}")).stderr;
+        place.run(&format!("topics create prices --compact{to}")).success();
+        assert_eq!(notes("--partitions 2"), "");
+        append_prices(place, to);
+        assert_eq!(notes("--compress"), "");
+        assert!(notes("--partitions 3").contains("keeps its old value"));
+    });
+}
+
+#[test]
 fn a_batch_with_a_record_without_a_key_is_rejected_whole() {
     in_both_modes(|place, to| {
         place.run(&format!("logs create prices --compact{to}")).success();

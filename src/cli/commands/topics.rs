@@ -15,6 +15,9 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result};
 use crate::log::LogName;
 
+const MOVED_KEYS: &str = "each partition is compacted on its own: a key that moves to another one keeps its old value, \
+    also after it is deleted, until its old partition gets a delete marker";
+
 /// Does what the subcommand says, and prints the topics that it is about.
 pub(crate) fn run(
     mut args: TopicsArgs,
@@ -41,6 +44,10 @@ pub(crate) fn run(
             let topic = target
                 .configure_topic(name, *partitions, settings.change(), *max_logs)
                 .map_err(|failure| advise(failure, name, context))?;
+            let is_compacted = topic.logs.iter().any(|log| log.settings.compact);
+            if partitions.is_some() && is_compacted && topic.n_records() > 0 {
+                context.note(MOVED_KEYS);
+            }
             report::print_list(&[topic], context, out)?;
         }
         TopicsCommand::Delete { name, .. } => {
