@@ -49,7 +49,7 @@ fn growing_a_compacted_topic_with_records_warns_of_keys_that_move() {
         place.run(&format!("topics create prices --compact{to}")).success();
         assert_eq!(notes("--partitions 2"), "");
         append_prices(place, to);
-        assert_eq!(notes("--compress"), "");
+        assert_eq!(notes("--partitions 2"), "");
         assert!(notes("--partitions 3").contains("keeps its old value"));
     });
 }

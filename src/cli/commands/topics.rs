@@ -16,7 +16,7 @@ use crate::cli::reporting::output::{counted, print_result};
 use crate::log::LogName;
 
 const MOVED_KEYS: &str = "each partition is compacted on its own: a key that moves to another one keeps its old value, \
-    also after it is deleted, until its old partition gets a delete marker";
+    also after it is deleted. See \"Settings\" in docs/compaction.md";
 
 /// Does what the subcommand says, and prints the topics that it is about.
 pub(crate) fn run(
@@ -41,11 +41,14 @@ pub(crate) fn run(
             print_result(out, context.output, &sentence, &report::document(&topic))?;
         }
         TopicsCommand::Set(ShapeArgs { name, partitions, settings, max_logs, .. }) => {
+            // The change reports a topic that can't be found.
+            let before = partitions.and_then(|_| target.topic(name).ok());
             let topic = target
                 .configure_topic(name, *partitions, settings.change(), *max_logs)
                 .map_err(|failure| advise(failure, name, context))?;
             let is_compacted = topic.logs.iter().any(|log| log.settings.compact);
-            if partitions.is_some() && is_compacted && topic.n_records() > 0 {
+            let has_grown = before.is_some_and(|it| it.logs.len() < topic.logs.len());
+            if has_grown && is_compacted && topic.n_records() > 0 {
                 context.note(MOVED_KEYS);
             }
             report::print_list(&[topic], context, out)?;
