@@ -143,7 +143,7 @@ pub fn verify_on(
 
 /// The finding for every log of a copy that hasn't finished.
 fn incomplete_copy(dir: &LogDir, lowest_offset: Offset) -> Option<Finding> {
-    let root = dir.as_named().map_or_else(|| dir.clone(), |(root, _)| root);
+    let root = dir.root();
     let message = format!(
         "the copy into {} hasn't finished: records, logs and cursors may be missing",
         root.path.display()

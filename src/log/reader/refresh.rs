@@ -194,7 +194,7 @@ impl LogReader {
     /// Whether the log has to reach its packs' `compacted_to`. A node's checkpoint says where its logs end, and a copy
     /// may not have got there yet.
     fn must_be_whole(&self) -> Result<bool, LogError> {
-        let root = self.dir.as_named().map_or_else(|| self.dir.clone(), |(root, _)| root);
+        let root = self.dir.root();
         Ok(!RaftDir::of(&root).is_member()? && !root.is_in_incomplete_copy())
     }
 

@@ -115,6 +115,11 @@ impl LogDir {
         Some((LogDir { path: parent_of(folder).to_owned(), ..self.clone() }, id))
     }
 
+    /// The directory of the default log, which may be this one.
+    pub(in crate::log) fn root(&self) -> LogDir {
+        self.as_named().map_or_else(|| self.clone(), |(root, _)| root)
+    }
+
     /// Whether a writer on this machine holds the lock.
     pub(in crate::log) fn has_writer(&self) -> Result<bool, LogError> {
         Ok(self.try_lock(LockKind::Shared)?.is_none())
@@ -260,8 +265,7 @@ impl LogDir {
 
     /// Whether this log, or the directory that it belongs to, has that mark.
     pub(in crate::log) fn is_in_incomplete_copy(&self) -> bool {
-        let root = self.as_named().map_or_else(|| self.clone(), |(root, _)| root);
-        root.list().is_ok_and(|listing| listing.is_incomplete)
+        self.root().list().is_ok_and(|listing| listing.is_incomplete)
     }
 
     /// Makes the name of the directory itself durable.

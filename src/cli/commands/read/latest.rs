@@ -10,7 +10,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::target::{Gap, ScanRequest, Target};
-use crate::log::{LogEntry, Offset, RecordRef, Reserved};
+use crate::log::{LogEntry, Offset, RecordRef};
 use crate::text::filter::RecordFilter;
 
 /// The bytes that a server sends at a time.
@@ -120,7 +120,7 @@ impl<'a> Latest<'a> {
             return;
         }
         newest.order = order;
-        newest.is_shown = !is_delete_marker(record) && self.filter.matches(record);
+        newest.is_shown = !record.is_delete_marker() && self.filter.matches(record);
         newest.text.clear();
         if newest.is_shown {
             (self.render)(record, partition, &mut newest.text);
@@ -146,10 +146,4 @@ impl<'a> Latest<'a> {
         shown.iter().try_for_each(|newest| out.write_all(&newest.text))?;
         out.flush().map(|()| shown.len() as u64)
     }
-}
-
-fn is_delete_marker(record: &RecordRef<'_>) -> bool {
-    record.key.is_some()
-        && record.value.is_empty()
-        && Reserved::take(record.value, &mut record.headers.iter().collect()).is_value_null
 }
