@@ -116,6 +116,9 @@ fn complete(
         cli.global.log.take_if(|_| matches.value_source("log") != Some(ValueSource::CommandLine));
         args.only.clone_from(&cli.global.log);
     }
+    if let Command::Pack(args) = &mut cli.command {
+        args.only.clone_from(&cli.global.log);
+    }
     if let Command::Restore(args) = &mut cli.command
         && let Some(target) = args.target.take()
     {

@@ -1,5 +1,6 @@
 //! Packing by `proglog pack` and by a server, and reading what it leaves.
 
+use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -69,6 +70,37 @@ fn a_name_selects_the_partitions_of_one_topic() {
     let report = place.run("pack --log prices").success();
     let names = report.lines().filter_map(|line| Some(line.split_once(':')?.0));
     assert_eq!(Vec::from_iter(names), ["prices", "prices~1"]);
+}
+
+#[test]
+fn naming_the_default_log_leaves_the_others_alone() {
+    let place = Place::new();
+    place.run_with("append", b"line\n").success();
+    place.run("logs create prices --compact").success();
+    fill(&place, "");
+    assert!(place.run("pack --compress --log @default").success().starts_with("@default: "));
+    assert!(offsets(&place, "--log prices").starts_with("0 1 2 "));
+}
+
+#[test]
+fn a_damaged_log_is_named_and_the_others_are_packed() {
+    let place = Place::new();
+    place.run("logs create broken --compact").success();
+    place.run_with("--log broken append --key k", b"first\nsecond\nthird\n").success();
+    let dir = fs::read_dir(place.log().join("logs"))
+        .expect("logs")
+        .flatten()
+        .find(|it| it.path().is_dir());
+    let store = dir.expect("a log").path().join("0.store");
+    let mut bytes = fs::read(&store).expect("a store");
+    let position = bytes.windows(6).position(|it| it == b"second").expect("the value");
+    bytes[position] ^= 1;
+    fs::write(&store, &bytes).expect("a write");
+    place.run("logs create prices --compact").success();
+    fill(&place, "");
+    assert_fails(place.run("pack"), 3, "`proglog --log=broken ");
+    assert_eq!(offsets(&place, "--log prices"), LEFT);
+    assert_eq!(fs::read(&store).expect("a store"), bytes);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! `proglog pack`: compresses and compacts the logs of a directory now, as a server does in the background.
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::ops::ControlFlow;
 
 use clap::Args;
@@ -11,9 +11,10 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{binary_bytes, counted, print_result};
+use crate::cli::reporting::streams::stderr;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{Log, LogConfig, LogEntry, LogError, LogSet, PackOptions};
+use crate::log::{Log, LogConfig, LogEntry, LogError, LogName, LogSet, PackOptions};
 use crate::text::time::now_us;
 
 const DETAILS: &str = "\
@@ -31,9 +32,20 @@ Examples:
 pub(crate) struct PackArgs {
     #[command(flatten)]
     packing: PackingArgs,
+
+    /// The log that `--log` names, which may be the default one.
+    #[arg(skip)]
+    pub(crate) only: Option<LogName>,
 }
 
-/// Packs log after log, and prints a line for each.
+/// A log's size in bytes before and after packing, and the number of records removed.
+struct Savings {
+    before: u64,
+    after: u64,
+    n_removed: u64,
+}
+
+/// Packs log after log, and prints a line for each. The exit code is that of the first log that fails.
 pub(crate) fn run(
     args: &PackArgs,
     context: &Context,
@@ -50,28 +62,28 @@ pub(crate) fn run(
     let options =
         |log: &LogEntry| log.settings.pack_options(compress, retain_deletes, compact_memory);
     let catalog = logs.list()?;
-    let is_chosen = |log: &&LogEntry| {
-        context.log.is_default() || log.name == context.log || log.name.topic_name() == context.log
-    };
     let chosen = catalog
         .logs()
-        .filter(is_chosen)
+        .filter(|log| args.only.as_ref().is_none_or(|only| only.covers(&log.name)))
         .filter(|log| options(log).compress || options(log).compact);
     let (default, named): (Vec<_>, Vec<_>) = chosen.partition(|log| log.name.is_default());
     if default.is_empty() && named.is_empty() {
         let hint = "add --compress, or choose a log's settings: `proglog logs set NAME --compact --compress`";
         return Err(Failure::usage("no log is to be compressed or compacted").hint(hint).into());
     }
+    let mut exits = Vec::new();
     for entry in named {
-        pack(&logs.get(&entry.name)?, entry, options(entry), context, out)?;
+        let packed = logs.get(&entry.name).and_then(|it| pack(&it, entry, options(entry), context));
+        exits.push(report(&entry.name, packed, context, out)?);
     }
     // The default log takes the same lock.
     drop(logs);
     for entry in default.into_iter().filter(|_| log_dir::is_log(&context.root)) {
-        let log = Log::open(&context.root, LogConfig::default()).map_err(advise)?;
-        pack(&log, entry, options(entry), context, out)?;
+        let log = Log::open(&context.root, LogConfig::default());
+        let packed = log.and_then(|it| pack(&it, entry, options(entry), context));
+        exits.push(report(&entry.name, packed, context, out)?);
     }
-    Ok(Exit::Done)
+    Ok(exits.into_iter().find(|exit| *exit != Exit::Done).unwrap_or(Exit::Done))
 }
 
 fn advise(error: LogError) -> Failure {
@@ -90,21 +102,40 @@ fn pack(
     entry: &LogEntry,
     options: PackOptions,
     context: &Context,
-    out: &mut impl Write,
-) -> anyhow::Result<()> {
+) -> Result<Savings, LogError> {
     recovery_notes::print(context, log.recovery());
     let size = || log.segments().iter().map(|it| it.store_bytes + it.index_bytes).sum::<u64>();
     let before = size();
     let n_removed = run_passes(log, entry, options, context)?;
     let after = size();
     log.close()?;
-    let name = entry.name.as_str();
+    Ok(Savings { before, after, n_removed })
+}
+
+/// Prints the result of one log. The hint of a failure names that log.
+fn report(
+    name: &LogName,
+    packed: Result<Savings, LogError>,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<Exit> {
+    let Savings { before, after, n_removed } = match packed.map_err(advise) {
+        Ok(savings) => savings,
+        Err(mut failure) => {
+            let context = Context { log: name.clone(), ..context.clone() };
+            failure.message = format!("{name} isn't packed: {}", failure.message);
+            failure.hint = failure.hint.map(|hint| context.for_log(&hint));
+            return Ok(failure.field("log", name.as_str()).report(context.output, &mut stderr()));
+        }
+    };
+    let name = name.as_str();
     let removed = counted(n_removed, "record");
     let sentence =
         format!("{name}: {} to {}, {removed} removed", binary_bytes(before), binary_bytes(after));
     let document =
         json!({"log": name, "bytes_before": before, "bytes_after": after, "removed": n_removed});
-    Ok(print_result(out, context.output, &sentence, &document)?)
+    print_result(out, context.output, &sentence, &document)?;
+    Ok(Exit::Done)
 }
 
 /// Seals the log, and runs passes until one finds nothing to do. Returns the number of records removed.
