@@ -126,8 +126,11 @@ fn is_leftover(segment: &SegmentReport, expected: Offset, before: &[SegmentRepor
         return true;
     }
     let last = before.iter().rfind(|before| before.extent.n_records > 0);
-    let last_is_ours = last.is_some_and(|last| last.last.checksummed);
-    segment.base() != expected && (segment.base() < expected || !last_is_ours)
+    // All that a lost pack leaves is an index of one entry, however many offsets it had.
+    let may_be_pack =
+        |last: &SegmentReport| last.damage().is_some() && last.index_len == ENTRY_BYTES;
+    let may_be_ours = last.is_some_and(|last| last.last.checksummed || may_be_pack(last));
+    segment.base() != expected && (segment.base() < expected || !may_be_ours)
 }
 
 fn misplaced(

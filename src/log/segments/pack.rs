@@ -77,8 +77,15 @@ impl Pack {
     ) -> io::Result<Option<Pack>> {
         let mut bytes = [0; HEAD_BYTES as usize];
         let n_read = read_full(&**store, &mut bytes, 0)?;
-        if n_read < bytes.len() || frame::may_start_with(&bytes) {
+        if n_read < bytes.len() {
             return Ok(None);
+        }
+        if frame::may_start_with(&bytes) {
+            // Damage may have given a head the tag of a record. The checksum tells them apart.
+            bytes[PREFIX_BYTES as usize] = TAG_PACK;
+            if PackHead::decode(&bytes).is_err() {
+                return Ok(None);
+            }
         }
         let len = store.len()?;
         let head = match PackHead::decode(&bytes) {

@@ -106,6 +106,35 @@ fn a_pack_that_is_cut_short_is_damage_and_keeps_its_offsets() {
 }
 
 #[test]
+fn the_offsets_of_a_lost_newest_pack_are_not_used_again() {
+    let (intact, ..) = packed(true);
+    for n_zeros in [None, Some(0), Some(4096)] {
+        let dir = LogDir::copy_of(&intact.path());
+        match n_zeros {
+            Some(n_zeros) => fs::write(dir.file("0.store"), vec![0; n_zeros]).expect("a store"),
+            None => fs::remove_file(dir.file("0.store")).expect("a store"),
+        }
+        assert_eq!(verify(&dir.path()).verdict(), Verdict::Damaged, "{n_zeros:?}");
+        repair(&dir.path(), Consent::Lossless).expect("a repair");
+        repair(&dir.path(), Consent::AcceptLoss).expect("a repair");
+        let report = verify(&dir.path());
+        assert_eq!((report.lost, report.next_offset), (1500, Offset(1500)), "{n_zeros:?}");
+    }
+}
+
+#[test]
+fn a_head_with_the_tag_of_a_record_costs_no_record() {
+    let (dir, kept, _) = packed(true);
+    let mut store = fs::read(dir.file("0.store")).expect("a store");
+    store[8] = 0x0a;
+    fs::write(dir.file("0.store"), store).expect("a store");
+    assert_eq!(verify(&dir.path()).verdict(), Verdict::NeedsRecovery);
+    repair(&dir.path(), Consent::Lossless).expect("a repair");
+    assert_eq!(verify(&dir.path()).findings, []);
+    assert!(all(&Log::open(&dir.path(), config()).expect("a log")) == kept);
+}
+
+#[test]
 fn a_log_that_ends_below_the_successors_of_removed_records_is_damaged() {
     let dir = LogDir::quick();
     let log = Log::open(&dir.path(), config()).expect("a log");
