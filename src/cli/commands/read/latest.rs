@@ -121,7 +121,8 @@ impl<'a> Latest<'a> {
         }
         newest.order = order;
         newest.is_shown = !record.is_delete_marker() && self.filter.matches(record);
-        newest.text.clear();
+        // A reused buffer would keep the memory of each key's longest value, even of a deleted key.
+        newest.text = Vec::new();
         if newest.is_shown {
             (self.render)(record, partition, &mut newest.text);
         }
