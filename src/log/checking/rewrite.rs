@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use super::quarantine::Quarantine;
 use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::pack::PackHead;
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::opening::recover::RecoveryPlan;
 use crate::log::opening::segment_state::{Files, SegmentReport, State};
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::Index;
+use crate::log::segments::pack::writer::PackWriter;
 use crate::log::segments::pack::{self, Pack};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{Access, StorageFile, write_full};
@@ -36,10 +38,10 @@ pub(in crate::log) fn rewrite_damaged(
     for rewrite in &rewrites {
         copy_files(dir, rewrite.segment, quarantine)?;
     }
-    for Rewrite { segment, offsets, previous } in rewrites.iter().rev() {
+    for rewrite @ Rewrite { segment, offsets, .. } in rewrites.iter().rev() {
         let mut outdated = segment.files;
         if !offsets.is_empty() {
-            write_store(segment, offsets.clone(), *previous, dir)?;
+            write_store(rewrite, dir)?;
             outdated.has_store &= offsets.start != segment.base();
         }
         // If a crash leaves the old index, that does no harm: the new store holds all offsets for
@@ -55,11 +57,16 @@ struct Rewrite<'a> {
     /// The offsets that it will hold. Empty if an earlier segment holds all of them.
     offsets: Range<Offset>,
     previous: PreviousRecord,
+    /// The log's `purged_to`, if the segment begins below it. Then it was a pack, and compacted at least so far. As a
+    /// plain segment it would make every copy of the log stale.
+    compacted_to: Option<Offset>,
 }
 
 fn rewrites(planned: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
     let mut rewrites = Vec::new();
     let mut last_timestamp_us = 0;
+    let heads = planned.kept.iter().filter_map(|segment| segment.pack.as_ref());
+    let purged_to = heads.map(|head| head.purged_to).max();
     for (number, segment) in planned.kept.iter().enumerate() {
         let previous = PreviousRecord { timestamp_us: last_timestamp_us, term: 0 };
         last_timestamp_us = last_timestamp_us.max(segment.last.timestamp_us);
@@ -71,10 +78,11 @@ fn rewrites(planned: &RecoveryPlan) -> Result<Vec<Rewrite<'_>>, LogError> {
         }
         let end = gap.map_or(segment.next(), |gap| gap.end);
         let n_lost = end.since(segment.next());
-        if n_lost > MAX_TOMBSTONES && segment.compacted_to() < end {
+        let compacted_to = purged_to.filter(|purged_to| first_visible < *purged_to);
+        if n_lost > MAX_TOMBSTONES && segment.compacted_to() < end && compacted_to < Some(end) {
             return Err(LogError::GapTooWide { segment: segment.base(), next: end, n_lost });
         }
-        rewrites.push(Rewrite { segment, offsets: first_visible..end, previous });
+        rewrites.push(Rewrite { segment, offsets: first_visible..end, previous, compacted_to });
     }
     Ok(rewrites)
 }
@@ -93,13 +101,10 @@ fn copy_files(
     Ok(())
 }
 
-/// Writes a store that holds `offsets`, in the place of one that begins there.
-fn write_store(
-    segment: &SegmentReport,
-    offsets: Range<Offset>,
-    previous: PreviousRecord,
-    dir: &LogDir,
-) -> Result<(), LogError> {
+/// Writes the new store, in the place of one that begins at its first offset.
+fn write_store(rewrite: &Rewrite<'_>, dir: &LogDir) -> Result<(), LogError> {
+    let &Rewrite { segment, previous, compacted_to, .. } = rewrite;
+    let offsets = rewrite.offsets.clone();
     let has_store = segment.files.has_store;
     let files = has_store.then(|| Files::open(dir, segment.files, Access::Read)).transpose()?;
     let written = dir.replace_file(&dir.store_path(offsets.start), |file| {
@@ -109,6 +114,13 @@ fn write_store(
             return pack::rewrite::rewrite(&pack, offsets, file);
         }
         let file = Arc::clone(file);
+        if let Some(compacted_to) = compacted_to {
+            let head = PackHead { base: offsets.start, compacted_to, ..PackHead::default() };
+            let mut output = PackWriter::new(file, head);
+            output.note_time(previous.timestamp_us);
+            copy_records(segment, files.as_ref(), offsets, &mut output)?;
+            return output.finish().map(drop);
+        }
         let buffer = Vec::new();
         let mut output = StoreWriter { file, buffer, position: 0, has_checksum: false, previous };
         copy_records(segment, files.as_ref(), offsets, &mut output)?;
@@ -122,7 +134,7 @@ fn copy_records(
     segment: &SegmentReport,
     files: Option<&Files>,
     offsets: Range<Offset>,
-    output: &mut StoreWriter,
+    output: &mut impl Output,
 ) -> io::Result<()> {
     let mut next = offsets.start;
     if let Some(Files { store, index }) = files {
@@ -150,7 +162,24 @@ fn copy_records(
     output.put_tombstones(next..offsets.end)
 }
 
-/// Writes the frames of a new store.
+/// A new store: a plain one, or a pack.
+trait Output {
+    fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()>;
+    fn put_tombstones(&mut self, lost: Range<Offset>) -> io::Result<()>;
+}
+
+impl Output for PackWriter {
+    fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let record = frame::decode_with(bytes, true).map_err(|_| io::ErrorKind::InvalidData)?;
+        self.put(&record, bytes)
+    }
+
+    fn put_tombstones(&mut self, lost: Range<Offset>) -> io::Result<()> {
+        self.put_lost(lost)
+    }
+}
+
+/// Writes the frames of a plain store.
 struct StoreWriter {
     file: Arc<dyn StorageFile>,
     buffer: Vec<u8>,
@@ -168,7 +197,7 @@ struct PreviousRecord {
     term: u64,
 }
 
-impl StoreWriter {
+impl Output for StoreWriter {
     /// Copies an intact frame as it is, unless it lacks a checksum and needs one here.
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let record = frame::decode_with(bytes, true).map_err(|_| io::ErrorKind::InvalidData)?;
@@ -201,7 +230,9 @@ impl StoreWriter {
         }
         Ok(())
     }
+}
 
+impl StoreWriter {
     fn stamp(&self, offset: Offset) -> Stamp {
         let PreviousRecord { timestamp_us, term } = self.previous;
         let batch = BatchFields::default();

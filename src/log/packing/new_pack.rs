@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::log::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Stamp};
 use crate::log::format::pack::{PackHead, split_frame};
-use crate::log::format::record::RecordRef;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::reading::frames::Frames;
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::ENTRY_BYTES;
@@ -64,7 +64,9 @@ impl NewPack {
             let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
             let (record, after) =
                 decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
-            let is_older = record.timestamp_us.unwrap_or(0) < self.head().last_timestamp_us;
+            // The tombstones of a lost block have the time from before it, and the copy may end inside that block.
+            let is_older = record.record_type != TYPE_LOST
+                && record.timestamp_us.unwrap_or(0) < self.head().last_timestamp_us;
             if is_older || !(self.head().end..frames.next).contains(&record.offset) {
                 return Err(rejected(format!("record {} is out of order", record.offset)));
             }

@@ -9,7 +9,7 @@ use crate::log::format::compression;
 use crate::log::format::pack::{
     BlockHeader, BlockKind, HEAD_BYTES, MAX_DECODED_BYTES, PackHead, Table,
 };
-use crate::log::format::record::RecordRef;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::system::fs::{StorageFile, write_full};
 use crate::log::types::Offset;
 
@@ -30,6 +30,8 @@ pub(in crate::log) struct PackWriter {
     block_start: Offset,
     n_block_records: u64,
     frames: Vec<u8>,
+    /// If above `block_start`: the end of a lost block that may still grow.
+    lost_end: Offset,
     /// The end of the file, which isn't written yet.
     unwritten: Vec<u8>,
     n_written: u64,
@@ -55,6 +57,7 @@ impl PackWriter {
             block_start: head.base,
             n_block_records: 0,
             frames: Vec::new(),
+            lost_end: head.base,
             unwritten: Vec::new(),
             n_written: HEAD_BYTES,
         }
@@ -62,6 +65,13 @@ impl PackWriter {
 
     /// Adds a record after all others. The offsets in between count as removed.
     pub(in crate::log) fn put(&mut self, record: &RecordRef<'_>, frame: &[u8]) -> io::Result<()> {
+        // A lost block is copied as a tombstone for each offset, and after compaction those may be millions.
+        if record.record_type == TYPE_LOST && self.head.compacted_to > Offset(0) {
+            self.put_lost(record.offset..record.offset.next())?;
+            self.note_time(record.timestamp_us.unwrap_or(0));
+            return Ok(());
+        }
+        self.end_lost_block()?;
         self.frames.extend_from_slice(frame);
         self.n_block_records += 1;
         self.head.n_records += 1;
@@ -87,18 +97,30 @@ impl PackWriter {
         self.head.end = self.head.end.max(end);
     }
 
-    /// Adds a block that stands for lost records.
+    /// Adds lost records. Adjacent ones share a block.
     pub(in crate::log) fn put_lost(&mut self, offsets: Range<Offset>) -> io::Result<()> {
         if offsets.is_empty() {
             return Ok(());
         }
-        self.extend_to(offsets.start);
-        self.end_block()?;
+        if offsets.start != self.lost_end {
+            self.extend_to(offsets.start);
+            self.end_block()?;
+        }
         self.extend_to(offsets.end);
-        self.put_block(BlockKind::Lost, None)
+        self.lost_end = offsets.end;
+        Ok(())
+    }
+
+    fn end_lost_block(&mut self) -> io::Result<()> {
+        if self.block_start < self.lost_end {
+            self.put_block(BlockKind::Lost, None)
+        } else {
+            Ok(())
+        }
     }
 
     fn end_block(&mut self) -> io::Result<()> {
+        self.end_lost_block()?;
         if self.block_start == self.head.end {
             return Ok(());
         }
@@ -110,10 +132,11 @@ impl PackWriter {
     }
 
     fn put_block(&mut self, kind: BlockKind, compressed: Option<&[u8]>) -> io::Result<()> {
+        let end = if kind == BlockKind::Lost { self.lost_end } else { self.head.end };
         let header = BlockHeader {
             kind,
             position: self.head.table_position,
-            offsets: self.block_start..self.head.end,
+            offsets: self.block_start..end,
             n_records: self.n_block_records,
             decoded_bytes: self.frames.len() as u64,
             timestamp_us: self.head.last_timestamp_us,
@@ -122,7 +145,7 @@ impl PackWriter {
         self.table.push(&header);
         self.head.table_position += stored.len() as u64;
         self.unwritten.extend_from_slice(&stored);
-        self.block_start = self.head.end;
+        self.block_start = end;
         self.n_block_records = 0;
         self.frames.clear();
         if self.unwritten.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
