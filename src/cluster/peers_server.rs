@@ -232,7 +232,7 @@ impl Peers for PeersService {
             && request.start < request.end
             && let Some(log) = member.consensus.replica().log(LogId(request.log))
         {
-            log.note_copy(now_us());
+            log.note_copy(Offset(request.start), now_us());
         }
         let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
         let read = move |log: &Log| log.read_frames(Offset(request.start)..Offset(request.end));

@@ -22,14 +22,21 @@ pub(crate) struct AppliedLog {
     extent: Mutex<Extent>,
     files: LogFiles,
     is_deleted: AtomicBool,
-    /// The time until which a peer is taken to copy the log.
-    pub(super) copied_until_us: Mutex<u64>,
+    pub(super) copy_hold: Mutex<CopyHold>,
 }
 
 impl AsRef<LogFiles> for AppliedLog {
     fn as_ref(&self) -> &LogFiles {
         &self.files
     }
+}
+
+/// Keeps a log from being compacted while a peer copies it.
+#[derive(Debug, Default)]
+pub(super) struct CopyHold {
+    pub(super) until_us: u64,
+    /// The first offset of the last request.
+    pub(super) start: Option<Offset>,
 }
 
 impl AppliedLog {
@@ -44,17 +51,8 @@ impl AppliedLog {
         let extent = Mutex::new(extent);
         let files = LogFiles::new(id, Files::Closed(segments));
         let is_deleted = AtomicBool::new(false);
-        let copied_until_us = Mutex::new(0);
-        Arc::new(AppliedLog {
-            id,
-            name,
-            dir,
-            producers,
-            extent,
-            files,
-            is_deleted,
-            copied_until_us,
-        })
+        let copy_hold = Mutex::new(CopyHold::default());
+        Arc::new(AppliedLog { id, name, dir, producers, extent, files, is_deleted, copy_hold })
     }
 
     /// Drops the producer table, as a start does.

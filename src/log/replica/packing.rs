@@ -16,12 +16,16 @@ const COPY_HOLD: Duration = Duration::from_secs(120);
 impl AppliedLog {
     /// Suspends compaction, since a peer copies this log for a snapshot. A copy starts again if the source purges
     /// delete markers ahead of it, and needs a newer snapshot if it compacts beyond its end.
-    pub(crate) fn note_copy(&self, now_us: u64) {
-        *self.copied_until_us.lock() = now_us.saturating_add(COPY_HOLD.as_micros() as u64);
+    pub(crate) fn note_copy(&self, start: Offset, now_us: u64) {
+        let mut hold = self.copy_hold.lock();
+        // A retry doesn't renew the hold. Otherwise a peer with a full disk would let this one fill up, too.
+        if hold.start.replace(start) != Some(start) {
+            hold.until_us = now_us.saturating_add(COPY_HOLD.as_micros() as u64);
+        }
     }
 
     fn is_being_copied(&self, now_us: u64) -> bool {
-        now_us < *self.copied_until_us.lock()
+        now_us < self.copy_hold.lock().until_us
     }
 }
 

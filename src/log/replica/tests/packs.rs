@@ -283,11 +283,16 @@ fn a_pass_leaves_the_last_segment_of_the_checkpoint_alone() {
 }
 
 #[test]
-fn a_log_is_not_compacted_while_a_peer_copies_it() {
+fn a_log_is_not_compacted_while_the_copy_of_a_peer_advances() {
     let replica = Updates::random(7, N_ROUNDS).node(&MemoryDisk::new(true), N_ROUNDS);
-    replica.log(LOG).unwrap().note_copy(HOUR_US);
-    assert_eq!(pass(&replica, HOUR_US + 1, false).unwrap().n_removed, 0);
-    assert!(pass(&replica, 2 * HOUR_US, false).unwrap().n_removed > 0);
+    let pass_after_request = |start, hour: u64| {
+        replica.log(LOG).unwrap().note_copy(Offset(start), hour * HOUR_US);
+        pass(&replica, hour * HOUR_US + 1, false).unwrap()
+    };
+    assert!(pass_after_request(0, 1).is_stopped);
+    assert!(pass_after_request(5, 2).is_stopped);
+    assert!(pass_after_request(5, 3).n_removed > 0, "a retry holds nothing");
+    assert!(pass_after_request(0, 4).is_stopped, "a new copy does");
 }
 
 /// One step of a node that may lose power in the middle of it. Returns whether it has installed a snapshot.
