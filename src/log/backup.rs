@@ -15,7 +15,7 @@ use crate::log::format::frame::{self, Stamp};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::log_set::LogSet;
-use crate::log::packing::options::DEFAULT_COMPACT_MEMORY_BYTES;
+use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, MAX_ACTIVE_BYTES};
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
 use crate::log::receiver::Receiver;
@@ -41,6 +41,8 @@ const TOMBSTONES_PER_WRITE: u64 = 50_000;
 pub(crate) struct BackupDir {
     default: Arc<Log>,
     logs: LogSet,
+    /// Whether logs without a setting of their own are compressed.
+    pub(crate) compresses: bool,
 }
 
 /// A log of a backup, open for writing.
@@ -92,7 +94,7 @@ impl BackupDir {
         if default.next_offset() == Offset(0) && logs.list()?.n_named() == 0 {
             default.dir().mark_incomplete()?;
         }
-        Ok(BackupDir { default, logs })
+        Ok(BackupDir { default, logs, compresses: false })
     }
 
     /// Whether the backup has the mark of a first copy.
@@ -147,7 +149,7 @@ impl BackupDir {
         log.refusal().map_or(Ok(()), Err)?;
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
-        receiver.compresses = entry.settings.compress == Some(true);
+        receiver.compresses = entry.settings.compress.unwrap_or(self.compresses);
         Ok(LogCopy { receiver, root: self.default.dir().clone(), is_default, marked_at: None })
     }
 
@@ -212,6 +214,11 @@ impl LogCopy {
     /// See [`Frames::previous_tag`].
     pub(crate) fn tag_before(&self, offset: Offset) -> Result<Option<u64>, LogError> {
         tag_before(self.log().view(), offset)
+    }
+
+    /// Whether a repair has discarded this record.
+    pub(crate) fn has_lost(&self, offset: Offset) -> bool {
+        matches!(self.log().read(offset), Err(LogError::Lost { .. }))
     }
 
     /// Whether the source of these frames has purged delete markers that the copy needs.
@@ -280,12 +287,15 @@ impl LogCopy {
         self.receiver.end_pack()?;
         let log = self.log();
         let settings = entry.settings;
-        let mut options = settings.pack_options(false, None, DEFAULT_COMPACT_MEMORY_BYTES);
+        let mut options =
+            settings.pack_options(self.receiver.compresses, None, DEFAULT_COMPACT_MEMORY_BYTES);
         options.compact &= may_compact && self.is_whole();
         if options.compact {
             log.seal()?;
             let young = settings.first_within_lag(log, now_us)?;
             options.keep_from = entry.hold().map_or(young, |hold| hold.min(young));
+        } else if options.compress && log.pack_status().active_bytes >= MAX_ACTIVE_BYTES {
+            log.seal()?;
         } else if !options.compress || log.pack_status().uncompressed_bytes == 0 {
             return Ok(());
         }

@@ -1,6 +1,7 @@
 //! Backups of compacted and compressed logs: no copy lacks a key's newest value, and no deleted key comes back.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use proglog::log::{
 
 use crate::backup::{Source, from_both};
 use crate::logs::assert_fails;
+use crate::support::RunOutput;
 
 fn with_log(source: &Source, work: impl FnOnce(&Log)) {
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
@@ -60,6 +62,32 @@ fn status_of_copy(source: &Source) -> PackStatus {
     reader.read(entry).expect("a reader").pack_status()
 }
 
+/// The stores of the only named log in a directory, the oldest first.
+fn stores(dir: &Path) -> Vec<PathBuf> {
+    let reader = CatalogReader::open(dir).expect("a directory");
+    let catalog = reader.load().expect("a catalog");
+    let entry = catalog.logs().find(|log| !log.name.is_default()).expect("a log");
+    let segments = reader.read(entry).expect("a reader").segments();
+    let dir = reader.path_of(entry);
+    segments.iter().map(|it| dir.join(format!("{}.store", it.base_offset))).collect()
+}
+
+/// Changes a bit in the first block of the newest pack. Returns that store, and its intact bytes.
+fn damage_last_pack(source: &Source) -> (PathBuf, Vec<u8>) {
+    let store = stores(&source.place.log()).into_iter().nth_back(1).expect("a pack");
+    let intact = fs::read(&store).expect("a store");
+    let mut damaged = intact.clone();
+    damaged[180] ^= 1;
+    fs::write(&store, damaged).expect("a store");
+    (store, intact)
+}
+
+/// Runs the first command that a message suggests.
+fn follow_advice(source: &Source, output: &RunOutput) {
+    let command = output.stderr.split('`').nth(1).expect(&output.stderr);
+    source.place.run_bare(command.strip_prefix("proglog ").expect("our program")).success();
+}
+
 fn n_in_copy(source: &Source) -> usize {
     source.in_copy("--log kv read --format json").lines().count()
 }
@@ -105,11 +133,10 @@ fn a_backup_that_has_missed_a_purged_marker_says_how_to_go_on() {
         update(source, "Abbbb");
         compact(source, true);
         let output = source.back_up(" --accept-loss");
-        let command = output.stderr.split('`').nth(1).expect("a command").to_owned();
-        assert_fails(output, 4, "has purged delete markers");
         assert_eq!(n_in_copy(source), 2);
+        follow_advice(source, &output);
+        assert_fails(output, 4, "has purged delete markers");
 
-        source.place.run_bare(command.strip_prefix("proglog ").expect("our program")).success();
         source.back_up("").success();
         source.assert_equal("kv");
         assert_eq!(n_in_copy(source), 1);
@@ -138,24 +165,114 @@ fn a_backup_stays_restorable_if_damage_ends_a_later_run_between_packs() {
         update(source, "ab");
         source.back_up("").success();
         update(source, "cdefghijklmnab");
-        let mut options = PackOptions::default();
-        options.compact = true;
-        let mut base = 0;
-        with_log(source, |log| {
-            log.seal().expect("sealed");
-            log.pack(&options).expect("a pass");
-            base = log.segments().iter().nth_back(1).expect("a pack").base_offset.0;
-        });
-        let logs = source.place.log().join("logs").read_dir().expect("a folder");
-        let log_dir = logs.flatten().map(|it| it.path()).find(|it| it.is_dir()).expect("a log");
-        let last_pack = log_dir.join(format!("{base}.store"));
-        let mut bytes = fs::read(&last_pack).expect("a store");
-        bytes[300] ^= 1;
-        fs::write(last_pack, bytes).expect("a store");
+        source.run("pack");
+        damage_last_pack(source);
 
         assert_fails(source.back_up(""), 3, "kv");
         assert_eq!(n_in_copy(source), 2);
         source.in_copy("verify --all");
         source.place.run_bare("-d restored restore copy").success();
+    });
+}
+
+#[test]
+fn a_log_is_copied_after_the_repair_of_a_pack_below_purged_markers() {
+    for keeps_blocks in [false, true] {
+        from_both(|source| {
+            source.run("logs create kv --compact --segment-bytes 1KiB");
+            update(source, "abcdefghijklmnNo");
+            let mut options = PackOptions::default();
+            options.compact = true;
+            options.retain_deletes = Some(Duration::ZERO);
+            with_log(source, |log| {
+                log.seal().expect("sealed");
+                while log.pack(&options).expect("a pass").n_segments > 0 {}
+                assert_eq!(log.pack_status().purged_to.0, 15);
+            });
+            let store = &stores(&source.place.log())[1];
+            let mut bytes = fs::read(store).expect("a store");
+            // Neither head is left.
+            bytes[20] ^= 1;
+            bytes.truncate(if keeps_blocks { bytes.len() - 1 } else { 0 });
+            fs::write(store, bytes).expect("a store");
+            source.run("--log kv repair --yes --accept-loss");
+            source.run("verify --all");
+            source.back_up("").success();
+            source.assert_equal("kv");
+            source.place.run_bare("-d restored restore copy").success();
+        });
+    }
+}
+
+#[test]
+fn a_lost_block_stays_one_block_in_a_copy() {
+    from_both(|source| {
+        source.run("logs create kv --compact");
+        update(source, &"ab".repeat(1500));
+        compact(source, false);
+        damage_last_pack(source);
+        source.run("--log kv repair --yes --accept-loss");
+        source.back_up("").success();
+        assert!(status_of_copy(source).packed_bytes < 1000, "{:?}", status_of_copy(source));
+        assert!(source.in_copy("--log kv verify --output json").contains(r#""lost":3000"#));
+        update(source, "c");
+        source.back_up("").success();
+        source.assert_equal("kv");
+    });
+}
+
+#[test]
+fn a_copy_that_ends_inside_a_lost_block_is_continued() {
+    from_both(|source| {
+        source.run("logs create kv --compact");
+        for key in 0..6 {
+            let append = format!("--log kv append --key {key}");
+            source.place.run_with(&append, &[b'v'; 9000]).success();
+            if key == 1 {
+                source.back_up("").success();
+            }
+        }
+        source.run("pack");
+        damage_last_pack(source);
+        source.run("--log kv repair --yes --accept-loss");
+        source.back_up("").success();
+        assert_eq!(source.in_copy("--log kv read --format %k"), "0\n1\n4\n5\n");
+        source.in_copy("verify --all");
+    });
+}
+
+#[test]
+fn an_unfinished_copy_that_was_accepted_is_not_continued() {
+    from_both(|source| {
+        source.run("logs create kv --compact --segment-bytes 1KiB");
+        update(source, "abcdefghijklmnAb");
+        source.run("pack");
+        let (store, intact) = damage_last_pack(source);
+        assert_fails(source.back_up(""), 3, "kv");
+        fs::write(store, intact).expect("a store");
+        follow_advice(source, &source.place.run_bare("-d copy repair --yes --accept-loss"));
+        source.in_copy("verify --all");
+
+        let output = source.back_up("");
+        follow_advice(source, &output);
+        assert_fails(output, 4, "may lack keys");
+        source.back_up("").success();
+        source.assert_equal("kv");
+    });
+}
+
+#[test]
+fn a_flag_compresses_the_copies_of_logs_without_a_setting() {
+    from_both(|source| {
+        source.run("logs create kv --segment-bytes 1KiB");
+        update(source, "abababababab");
+        source.back_up("").success();
+        assert_eq!(status_of_copy(source).n_packs, 0);
+        source.place.run_bare("-d restored restore copy --compress").success();
+        let blocks = source.place.run_bare("-d restored --log kv dump-index").success();
+        assert!(blocks.contains("zstd"), "{blocks}");
+        source.back_up(" --compress").success();
+        assert_eq!(status_of_copy(source).uncompressed_bytes, 0);
+        source.assert_equal("kv");
     });
 }

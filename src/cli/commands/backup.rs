@@ -69,6 +69,10 @@ pub(crate) struct BackupArgs {
     #[arg(long)]
     prune: bool,
 
+    /// Compress the sealed segments of the default log, and of named logs without a setting of their own
+    #[arg(long)]
+    compress: bool,
+
     /// Mark records as lost that the source removed before they were copied
     #[arg(long)]
     accept_loss: bool,
@@ -93,6 +97,7 @@ pub(crate) fn run(
         excluded: args.exclude.clone(),
         prunes: args.prune,
         accepts_loss: args.accept_loss,
+        compresses: args.compress,
         is_restore: false,
     };
     let mut back_up = || {
@@ -118,7 +123,12 @@ pub(crate) fn run(
 }
 
 /// Copies a backup into the directory of the context, which has to be new, empty, or an unfinished copy.
-pub(super) fn restore(from: &Path, context: &Context, out: &mut impl Write) -> anyhow::Result<()> {
+pub(super) fn restore(
+    from: &Path,
+    compresses: bool,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
     let stop = &Stop::watch()?;
     let path = &context.root;
     destination::check_local(from)?;
@@ -131,7 +141,7 @@ pub(super) fn restore(from: &Path, context: &Context, out: &mut impl Write) -> a
     }
     source::check_node(from, context, false)?;
     let source = &Target::directory(from);
-    let options = &Options { is_restore: true, ..Options::default() };
+    let options = &Options { compresses, is_restore: true, ..Options::default() };
     let backup = &open_destination(path, source, options, context)?;
     run_passes(&Pass { source, backup, path, options, context, stop }, false, out)
 }
@@ -167,8 +177,10 @@ fn open_destination(
         _ => Offset(0),
     };
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
-    BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
-        .map_err(|error| mismatch::in_backup(&error, path))
+    let mut backup = BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
+        .map_err(|error| mismatch::in_backup(&error, path))?;
+    backup.compresses = options.compresses;
+    Ok(backup)
 }
 
 /// Makes one pass, or with `follows` more, until a signal comes or all logs fail.

@@ -10,9 +10,11 @@ use serde::Serialize;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json};
+use crate::cli::reporting::output::{counted, print_json, quoted};
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{self, Consent, LogConfig, LogError, LogReader, Offset, RepairStep};
+use crate::log::{
+    self, CatalogReader, Consent, LogConfig, LogEntry, LogError, LogReader, Offset, RepairStep,
+};
 
 const DETAILS: &str = "\
 Without --yes it prints a plan and changes nothing.
@@ -72,7 +74,24 @@ pub(crate) fn run(
     {
         context.note("this log is compacted: a key whose newest record is lost vanishes, or gets an older value back, also if it was deleted");
     }
+    if outcome.done.contains(&RepairStep::AcceptIncompleteCopy) {
+        note_damaged_logs(context)?;
+    }
     Ok(outcome.exit())
+}
+
+/// Names the logs that an accepted copy leaves damaged: compacted ones that end before their keys' newest values.
+fn note_damaged_logs(context: &Context) -> Result<(), LogError> {
+    let reader = CatalogReader::open(&context.root)?;
+    let dir = quoted(context.root.as_os_str());
+    for entry @ LogEntry { name, .. } in reader.load()?.logs() {
+        if reader.read(entry).is_ok_and(|log| !log.recovery().damage.is_empty()) {
+            context.note(&format!(
+                "{name} is still damaged: `proglog -d {dir} --log={name} repair --yes --accept-loss` accepts it, too"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Whether the log is set to be compacted, or has been.

@@ -30,6 +30,10 @@ pub(crate) struct RestoreArgs {
     #[arg(value_name = "BACKUP")]
     backup: Option<PathBuf>,
 
+    /// Compress the sealed segments of the default log, and of named logs without a setting of their own
+    #[arg(long)]
+    compress: bool,
+
     /// The directory to restore it to, instead of --dir
     #[arg(value_name = "DIR")]
     pub(crate) target: Option<PathBuf>,
@@ -41,7 +45,7 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let from = &home::directory(args.backup.as_ref().ok_or_else(advice)?);
-    backup::restore(from, context, out).map_err(|error| match error.downcast() {
+    backup::restore(from, args.compress, context, out).map_err(|error| match error.downcast() {
         Ok(failure) => explain(failure, from, &context.root).into(),
         Err(error) => error,
     })?;

@@ -76,13 +76,28 @@ pub(super) fn stale(log: &LogName, offsets: &Range<Offset>, backup: &Path) -> Fa
     );
     let hint = match log.is_default() {
         true => "start another backup in a new directory".to_owned(),
-        false => format!(
-            "give up this copy with `proglog -d {} logs delete {log} --yes`, and the next run copies the log anew. \
-             Back up more often than its --retain-deletes",
-            quoted(backup.as_os_str())
-        ),
+        false => {
+            format!("{}. Back up more often than its --retain-deletes", copy_anew(log, backup))
+        }
     };
     about(Failure::new(Exit::NotInLog, "backup_gap", message), log, offsets).hint(hint)
+}
+
+/// A repair has discarded the newest records of a compacted log's copy, and the source hasn't lost them.
+pub(super) fn lost_end(log: &LogName, backup: &Path) -> Failure {
+    let message = format!(
+        "a repair has discarded the newest records of the backup of {log}, so it may lack keys and deletes"
+    );
+    Failure::new(Exit::NotInLog, "backup_gap", message)
+        .field("log", log.as_str())
+        .hint(copy_anew(log, backup))
+}
+
+fn copy_anew(log: &LogName, backup: &Path) -> String {
+    format!(
+        "give up this copy with `proglog -d {} logs delete {log} --yes`, and the next run copies the log anew",
+        quoted(backup.as_os_str())
+    )
 }
 
 /// The copy of a compacted log has ended before the successors of records that it lacks.

@@ -30,6 +30,7 @@ pub(super) struct Options {
     pub(super) excluded: Vec<LogName>,
     pub(super) prunes: bool,
     pub(super) accepts_loss: bool,
+    pub(super) compresses: bool,
     /// Whether the copy is to replace a lost directory. It then stays incomplete if its source is damaged.
     pub(super) is_restore: bool,
 }

@@ -40,8 +40,28 @@ impl Pass<'_> {
             return Err(bounds.damage.unwrap_or_else(|| mismatch::shorter(&log.name, &beyond)));
         }
         self.check_gap(log, copied.end..lowest)?;
+        let is_compacted = !log.name.is_default() && copy.whole_at() > Offset(0);
+        if is_compacted && lowest < copied.end {
+            self.check_last_record(log, &copy, Offset(copied.end.0 - 1))?;
+        }
         let has_common_record = self.compare(log, &copy, lowest.max(copied.start)..copied.end)?;
         Ok(Checked { entry, bounds, copied: Some(copied), has_common_record })
+    }
+
+    /// Fails if only the copy has lost its last record, as after the repair of an unfinished copy. Continuing it would
+    /// leave keys missing, and deleted ones alive.
+    fn check_last_record(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        last: Offset,
+    ) -> Result<(), Failure> {
+        if !copy.has_lost(last) {
+            return Ok(());
+        }
+        let frames = self.source.frames(log, last..last.next())?;
+        let is_tombstone = frames.records().any(|record| record.is_none());
+        if is_tombstone { Ok(()) } else { Err(mismatch::lost_end(&log.name, self.path)) }
     }
 
     /// Whether a named log's id or a record of the default log shows that the backup was made from this source. Logs

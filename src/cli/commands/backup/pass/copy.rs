@@ -26,7 +26,8 @@ impl Pass<'_> {
         outcome: &mut Outcome,
     ) -> Result<Option<LogEntry>, Failure> {
         let settings = log.entry.settings;
-        let is_packed = settings.compress == Some(true) || settings.compact && self.options.prunes;
+        let is_compressed = settings.compress.unwrap_or(self.options.compresses);
+        let is_packed = is_compressed || settings.compact && self.options.prunes;
         let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
         let Checked { entry, bounds, copied, .. } = log;
         let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
