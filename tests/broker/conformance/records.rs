@@ -12,6 +12,8 @@ use kafka_protocol::messages::*;
 use kafka_protocol::records::RecordBatchDecoder;
 
 use super::Case;
+use super::settings::Change::Set;
+use super::settings::{TOPIC_RESOURCE, change};
 use crate::kafka::{Batch, Connection, EARLIEST, LATEST, Record, code};
 use crate::wire::{Wire, message, only, text};
 
@@ -191,7 +193,7 @@ pub(super) fn list_offsets(&Case { name, wire, .. }: &Case, client: &mut Connect
     }
 }
 
-pub(super) fn delete_records(&Case { name, wire, .. }: &Case, client: &mut Connection) {
+pub(super) fn delete_records(&Case { broker, name, wire }: &Case, client: &mut Connection) {
     store_samples(client, name);
     let topic = |name, offsets: &[(i32, i64)]| {
         let partitions = offsets.iter().map(|(index, offset)| {
@@ -200,7 +202,16 @@ pub(super) fn delete_records(&Case { name, wire, .. }: &Case, client: &mut Conne
         message!(wire, DeleteRecordsTopic { name: text(name), partitions: partitions.collect() })
     };
     let topics = vec![topic("absent", &[(0, 0)]), topic(name, &[(1, 9), (0, 3)])];
-    let response = wire.call(&message!(wire, DeleteRecordsRequest { topics, timeout_ms: 30_000 }));
+    let request = message!(wire, DeleteRecordsRequest { topics, timeout_ms: 30_000 });
+    let set_policy = |policy| {
+        let resources = [(TOPIC_RESOURCE, name, &[Set("cleanup.policy", policy)][..])];
+        assert_eq!(change(&Wire::new(broker.connect(), 1), &resources, false)[0].0, 0);
+    };
+    set_policy("compact");
+    assert_eq!(wire.call(&request).topics[1].partitions[1].error_code, code::POLICY_VIOLATION);
+    assert_eq!(client.offset_at(name, EARLIEST), Ok(0));
+    set_policy("compact,delete");
+    let response = wire.call(&request);
     let results = Vec::from_iter(response.topics.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
         partitions

@@ -10,7 +10,7 @@ pub(super) const COMPACT: usize = 4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CleanupPolicy {
     compact: bool,
-    delete: bool,
+    pub(super) delete: bool,
 }
 
 impl CleanupPolicy {

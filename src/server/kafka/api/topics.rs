@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::cleanup_policy::CleanupPolicy;
 use super::nodes::Nodes;
 use super::topic_ids::{TopicIds, topic_id};
 use super::topic_settings::TopicSettings;
@@ -33,7 +34,7 @@ pub(super) async fn create(
     let results = handle_each(&topics, |new| create_one(call, new, validate_only)).await;
     let nodes = Nodes::of(call);
     let table = TopicSettings::of(call, &nodes);
-    out.throttle(0).array(results, |out, (name, result)| {
+    out.throttle(2).array(results, |out, (name, result)| {
         let created = result.as_ref().ok();
         out.string(name).since(7, |out| out.uuid(created.map_or(0, |created| created.id)));
         out.outcome(Resource::Topic(name), &result).message(&result);
@@ -169,7 +170,7 @@ pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mu
 pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
     out.throttle(0).count(topics.len());
     for (name, partitions) in topics {
-        let topic = call.led_topic(&name, Action::Admin);
+        let topic = truncatable_topic(call, &name).await;
         out.string(&name).count(partitions.len());
         for (index, offset) in partitions {
             let lowest = async {
@@ -188,4 +189,15 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
         }
         out.end();
     }
+}
+
+/// As in Kafka, a topic that is only compacted keeps its records: a tool's "clear messages" would wipe a table.
+async fn truncatable_topic(call: &Call<'_>, name: &str) -> Result<LogName, Failure> {
+    let topic = call.led_topic(name, Action::Admin)?;
+    let catalog = call.set.backend.read_barrier().await?;
+    if catalog.get(&topic).is_ok_and(|log| !CleanupPolicy::of(&log.settings).delete) {
+        return Err(code::POLICY_VIOLATION
+            .because("the topic is only compacted: set cleanup.policy=compact,delete first"));
+    }
+    Ok(topic)
 }

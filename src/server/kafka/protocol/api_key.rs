@@ -70,7 +70,7 @@ apis! {
     ListGroups = 16, 0..=5, 3;
     SaslHandshake = 17, 0..=1, NEVER;
     ApiVersions = 18, 0..=4, 3;
-    CreateTopics = 19, 2..=7, 5;
+    CreateTopics = 19, 1..=7, 5;
     DeleteTopics = 20, 1..=6, 4;
     DeleteRecords = 21, 0..=2, 2;
     InitProducerId = 22, 0..=5, 2;
