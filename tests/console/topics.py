@@ -115,3 +115,32 @@ def check_a_value_is_copied_and_downloaded_as_stored() -> None:
                 wait_until("it is copied", lambda copied=copied: page.evaluate("clipboard.readText()") == copied)
                 # As for a server without TLS on another machine.
                 page.evaluate("delete Navigator.prototype.clipboard")
+
+
+def check_a_compacted_topic_is_paged_across_its_gaps() -> None:
+    # Records that stay: a run at the start, a few far apart, and the last one.
+    kept = [*range(40), *range(500, 4000, 500), 3999]
+    records = [{"key": f"{n}" if n in kept[:-1] else "k", "text": f"{n}", "timestamp": NOON + n} for n in range(4000)]
+    oldest_first = [f"{offset}" for offset in kept for _partition in range(2)]
+    with server("--compact-delay 0s"):
+        create_topic("prices", 2)
+        for partition in range(2):
+            produce("prices", partition, records)
+        with visit(f"{CONSOLE}#/topics/prices") as page:
+            page.get_by_role("link", name="Settings").click()
+            press(page, "Configure")
+            page.get_by_label("Keep only the newest").select_option("yes")
+            page.get_by_label("Compress").select_option("yes")
+            press(page, "Save")
+            logs = ["logs/prices", "logs/prices~1"]
+            wait_until("both partitions are compacted", lambda: all("removed" in call("GET", log) for log in logs))
+            page.get_by_role("link", name="Records").click()
+            expect(page.get_by_text("2 partitions · 8,000 offsets")).to_be_visible()
+            walk(page, "Older", in_pages(oldest_first[::-1]))
+            walk(page, "Newer", in_pages(oldest_first[::-1])[::-1])
+            page.get_by_role("link", name="Partitions").click()
+            page.get_by_role("link", name="prices~1").click()
+            expect(page.get_by_text(re.compile("has removed 3,952.*packing saves"))).to_be_visible()
+            search(page, offset="3001")
+            expect(values(page)).to_have_text(["3500", "3999"])
+            look(page, "compacted")

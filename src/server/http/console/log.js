@@ -74,7 +74,7 @@ async function permissionsOn(name, signal) {
 /** @param {Log} log */
 function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged, ...log }) {
   const offsets = next > lowest ? `offsets ${lowest} to ${next - 1n}` : `next offset ${next}`;
-  const removed = log.removed ? ` (compaction or repair has removed ${log.removed})` : "";
+  const removed = log.removed ? ` (compaction or repair has removed ${count(log.removed)})` : "";
   const records = counted(next - lowest, "record") + removed;
   const saved = log.saved_bytes ? ` (packing saves ${size(log.saved_bytes)})` : "";
   const facts = [records, offsets, size(bytes) + saved, counted(segments, "segment")];

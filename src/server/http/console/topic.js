@@ -49,7 +49,9 @@ export async function topicView(name, parameters, signal) {
 
 /** @param {Topic} topic */
 function summaryOf(topic) {
-  const facts = [counted(topic.partitions, "partition"), counted(topic.records, "record"), size(topic.bytes)];
+  // The count includes the records that compaction has removed.
+  const records = counted(topic.records, topic.settings.compact ? "offset" : "record");
+  const facts = [counted(topic.partitions, "partition"), records, size(topic.bytes)];
   return [muted(facts.join(" · ")), topic.problem && problem(sentence(topic.problem))];
 }
 
