@@ -65,7 +65,9 @@ mod server {
     use std::time::Duration;
 
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
-    use rustix::process::{DumpableBehavior, set_dumpable_behavior};
+    use rustix::process::{
+        DumpableBehavior, getpriority_process, set_dumpable_behavior, setpriority_process,
+    };
     use rustix::time::{ClockId, clock_gettime};
     use socket2::SockRef;
     use tokio::net::TcpStream;
@@ -86,6 +88,10 @@ mod server {
 
     pub(in crate::platform) fn disable_core_dumps() -> io::Result<()> {
         Ok(set_dumpable_behavior(DumpableBehavior::NotDumpable)?)
+    }
+
+    pub(in crate::platform) fn lower_thread_priority(increment: i32) -> io::Result<()> {
+        Ok(setpriority_process(None, getpriority_process(None)? + increment)?)
     }
 
     /// Reads a clock, since a service manager may hide `/proc/stat` and `/proc/uptime`.

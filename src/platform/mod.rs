@@ -86,6 +86,10 @@ switched! {
     #[cfg(feature = "program")]
     fn disable_core_dumps() -> io::Result<()>;
 
+    /// Adds to the nice value of the calling thread. The portable form does nothing, since it would affect all threads.
+    #[cfg(feature = "program")]
+    fn lower_thread_priority(increment: i32) -> io::Result<()>;
+
     /// The time since the system started, if it is known.
     #[cfg(feature = "program")]
     fn uptime() -> Option<Duration>;

@@ -88,6 +88,10 @@ mod server {
         Ok(setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?)
     }
 
+    pub(in crate::platform) fn lower_thread_priority(_: i32) -> io::Result<()> {
+        Ok(())
+    }
+
     pub(in crate::platform) fn uptime() -> Option<Duration> {
         None
     }

@@ -384,7 +384,7 @@ impl LogError {
     }
 
     /// The error for a system call that failed on `path`.
-    pub(in crate::log) fn io(action: &'static str, path: &Path, source: io::Error) -> LogError {
+    pub(crate) fn io(action: &'static str, path: &Path, source: io::Error) -> LogError {
         let path = path.to_path_buf();
         if source
             .get_ref()

@@ -101,7 +101,7 @@ pub(crate) trait LogTable: Send + Sync {
 }
 
 /// This server's copy of one log, open or not.
-pub(crate) trait ServedLog: RetainedLog {
+pub(crate) trait ServedLog: RetainedLog + Sync {
     fn offsets(&self) -> Range<Offset>;
 
     fn meter(&self) -> Meter;

@@ -5,7 +5,9 @@ mod schedule;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
+use std::panic;
 use std::sync::Arc;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use self::schedule::{Policy, Schedule, Step};
@@ -14,12 +16,16 @@ use crate::log::{
     CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, Log, LogEntry, LogError, LogId, LogSettings,
     Offset, PackOptions, Packed, held_before,
 };
+use crate::platform;
 use crate::service::Background;
 use crate::telemetry::PackFigures;
 use crate::text::time::now_us;
 
 /// The pause between two looks at all logs.
 const TICK: Duration = Duration::from_secs(1);
+
+/// Lets requests go before a pass, which still gets a tenth of a busy core.
+const PASS_NICENESS: i32 = 10;
 
 /// How a server packs its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -190,7 +196,8 @@ impl Packer {
             let space = rustix::fs::statvfs(files.path());
             options.free_bytes =
                 space.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize));
-            packed = log.pack(files, &options, &mut progress)?;
+            packed = with_low_priority(|| log.pack(files, &options, &mut progress))
+                .map_err(|error| LogError::io("start a thread to pack", files.path(), error))??;
             Ok(())
         })?;
         report(entry, &packed);
@@ -211,6 +218,19 @@ impl Packer {
     }
 }
 
+/// Runs `work` on a thread of its own, since a priority can't be raised again, and new threads inherit it.
+fn with_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    thread::scope(|scope| {
+        let worker =
+            thread::Builder::new().name("proglog-pass".to_owned()).spawn_scoped(scope, || {
+                // A sandbox may forbid this, which only costs requests some CPU time.
+                let _ = platform::lower_thread_priority(PASS_NICENESS);
+                work()
+            })?;
+        Ok(worker.join().unwrap_or_else(|payload| panic::resume_unwind(payload)))
+    })
+}
+
 fn report(entry: &LogEntry, packed: &Packed) {
     if packed.n_segments > 0 {
         tracing::info!(
@@ -221,5 +241,18 @@ fn report(entry: &LogEntry, packed: &Packed) {
             bytes_after = packed.bytes_after,
             "packed sealed segments"
         );
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_pass_gets_a_lower_priority() {
+        let niceness = || rustix::process::getpriority_process(None).expect("a nice value");
+        let own = niceness();
+        assert_eq!(with_low_priority(niceness).expect("a thread"), (own + PASS_NICENESS).min(19));
+        assert_eq!(niceness(), own);
     }
 }
