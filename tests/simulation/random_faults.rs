@@ -163,6 +163,10 @@ pub(crate) fn live(seed: u64) -> Outcome {
     for _ in 0..N_ROUNDS {
         is_removing = round(&mut cluster, is_removing);
     }
+    if is_removing {
+        // As before each round: a node that is removed after the healing would never catch up.
+        cluster.run_for(REMOVAL_WAIT);
+    }
     cluster.conclude()
 }
 
