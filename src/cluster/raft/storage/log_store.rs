@@ -43,8 +43,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
         let vote = types::log_vote(vote);
-        let waits = self.log.waits.clone();
-        self.log.write_blocking(move |member| waits.during(|| member.save_vote(vote))).await
+        self.log.write_blocking(move |member| member.save_vote(vote)).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogIdOf<Types>>) -> io::Result<()> {

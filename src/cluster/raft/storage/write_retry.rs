@@ -67,12 +67,13 @@ impl SharedLog {
         looked.await.inspect_err(|_| self.disk_full.clear())
     }
 
-    /// Like [`SharedLog::write`], on the blocking pool.
+    /// Like [`SharedLog::write`], on the blocking pool. Raft waits for it and starts no other write meanwhile, so only
+    /// this one can show a stall.
     pub(crate) async fn write_blocking<T: Send + 'static>(
         &self,
         call: impl FnMut(&MemberLog) -> Result<T, LogError> + Send + 'static,
     ) -> io::Result<T> {
         let log = self.clone();
-        blocking(&self.wal, move |_| log.write(call)).await
+        blocking(&self.wal, move |_| log.waits.during(|| log.write(call))).await
     }
 }

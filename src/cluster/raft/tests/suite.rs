@@ -161,6 +161,16 @@ impl StoreBuilder<Types, FilledLog, FilledStateMachine, TempDir> for Builder {
     }
 }
 
+/// Votes, purges and truncations are such writes.
+#[tokio::test]
+async fn a_write_that_blocks_raft_is_watched_for_a_stall() {
+    let (_dir, _log, filled) = Builder.build().await.expect("an empty log");
+    let shared = &filled.state_machine.0;
+    let waits = shared.waits.clone();
+    assert!(shared.write_blocking(move |_| Ok(waits.longest())).await.expect("a write").is_some());
+    assert_eq!(shared.waits.longest(), None);
+}
+
 type Cases = Suite<Types, FilledLog, FilledStateMachine, Builder, TempDir>;
 
 /// Makes a test of each case of the suite, with the attributes in brackets.
