@@ -34,8 +34,8 @@ async fn retention_that_differs_is_a_problem() {
     let mut servers = Servers::start().await;
     wait_until_healthy(&servers, 0).await;
     restart(&mut servers, 1, &["--retain-age=2h"]);
-    let said = servers.wait_for_problem(0, "retention differs").await;
-    assert!(said.contains("b: --retain-age 2h") && said.contains("a, c: no limit"), "{said}");
+    let said = servers.wait_for_problem(0, "a, c: no limit").await;
+    assert!(said.contains("retention differs (b: --retain-age 2h"), "{said}");
     restart(&mut servers, 1, &[]);
     wait_until_healthy(&servers, 0).await;
 }
