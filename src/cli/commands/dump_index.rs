@@ -22,6 +22,7 @@ With --check the last column shows for each record
   BAD      the entry leads elsewhere, or to a damaged record; the reason follows
 and the exit code is 3 if anything is BAD, else 7 if anything is missing.
 A compressed or compacted segment has no entries. Its blocks are listed first, in a table of their own.
+Segments that a writer removes or rewrites meanwhile may be left out.
 
 Examples:
   proglog dump-index

@@ -48,7 +48,8 @@ pub enum EntryState {
 
 /// Calls `on_entry` for each entry of all segments, or of the segment with base offset `only`,
 /// until it returns `Break`. Records after the last entry are passed to it as well, as
-/// [`EntryState::Missing`]. Packs have no entries; see [`dump_blocks`](crate::log::dump_blocks).
+/// [`EntryState::Missing`]. Packs have no entries; see [`dump_blocks`](crate::log::dump_blocks). Segments that a
+/// writer removes meanwhile are left out.
 ///
 /// # Errors
 /// `NoSuchLog`, `NotADirectory`, `NoSuchSegment`, or an I/O error.
@@ -66,8 +67,11 @@ pub fn dump_index(
         }
     }
     for files in segments {
-        if dump_segment(&dir, files, on_entry)?.is_break() {
-            break;
+        match dump_segment(&dir, files, on_entry) {
+            Ok(ControlFlow::Break(())) => break,
+            Ok(ControlFlow::Continue(())) => {}
+            Err(error) if error.is_not_found() && dir.was_removed(files)? => {}
+            Err(error) => return Err(error),
         }
     }
     Ok(())
@@ -81,6 +85,8 @@ fn dump_segment(
     let store_path = dir.store_path(files.base);
     let index_path = dir.index_path(files.base);
     let open = |there: bool, path| there.then(|| dir.open_file(path, Access::Read)).transpose();
+    // A pack replaces the store first. In this order, a plain store never meets the pack's index.
+    let index = open(files.has_index, &index_path)?;
     let frames = match open(files.has_store, &store_path)? {
         Some(store) => {
             let pack = Pack::open(&store, files.base);
@@ -93,7 +99,6 @@ fn dump_segment(
         None => None,
     };
     let mut dump = Dump { base: files.base, frames, end: Position(0), on_entry };
-    let index = open(files.has_index, &index_path)?;
     let n_entries = match index {
         Some(index) => {
             let dumped = dump.entries(index);

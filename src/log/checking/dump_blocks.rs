@@ -34,6 +34,7 @@ pub struct DumpedBlock {
 }
 
 /// Calls `on_block` for each block of all packs, or of the one with base offset `only`, until it returns `Break`.
+/// Packs that a writer removes meanwhile are left out.
 ///
 /// # Errors
 /// `NoSuchLog`, `NotADirectory`, or an I/O error.
@@ -48,7 +49,10 @@ pub fn dump_blocks(
     for files in segments {
         let path = dir.store_path(files.base);
         let failed = |error| LogError::io("read", &path, error);
-        let store = dir.open_file(&path, Access::Read)?;
+        let store = match dir.open_file(&path, Access::Read) {
+            Err(error) if error.is_not_found() && dir.was_removed(files)? => continue,
+            store => store?,
+        };
         let Some(pack) = Pack::open(&store, files.base).map_err(failed)? else { continue };
         let mut at = pack.start();
         while at.offset < pack.head.end {

@@ -283,6 +283,12 @@ impl LogDir {
         Ok(listing)
     }
 
+    /// Whether a file of a listed segment has been removed since.
+    pub(in crate::log) fn was_removed(&self, listed: SegmentFiles) -> Result<bool, LogError> {
+        let names = |files: SegmentFiles| (files.base, files.has_store, files.has_index);
+        Ok(self.list()?.segments.into_iter().all(|files| names(files) != names(listed)))
+    }
+
     pub(in crate::log) fn list(&self) -> Result<Listing, LogError> {
         let entries = self.fs.list(&self.path).map_err(|error| self.failed("list", error))?;
         let mut listing = Listing::default();

@@ -2,10 +2,14 @@
 
 use std::fs::{self, File};
 use std::io::Read;
+use std::ops::ControlFlow;
+use std::os::unix::fs::symlink;
 use std::sync::Arc;
 use std::thread;
 
-use proglog::log::{Log, LogConfig, LogError, LogReader, Offset};
+use proglog::log::{
+    EntryState, Log, LogConfig, LogError, LogReader, Offset, dump_blocks, dump_index,
+};
 
 use super::{assert_follows, compaction, config, fill, pack_fully, put};
 use crate::disk::{Call, Disk};
@@ -95,4 +99,56 @@ fn readers_beside_the_packer_miss_nothing() {
             assert!(findings.iter().all(|finding| !finding.kind.is_damage()), "{findings:?}");
         }
     });
+}
+
+#[test]
+fn a_dump_of_entries_leaves_out_segments_that_are_merged_meanwhile() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    fill(&log);
+    let second = Offset(bases(&dir.path())[1]);
+    let mut offsets = Vec::new();
+    let dumped = dump_index(&dir.path(), None, &mut |entry| {
+        pack_fully(&log, &compaction(1));
+        assert_eq!(entry.state, EntryState::Ok);
+        offsets.push(entry.offset.0);
+        ControlFlow::Continue(())
+    });
+    dumped.expect("a dump");
+    assert!(!bases(&dir.path()).contains(&second.0), "a merge");
+    assert_eq!(offsets, Vec::from_iter(0..second.0));
+}
+
+#[test]
+fn a_dump_reports_a_store_that_is_listed_but_cannot_be_found() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    fill(&log);
+    let store = dir.path().join("0.store");
+    fs::remove_file(&store).expect("a store");
+    symlink("unmounted/0.store", &store).expect("a link");
+    let entries = dump_index(&dir.path(), None, &mut |_| ControlFlow::Continue(()));
+    let blocks = dump_blocks(&dir.path(), None, &mut |_| ControlFlow::Continue(()));
+    for dumped in [entries, blocks] {
+        let error = dumped.expect_err("an error").to_string();
+        assert!(error.contains("0.store"), "{error}");
+    }
+}
+
+#[test]
+fn a_dump_of_blocks_leaves_out_packs_that_are_merged_meanwhile() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    fill(&log);
+    let mut unmerged = compaction(1);
+    unmerged.merge_bytes = 0;
+    pack_fully(&log, &unmerged);
+    let listed = bases(&dir.path());
+    let dumped = dump_blocks(&dir.path(), None, &mut |block| {
+        pack_fully(&log, &compaction(1));
+        assert_eq!(block.damage, None);
+        ControlFlow::Continue(())
+    });
+    dumped.expect("a dump");
+    assert!(!bases(&dir.path()).contains(&listed[1]), "a merge");
 }
