@@ -53,7 +53,9 @@ impl Exit {
             }
             Exit::Usage => "usage: the command line, the environment or the configuration file",
             Exit::Damaged => "damaged data was found, and not printed as if it were intact",
-            Exit::NotInLog => "the offset is not in the log",
+            Exit::NotInLog => {
+                "the offset is not in the log, or `read --latest` may have missed a delete"
+            }
             Exit::Precondition => {
                 "a precondition does not hold, such as --expect-offset, or that a named log exists"
             }

@@ -39,6 +39,19 @@ impl Target {
         }
     }
 
+    /// One log, with the figures of its packs.
+    pub(crate) fn summary(&self, log: &LogEntry) -> Result<LogSummary, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                // A refresh doesn't notice a pack that was rewritten under the same name.
+                let reader = dir.catalog()?.read(log)?;
+                Ok(LogSummary::of(log, &reader.segments(), None).with_packs(&reader.pack_status()))
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.describe_log(&log.name)),
+        }
+    }
+
     /// Creates a log. A server has its own `max_logs`.
     pub(crate) fn create_log(
         &self,

@@ -5,7 +5,7 @@ use super::cursor::Cursor;
 use super::entry::LogEntry;
 use super::settings::LogSettings;
 #[cfg(feature = "directory")]
-use crate::log::reading::view::SegmentInfo;
+use crate::log::reading::{pack_status::PackStatus, view::SegmentInfo};
 use crate::log::types::{LogId, LogName, Offset};
 
 /// A log in a list.
@@ -30,6 +30,10 @@ pub struct LogSummary {
     pub saved_bytes: u64,
     /// The number of records that compaction or repair has removed. Like `saved_bytes`, 0 in lists.
     pub n_removed: u64,
+    /// No record is superseded by one below this offset, which is at most `next`. 0 in lists.
+    pub(crate) clean_to: Offset,
+    /// The offset after the last delete marker that was purged. `None` in lists, and if the packs can't be read.
+    pub(crate) purged_to: Option<Offset>,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
 }
@@ -61,6 +65,17 @@ impl LogSummary {
                 .sum(),
             problem,
             ..LogSummary::of_new(entry.name.clone(), entry.id, entry.settings)
+        }
+    }
+
+    /// Adds the figures that lists leave out.
+    pub(crate) fn with_packs(self, packs: &PackStatus) -> LogSummary {
+        LogSummary {
+            saved_bytes: packs.saved_bytes(),
+            n_removed: packs.n_removed,
+            clean_to: packs.clean_to.min(self.next),
+            purged_to: Some(packs.purged_to),
+            ..self
         }
     }
 

@@ -72,10 +72,9 @@ impl Logs {
         self.with_table(move |table| {
             let entry = catalog.find(&name, id)?;
             let packs = pack_status(table, entry);
-            let found = summary(table, entry).map(|log| LogSummary {
-                saved_bytes: packs.saved_bytes(),
-                n_removed: packs.n_removed,
-                ..log
+            let found = summary(table, entry).map(|log| match &packs {
+                Some(packs) => log.with_packs(packs),
+                None => log,
             });
             Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
         })
@@ -84,7 +83,8 @@ impl Logs {
 
     /// The bytes that packing saves in this server's copy of the default log. Needs no leader.
     pub(crate) async fn saved_in_default_log(&self) -> Result<u64, ServiceError> {
-        self.with_table(|table| Ok(pack_status(table, &LogEntry::default()).saved_bytes())).await
+        let packs = self.with_table(|table| Ok(pack_status(table, &LogEntry::default()))).await?;
+        Ok(packs.map_or(0, |packs| packs.saved_bytes()))
     }
 
     /// Lists up to `limit` logs by name, beginning after `after`. Only those count that `is_visible` accepts.
@@ -245,9 +245,9 @@ fn find<'a>(
     Ok(catalog.find(name, id)?)
 }
 
-/// Empty for a log that can't be read, whose summary says why.
-fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> PackStatus {
-    table.log(entry).and_then(|log| log.pack_status()).unwrap_or_default()
+/// `None` for a log that can't be read, whose summary says why.
+fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> Option<PackStatus> {
+    table.log(entry).and_then(|log| log.pack_status()).ok()
 }
 
 /// `None` if the log has just been deleted.

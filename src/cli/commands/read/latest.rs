@@ -7,10 +7,11 @@ use std::ops::Range;
 use super::args::ReadArgs;
 use super::printer::{DISCARDED, missing_note};
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::target::{Gap, ScanRequest, Target};
-use crate::log::{LogEntry, Offset, RecordRef};
+use crate::log::{LogEntry, LogName, Offset, RecordRef};
 use crate::text::filter::RecordFilter;
 
 /// The bytes that a server sends at a time.
@@ -57,9 +58,22 @@ impl<'a> Latest<'a> {
 
     /// Scans a log, and returns the offset at which it has ended.
     ///
+    /// Fails if the scan may have read a value whose delete marker was purged ahead of it. Markers below `clean_to` had
+    /// no older value left when it began.
+    pub(super) fn scan(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
+        if !log.settings.compact {
+            return self.scan_to_end(target, log);
+        }
+        let before = target.summary(log)?;
+        let end = self.scan_to_end(target, log)?;
+        let safe_to = before.clean_to.max(before.purged_to.unwrap_or_default());
+        let is_stale = target.summary(log)?.purged_to.is_none_or(|purged_to| purged_to > safe_to);
+        if is_stale { Err(stale(&log.name)) } else { Ok(end) }
+    }
+
     /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a round with a
     /// gap, another one reads what was appended meanwhile.
-    pub(super) fn scan(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
+    fn scan_to_end(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
         let mut offsets = target.bounds(log, Offset(0))?.offsets;
         // Only the key may be searched for: a record that fails the other conditions still hides the older ones.
         let mut search = self.filter.key.clone().map(|key| RecordFilter::default().key(key));
@@ -148,3 +162,14 @@ impl<'a> Latest<'a> {
         out.flush().map(|()| shown.len() as u64)
     }
 }
+
+fn stale(log: &LogName) -> Failure {
+    let message =
+        format!("the read may have missed deletes in {log}, whose markers were purged meanwhile");
+    Failure::new(Exit::NotInLog, "compacted", message)
+        .field("log", log.as_str())
+        .hint("run it again; if that fails, too, raise the log's --retain-deletes")
+}
+
+#[cfg(test)]
+mod tests;

@@ -113,6 +113,8 @@ impl From<LogSummary> for extended::LogSummary {
             size_bytes: log.size_bytes,
             saved_bytes: log.saved_bytes,
             n_removed: log.n_removed,
+            clean_to: log.clean_to.0,
+            purged_to: log.purged_to.map(|offset| offset.0),
             problem: log.problem.unwrap_or_default(),
         }
     }
@@ -131,6 +133,8 @@ impl extended::LogSummary {
             size_bytes: self.size_bytes,
             saved_bytes: self.saved_bytes,
             n_removed: self.n_removed,
+            clean_to: Offset(self.clean_to),
+            purged_to: self.purged_to.map(Offset),
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
     }
@@ -187,5 +191,19 @@ impl From<v1::Cursor> for CursorStatus {
     fn from(cursor: v1::Cursor) -> CursorStatus {
         let v1::Cursor { name, offset, note, updated_us, hold, lag } = cursor;
         extended::Cursor { name, offset, note, updated_us, hold, lag, group: false }.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::PackStatus;
+
+    #[test]
+    fn a_summary_keeps_the_offsets_of_compaction_up_to_its_end() {
+        let packs = PackStatus { clean_to: Offset(9), purged_to: Offset(4), ..Default::default() };
+        let log = LogSummary { next: Offset(7), ..LogSummary::default() }.with_packs(&packs);
+        let received = extended::LogSummary::from(log).parse().unwrap();
+        assert_eq!((received.clean_to, received.purged_to), (Offset(7), Some(Offset(4))));
     }
 }
