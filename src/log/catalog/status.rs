@@ -32,7 +32,8 @@ pub struct LogSummary {
     pub n_removed: u64,
     /// No record is superseded by one below this offset, which is at most `next`. 0 in lists.
     pub(crate) clean_to: Offset,
-    /// The offset after the last delete marker that was purged. `None` in lists, and if the packs can't be read.
+    /// The offset after the last delete marker that was purged. `None` in lists, for a log that isn't compacted, and if
+    /// the packs can't be read.
     pub(crate) purged_to: Option<Offset>,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
@@ -70,13 +71,15 @@ impl LogSummary {
 
     /// Adds the figures that lists leave out.
     pub(crate) fn with_packs(self, packs: &PackStatus) -> LogSummary {
-        LogSummary {
-            saved_bytes: packs.saved_bytes(),
-            n_removed: packs.n_removed,
-            clean_to: packs.clean_to.min(self.next),
-            purged_to: Some(packs.purged_to),
-            ..self
+        let mut log = self;
+        log.saved_bytes = packs.saved_bytes();
+        log.n_removed = packs.n_removed;
+        // A plain log's summary stays equal to the one in a list.
+        if log.settings.compact {
+            log.clean_to = packs.clean_to.min(log.next);
+            log.purged_to = Some(packs.purged_to);
         }
+        log
     }
 
     pub(crate) fn of_new(name: LogName, id: LogId, settings: LogSettings) -> LogSummary {

@@ -245,7 +245,7 @@ fn find<'a>(
     Ok(catalog.find(name, id)?)
 }
 
-/// `None` for a log that can't be read, whose summary says why.
+/// `None` if the log's files can't be read.
 fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> Option<PackStatus> {
     table.log(entry).and_then(|log| log.pack_status()).ok()
 }

@@ -165,7 +165,7 @@ impl<'a> Latest<'a> {
 
 fn stale(log: &LogName) -> Failure {
     let message =
-        format!("the read may have missed deletes in {log}, whose markers were purged meanwhile");
+        format!("delete markers of {log} may have been purged before the read got to them");
     Failure::new(Exit::NotInLog, "compacted", message)
         .field("log", log.as_str())
         .hint("run it again; if that fails, too, raise the log's --retain-deletes")
