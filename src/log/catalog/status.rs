@@ -32,8 +32,8 @@ pub struct LogSummary {
     pub n_removed: u64,
     /// No record is superseded by one below this offset, which is at most `next`. 0 in lists.
     pub(crate) clean_to: Offset,
-    /// The offset after the last delete marker that was purged. `None` in lists, for a log that isn't compacted, and if
-    /// the packs can't be read.
+    /// The offset after the last delete marker that was purged. `None` in lists, if the packs can't be read, and if the
+    /// log isn't compacted and has purged none.
     pub(crate) purged_to: Option<Offset>,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
@@ -75,7 +75,7 @@ impl LogSummary {
         log.saved_bytes = packs.saved_bytes();
         log.n_removed = packs.n_removed;
         // A plain log's summary stays equal to the one in a list.
-        if log.settings.compact {
+        if log.settings.compact || packs.purged_to > Offset(0) {
             log.clean_to = packs.clean_to.min(log.next);
             log.purged_to = Some(packs.purged_to);
         }

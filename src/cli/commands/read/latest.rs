@@ -11,7 +11,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::target::{Gap, ScanRequest, Target};
-use crate::log::{LogEntry, LogName, Offset, RecordRef};
+use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
 use crate::text::filter::RecordFilter;
 
 /// The bytes that a server sends at a time.
@@ -58,17 +58,15 @@ impl<'a> Latest<'a> {
 
     /// Scans a log, and returns the offset at which it has ended.
     ///
-    /// Fails if the scan may have read a value whose delete marker was purged ahead of it. Markers below `clean_to` had
-    /// no older value left when it began.
+    /// Fails if the scan may have read a value whose delete marker was purged ahead of it.
     pub(super) fn scan(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
         if !log.settings.compact {
             return self.scan_to_end(target, log);
         }
         let before = target.summary(log)?;
         let end = self.scan_to_end(target, log)?;
-        let safe_to = before.clean_to.max(before.purged_to.unwrap_or_default());
-        let is_stale = target.summary(log)?.purged_to.is_none_or(|purged_to| purged_to > safe_to);
-        if is_stale { Err(stale(&log.name)) } else { Ok(end) }
+        let after = target.summary(log)?;
+        if is_stale(&before, &after) { Err(stale(&log.name)) } else { Ok(end) }
     }
 
     /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a round with a
@@ -161,6 +159,14 @@ impl<'a> Latest<'a> {
         shown.iter().try_for_each(|newest| out.write_all(&newest.text))?;
         out.flush().map(|()| shown.len() as u64)
     }
+}
+
+/// Whether a scan between these summaries may have missed a delete. Markers below `clean_to` had no older value left
+/// when it began.
+fn is_stale(before: &LogSummary, after: &LogSummary) -> bool {
+    let safe_to = before.clean_to.max(before.purged_to.unwrap_or_default());
+    // A compacted log lacks `purged_to` only if its packs can't be read.
+    after.purged_to.map_or(after.settings.compact, |purged_to| purged_to > safe_to)
 }
 
 fn stale(log: &LogName) -> Failure {

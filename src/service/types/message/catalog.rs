@@ -203,7 +203,7 @@ mod tests {
     fn a_summary_keeps_the_offsets_of_compaction_up_to_its_end() {
         let packs = PackStatus { clean_to: Offset(9), purged_to: Offset(4), ..Default::default() };
         let mut log = LogSummary { next: Offset(7), ..LogSummary::default() };
-        assert_eq!(log.clone().with_packs(&packs), log);
+        assert_eq!(log.clone().with_packs(&PackStatus { purged_to: Offset(0), ..packs }), log);
         log.settings.compact = true;
         let received = extended::LogSummary::from(log.with_packs(&packs)).parse().unwrap();
         assert_eq!((received.clean_to, received.purged_to), (Offset(7), Some(Offset(4))));

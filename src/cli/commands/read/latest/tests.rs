@@ -8,7 +8,9 @@ use clap::Parser;
 
 use super::*;
 use crate::cli::reporting::output::OutputFormat;
-use crate::log::{Append, Header, Log, LogConfig, LogSet, LogSettings, NewRecord, PackOptions};
+use crate::log::{
+    Append, Header, Log, LogConfig, LogSet, LogSettings, NewRecord, PackOptions, PackStatus,
+};
 
 #[derive(Parser)]
 struct Read {
@@ -101,4 +103,16 @@ fn a_read_goes_on_to_the_successor_of_a_record_that_is_removed_ahead_of_it() {
         };
         assert_eq!(read(&update).unwrap(), "acb");
     });
+}
+
+#[test]
+fn after_compaction_is_turned_off_only_a_purge_fails_a_read() {
+    let plain = LogSummary::default();
+    let mut compacted = plain.clone();
+    compacted.settings.compact = true;
+    let before = compacted.clone().with_packs(&PackStatus::default());
+    let purged = PackStatus { purged_to: Offset(3), ..PackStatus::default() };
+    assert!(!is_stale(&before, &plain.clone().with_packs(&PackStatus::default())));
+    assert!(is_stale(&before, &plain.with_packs(&purged)));
+    assert!(is_stale(&before, &compacted), "its packs can't be read");
 }
