@@ -151,14 +151,14 @@ export function deleteTopic({ name, logs }) {
 
 /**
  * @param {string} name of the topic or the log
- * @param {{name: string, log_id?: string, partition?: number}[]} logs
+ * @param {{name: string, log_id?: string, partition?: number, settings?: import("./api.js").Settings}[]} logs
  * @param {(query: import("./api.js").Query) => string} linkTo
  */
 export function appendRecord(name, logs, linkTo) {
   const numbers = logs.map(({ partition }, index) => [`${index}`, `${partition}`]);
   const content = [
     field("Value", { name: "text", rows: "6" }, "textarea"),
-    field("Key (optional)", { name: "key" }),
+    field(logs[0].settings?.compact ? "Key" : "Key (optional)", { name: "key" }),
     field("Headers (optional), one NAME=VALUE a line", { name: "headers", rows: "2" }, "textarea"),
     ...(logs.length > 1 ? [choice("Partition (the key doesn't choose it)", { name: "index" }, numbers)] : []),
   ];
