@@ -30,11 +30,13 @@ pub struct LogSummary {
     pub saved_bytes: u64,
     /// The number of records that compaction or repair has removed. Like `saved_bytes`, 0 in lists.
     pub n_removed: u64,
-    /// No record is superseded by one below this offset, which is at most `next`. 0 in lists.
+    /// No record is superseded by one below this offset, which is at most `next`. 0 in lists, and if the log isn't
+    /// compacted.
     pub(crate) clean_to: Offset,
-    /// The offset after the last delete marker that was purged. `None` in lists, if the packs can't be read, and if the
-    /// log isn't compacted and has purged none.
-    pub(crate) purged_to: Option<Offset>,
+    /// The offset after the last delete marker that was purged. 0 in lists.
+    pub(crate) purged_to: Offset,
+    /// Whether the figures of packs are 0 because they couldn't be read.
+    pub(crate) packs_unreadable: bool,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
 }
@@ -74,10 +76,10 @@ impl LogSummary {
         let mut log = self;
         log.saved_bytes = packs.saved_bytes();
         log.n_removed = packs.n_removed;
-        // A plain log's summary stays equal to the one in a list.
-        if log.settings.compact || packs.purged_to > Offset(0) {
+        log.purged_to = packs.purged_to;
+        // The summary of a log that was never packed stays equal to the one in a list.
+        if log.settings.compact {
             log.clean_to = packs.clean_to.min(log.next);
-            log.purged_to = Some(packs.purged_to);
         }
         log
     }

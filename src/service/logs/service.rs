@@ -74,7 +74,7 @@ impl Logs {
             let packs = pack_status(table, entry);
             let found = summary(table, entry).map(|log| match &packs {
                 Some(packs) => log.with_packs(packs),
-                None => log,
+                None => LogSummary { packs_unreadable: true, ..log },
             });
             Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
         })

@@ -164,9 +164,7 @@ impl<'a> Latest<'a> {
 /// Whether a scan between these summaries may have missed a delete. Markers below `clean_to` had no older value left
 /// when it began.
 fn is_stale(before: &LogSummary, after: &LogSummary) -> bool {
-    let safe_to = before.clean_to.max(before.purged_to.unwrap_or_default());
-    // A compacted log lacks `purged_to` only if its packs can't be read.
-    after.purged_to.map_or(after.settings.compact, |purged_to| purged_to > safe_to)
+    after.packs_unreadable || after.purged_to > before.clean_to.max(before.purged_to)
 }
 
 fn stale(log: &LogName) -> Failure {

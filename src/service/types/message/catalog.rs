@@ -114,7 +114,8 @@ impl From<LogSummary> for extended::LogSummary {
             saved_bytes: log.saved_bytes,
             n_removed: log.n_removed,
             clean_to: log.clean_to.0,
-            purged_to: log.purged_to.map(|offset| offset.0),
+            purged_to: log.purged_to.0,
+            packs_unreadable: log.packs_unreadable,
             problem: log.problem.unwrap_or_default(),
         }
     }
@@ -134,7 +135,8 @@ impl extended::LogSummary {
             saved_bytes: self.saved_bytes,
             n_removed: self.n_removed,
             clean_to: Offset(self.clean_to),
-            purged_to: self.purged_to.map(Offset),
+            purged_to: Offset(self.purged_to),
+            packs_unreadable: self.packs_unreadable,
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
     }
@@ -205,7 +207,9 @@ mod tests {
         let mut log = LogSummary { next: Offset(7), ..LogSummary::default() };
         assert_eq!(log.clone().with_packs(&PackStatus { purged_to: Offset(0), ..packs }), log);
         log.settings.compact = true;
-        let received = extended::LogSummary::from(log.with_packs(&packs)).parse().unwrap();
-        assert_eq!((received.clean_to, received.purged_to), (Offset(7), Some(Offset(4))));
+        let received = extended::LogSummary::from(log.clone().with_packs(&packs)).parse().unwrap();
+        assert_eq!((received.clean_to, received.purged_to), (Offset(7), Offset(4)));
+        log.packs_unreadable = true;
+        assert!(extended::LogSummary::from(log).parse().unwrap().packs_unreadable);
     }
 }

@@ -106,13 +106,13 @@ fn a_read_goes_on_to_the_successor_of_a_record_that_is_removed_ahead_of_it() {
 }
 
 #[test]
-fn after_compaction_is_turned_off_only_a_purge_fails_a_read() {
+fn after_compaction_is_turned_off_a_read_fails_only_if_markers_may_have_been_purged() {
     let plain = LogSummary::default();
     let mut compacted = plain.clone();
     compacted.settings.compact = true;
-    let before = compacted.clone().with_packs(&PackStatus::default());
+    let before = compacted.with_packs(&PackStatus::default());
     let purged = PackStatus { purged_to: Offset(3), ..PackStatus::default() };
     assert!(!is_stale(&before, &plain.clone().with_packs(&PackStatus::default())));
-    assert!(is_stale(&before, &plain.with_packs(&purged)));
-    assert!(is_stale(&before, &compacted), "its packs can't be read");
+    assert!(is_stale(&before, &plain.clone().with_packs(&purged)));
+    assert!(is_stale(&before, &LogSummary { packs_unreadable: true, ..plain }));
 }
