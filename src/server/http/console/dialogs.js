@@ -156,9 +156,10 @@ export function deleteTopic({ name, logs }) {
  */
 export function appendRecord(name, logs, linkTo) {
   const numbers = logs.map(({ partition }, index) => [`${index}`, `${partition}`]);
+  const [{ settings }] = logs;
   const content = [
     field("Value", { name: "text", rows: "6" }, "textarea"),
-    field(logs[0].settings?.compact ? "Key" : "Key (optional)", { name: "key" }),
+    field(settings && !settings.compact ? "Key (optional)" : "Key", { name: "key" }),
     field("Headers (optional), one NAME=VALUE a line", { name: "headers", rows: "2" }, "textarea"),
     ...(logs.length > 1 ? [choice("Partition (the key doesn't choose it)", { name: "index" }, numbers)] : []),
   ];
