@@ -145,4 +145,4 @@ def check_a_compacted_topic_is_paged_across_its_gaps() -> None:
             expect(values(page)).to_have_text(["3500", "3999"])
             look(page, "compacted")
             press(page, "Append")
-            expect(page.get_by_label("Key", exact=True)).to_be_visible()
+            expect(page.get_by_role("dialog").get_by_label("Key", exact=True)).to_be_visible()

@@ -77,7 +77,7 @@ impl LogSummary {
         log.saved_bytes = packs.saved_bytes();
         log.n_removed = packs.n_removed;
         log.purged_to = packs.purged_to;
-        // The summary of a log that was never packed stays equal to the one in a list.
+        // The summary of a plain log that was never packed stays equal to the one in a list.
         if log.settings.compact {
             log.clean_to = packs.clean_to.min(log.next);
         }
