@@ -112,6 +112,7 @@ def check_changes_behind_a_prefix() -> None:
             press(page, "Create")
             expect(page.get_by_text("No records yet.")).to_be_visible()
             press(page, "Append")
+            expect(page.get_by_label("Key (optional)")).to_be_visible()
             page.get_by_label("Value", exact=True).fill("héllo")
             page.get_by_label("Headers").fill("a=b=c\n")
             page.get_by_role("dialog").get_by_label("Partition").select_option("1")

@@ -48,7 +48,12 @@ impl Target {
                 Ok(LogSummary::of(log, &reader.segments(), None).with_packs(&reader.pack_status()))
             }
             #[cfg(feature = "program")]
-            Target::Server(server) => server.call(server.client.describe_log(&log.name)),
+            Target::Server(server) => {
+                let summary = server.call(server.client.describe_log(&log.name))?;
+                let Some(error) = summary.packs_error else { return Ok(summary) };
+                let message = format!("the server can't read the files of {}: {error}", log.name);
+                Err(Failure::new(crate::cli::reporting::exit::Exit::Failed, "io", message))
+            }
         }
     }
 

@@ -35,8 +35,8 @@ pub struct LogSummary {
     pub(crate) clean_to: Offset,
     /// The offset after the last delete marker that was purged. 0 in lists.
     pub(crate) purged_to: Offset,
-    /// Whether the figures of packs are 0 because they couldn't be read.
-    pub(crate) packs_unreadable: bool,
+    /// Why the packs can't be read. Their figures are then 0.
+    pub(crate) packs_error: Option<String>,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
 }

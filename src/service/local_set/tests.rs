@@ -22,6 +22,8 @@ use crate::log::fs::FileSystem;
 use crate::log::{
     Log, LogConfig, LogName, LogSet, LogSettings, SettingsChange, TopicAction, TopicChange,
 };
+use crate::service::LogRegistry;
+use crate::wire::extended;
 
 const DIR: &str = "/data";
 
@@ -114,4 +116,21 @@ fn a_crash_of_a_server_leaves_a_topic_whole_or_absent() {
         assert!(runtime.block_on(logs.close()).is_ok() || disk.has_ended());
         n_done
     });
+}
+
+#[tokio::test]
+async fn the_summary_of_one_log_says_why_its_packs_cannot_be_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let name = LogName::new("kv").unwrap();
+    let id = LogSet::open(dir.path(), config()).unwrap().create(&name, retaining(1)).unwrap();
+    let folder = dir.path().join(format!("logs/kv@{id}"));
+    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::write(&folder, "").unwrap();
+    let log = Log::open(dir.path(), config()).unwrap();
+    let set = LocalLogSet::start(log, LocalLogSetConfig::default(), None).unwrap();
+    let registry = LogRegistry::default();
+    set.offer(&registry);
+    let summary = registry.set().unwrap().describe(&name, None).await.unwrap();
+    let received = extended::LogSummary::from(summary).parse().unwrap();
+    assert!(received.packs_error.unwrap().contains("Not a directory"));
 }

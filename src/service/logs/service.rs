@@ -73,8 +73,8 @@ impl Logs {
             let entry = catalog.find(&name, id)?;
             let packs = pack_status(table, entry);
             let found = summary(table, entry).map(|log| match &packs {
-                Some(packs) => log.with_packs(packs),
-                None => LogSummary { packs_unreadable: true, ..log },
+                Ok(packs) => log.with_packs(packs),
+                Err(error) => LogSummary { packs_error: Some(error.to_string()), ..log },
             });
             Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
         })
@@ -245,9 +245,8 @@ fn find<'a>(
     Ok(catalog.find(name, id)?)
 }
 
-/// `None` if the log's files can't be read.
-fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> Option<PackStatus> {
-    table.log(entry).and_then(|log| log.pack_status()).ok()
+fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> Result<PackStatus, LogError> {
+    table.log(entry)?.pack_status()
 }
 
 /// `None` if the log has just been deleted.

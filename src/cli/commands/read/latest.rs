@@ -164,7 +164,7 @@ impl<'a> Latest<'a> {
 /// Whether a scan between these summaries may have missed a delete. Markers below `clean_to` had no older value left
 /// when it began.
 fn is_stale(before: &LogSummary, after: &LogSummary) -> bool {
-    after.packs_unreadable || after.purged_to > before.clean_to.max(before.purged_to)
+    after.purged_to > before.clean_to.max(before.purged_to)
 }
 
 fn stale(log: &LogName) -> Failure {

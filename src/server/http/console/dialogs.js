@@ -156,6 +156,7 @@ export function deleteTopic({ name, logs }) {
  */
 export function appendRecord(name, logs, linkTo) {
   const numbers = logs.map(({ partition }, index) => [`${index}`, `${partition}`]);
+  // A producer that may not read the log has no settings.
   const [{ settings }] = logs;
   const content = [
     field("Value", { name: "text", rows: "6" }, "textarea"),

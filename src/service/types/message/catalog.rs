@@ -115,7 +115,7 @@ impl From<LogSummary> for extended::LogSummary {
             n_removed: log.n_removed,
             clean_to: log.clean_to.0,
             purged_to: log.purged_to.0,
-            packs_unreadable: log.packs_unreadable,
+            packs_error: log.packs_error,
             problem: log.problem.unwrap_or_default(),
         }
     }
@@ -136,7 +136,7 @@ impl extended::LogSummary {
             n_removed: self.n_removed,
             clean_to: Offset(self.clean_to),
             purged_to: Offset(self.purged_to),
-            packs_unreadable: self.packs_unreadable,
+            packs_error: self.packs_error,
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
     }
@@ -207,9 +207,7 @@ mod tests {
         let mut log = LogSummary { next: Offset(7), ..LogSummary::default() };
         assert_eq!(log.clone().with_packs(&PackStatus { purged_to: Offset(0), ..packs }), log);
         log.settings.compact = true;
-        let received = extended::LogSummary::from(log.clone().with_packs(&packs)).parse().unwrap();
+        let received = extended::LogSummary::from(log.with_packs(&packs)).parse().unwrap();
         assert_eq!((received.clean_to, received.purged_to), (Offset(7), Offset(4)));
-        log.packs_unreadable = true;
-        assert!(extended::LogSummary::from(log).parse().unwrap().packs_unreadable);
     }
 }

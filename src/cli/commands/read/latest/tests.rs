@@ -106,13 +106,12 @@ fn a_read_goes_on_to_the_successor_of_a_record_that_is_removed_ahead_of_it() {
 }
 
 #[test]
-fn after_compaction_is_turned_off_a_read_fails_only_if_markers_may_have_been_purged() {
-    let plain = LogSummary::default();
-    let mut compacted = plain.clone();
-    compacted.settings.compact = true;
-    let before = compacted.with_packs(&PackStatus::default());
-    let purged = PackStatus { purged_to: Offset(3), ..PackStatus::default() };
-    assert!(!is_stale(&before, &plain.clone().with_packs(&PackStatus::default())));
-    assert!(is_stale(&before, &plain.clone().with_packs(&purged)));
-    assert!(is_stale(&before, &LogSummary { packs_unreadable: true, ..plain }));
+fn after_compaction_is_turned_off_only_a_purge_fails_a_read() {
+    let before = LogSummary { clean_to: Offset(2), ..LogSummary::default() };
+    let plain = |purged_to| {
+        LogSummary::default().with_packs(&PackStatus { purged_to, ..PackStatus::default() })
+    };
+    assert!(!is_stale(&before, &plain(Offset(0))));
+    assert!(!is_stale(&before, &plain(Offset(2))));
+    assert!(is_stale(&before, &plain(Offset(3))));
 }
