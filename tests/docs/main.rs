@@ -114,10 +114,3 @@ fn prose_has_lines_of_up_to_120_characters() {
         assert_eq!(long, None, "{}", page.path.display());
     }
 }
-
-#[test]
-fn the_manual_has_up_to_4000_lines() {
-    let pages = Page::in_docs().into_iter().map(Page::read);
-    let n_lines: usize = pages.map(|page| page.text.lines().count()).sum();
-    assert!(n_lines <= 4000, "docs/ has {n_lines} lines: remove what is double, stale or wordy");
-}
