@@ -1,9 +1,14 @@
-//! Directories that the program of version 0.1.1 has written, in `tests/data/0.1.1`. Every later version opens them
-//! whole. The JSON files beside them have what that version responded to each path.
+//! Directories that released versions have written, in `tests/data/VERSION`. Every later version opens them whole. The
+//! JSON files beside them have what that version responded to each path.
 //!
 //! A standalone server and a cluster got named logs with settings, a truncation, cursors, an idempotency key, a Kafka
 //! topic with two partitions, and a consumer group with one member. The backup is of the standalone server. Node c was
 //! killed with entries that only its WAL has, and lacks the newest log.
+//!
+//! From 0.1.2 on, the group's cursors are marked, and the logs have saved tables of producers. There are three packed
+//! logs: `events` is compressed, `stock` is compacted and has a delete marker, and `prices` is both, with its marker
+//! purged. The directory `killed` is of a standalone server that was killed with changes appended to its catalog. The
+//! nodes' ballast, which is 16 MiB of zeros, is left out.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -13,6 +18,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use proglog::log::{LogReader, Offset};
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -22,8 +28,10 @@ use super::serving::Serving;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
+const VERSIONS: [&str; 2] = ["0.1.1", "0.1.2"];
+
 fn data(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/0.1.1").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name)
 }
 
 fn copy_of(name: &str) -> TempDir {
@@ -70,11 +78,11 @@ fn covers(found: &Value, released: &Value) -> bool {
     }
 }
 
-fn assert_responds_as_released(server: &Serving, responses: &str) {
-    let responses = fs::read(data(responses)).expect("a file");
+fn assert_responds_as_released(server: &Serving, name: &str) {
+    let responses = fs::read(data(name)).expect("a file");
     let responses: Value = serde_json::from_slice(&responses).expect("JSON");
     for (path, released) in responses.as_object().expect("paths") {
-        until(path, || {
+        until(&format!("{path} of {name}"), || {
             let found =
                 call(server.http, &format!("GET {path}"), "Accept: application/json\r\n", "");
             let document = serde_json::from_str(&found).unwrap_or_default();
@@ -83,16 +91,25 @@ fn assert_responds_as_released(server: &Serving, responses: &str) {
     }
 }
 
+/// Appends the record `once` to the log `audit`, and checks which offset it has.
+fn assert_appended_at(server: &Serving, headers: &str, offset: u64) {
+    until(headers, || {
+        let found = call(server.http, "POST /v1/logs/audit/records", headers, "once");
+        let document: Value = serde_json::from_str(&found).unwrap_or_default();
+        if document["first_offset"] == offset { Ok(()) } else { Err(found) }
+    });
+}
+
 /// Retries the last append of the released version, and appends a new record.
 fn assert_continues(server: &Serving) {
-    for (key, offset) in [("released", 20), ("new", 21)] {
-        let header = format!("Idempotency-Key: {key}\r\n");
-        until(key, || {
-            let found = call(server.http, "POST /v1/logs/audit/records", &header, "once");
-            let document: Value = serde_json::from_str(&found).unwrap_or_default();
-            if document["first_offset"] == offset { Ok(()) } else { Err(found) }
-        });
-    }
+    assert_appended_at(server, "Idempotency-Key: released\r\n", 20);
+    assert_appended_at(server, "Idempotency-Key: new\r\n", 21);
+}
+
+/// Retries appends whose records were truncated, so that only the saved table knows them.
+fn assert_has_saved_producers(server: &Serving) {
+    assert_appended_at(server, "Idempotency-Key: removed\r\n", 0);
+    assert_appended_at(server, "X-Proglog-Producer: till\r\nX-Proglog-Sequence: 0\r\n", 1);
 }
 
 /// The response to Kafka's DescribeGroups about the group `mailer`.
@@ -118,33 +135,93 @@ fn assert_has_group(servers: &[Serving]) {
 
 #[test]
 fn a_standalone_directory_opens_whole_and_continues() {
-    let dir = copy_of("standalone");
+    for version in VERSIONS {
+        let dir = copy_of(&format!("{version}/standalone"));
+        assert_eq!(verify(dir.path()), Some(0), "{version}");
+        let server = serve(dir.path(), "");
+        assert_responds_as_released(&server, &format!("{version}/standalone.json"));
+        assert_has_group(std::slice::from_ref(&server));
+        if version != "0.1.1" {
+            assert_has_saved_producers(&server);
+        }
+        assert_continues(&server);
+        assert_eq!(server.stop(Signal::TERM).0, Some(0), "{version}");
+        assert_eq!(verify(dir.path()), Some(0), "{version}");
+    }
+}
+
+#[test]
+fn changes_that_were_appended_to_a_catalog_are_kept() {
+    let dir = copy_of("0.1.2/killed");
+    // The first start folds the changes into a new catalog, and the second reads that.
+    for _ in 0..2 {
+        let server = serve(dir.path(), "");
+        assert_responds_as_released(&server, "0.1.2/killed.json");
+        assert_has_group(std::slice::from_ref(&server));
+        assert_eq!(server.stop(Signal::TERM).0, Some(0));
+    }
     assert_eq!(verify(dir.path()), Some(0));
-    let server = serve(dir.path(), "");
-    assert_responds_as_released(&server, "standalone.json");
-    assert_has_group(std::slice::from_ref(&server));
-    assert_continues(&server);
-    assert_eq!(server.stop(Signal::TERM).0, Some(0));
+}
+
+/// Backups and `read --latest` rely on that to notice that they have missed a delete.
+#[test]
+fn a_released_pack_says_up_to_where_markers_were_purged() {
+    let dir = copy_of("0.1.2/standalone/logs/prices@55bb893904c610d4");
+    let status = LogReader::open(dir.path()).expect("a log").pack_status();
+    assert_eq!((status.purged_to, status.compacted_to), (Offset(10), Offset(11)));
+}
+
+#[test]
+fn released_packs_are_compacted_again() {
+    let dir = copy_of("0.1.2/standalone");
+    let run = |words: &str| {
+        let output = proglog(dir.path(), words).output().expect("proglog runs");
+        assert!(output.status.success(), "{words}: {output:?}");
+        String::from_utf8(output.stdout).expect("text")
+    };
+    let update = tempfile::NamedTempFile::new().expect("a file");
+    fs::write(&update, "{\"key\":\"plum\",\"text\":\"new\"}\n").expect("written");
+    for (log, kept) in
+        [("stock", "9:pear 10:fig 11:quince 12:plum"), ("prices", "10:fig 11:quince 12:plum")]
+    {
+        let mut append = proglog(dir.path(), &format!("--log {log} append --format json"));
+        let appended = append.stdin(fs::File::open(&update).expect("a file")).output();
+        assert!(appended.expect("proglog runs").status.success());
+        run(&format!("logs set {log} --compact-min-lag 1ms"));
+        until(log, || {
+            run(&format!("--log {log} pack"));
+            let found = run(&format!("--log {log} read --format %o:%k"));
+            if found.lines().eq(kept.split(' ')) { Ok(()) } else { Err(found) }
+        });
+    }
     assert_eq!(verify(dir.path()), Some(0));
 }
 
 #[test]
 fn a_backup_opens_whole_and_continues() {
-    let source = copy_of("standalone");
-    let backup = copy_of("backup");
-    assert_eq!(verify(backup.path()), Some(0));
-    let next_pass = proglog(source.path(), "backup").arg(backup.path()).output();
-    assert!(next_pass.as_ref().is_ok_and(|output| output.status.success()), "{next_pass:?}");
+    for version in VERSIONS {
+        let source = copy_of(&format!("{version}/standalone"));
+        let backup = copy_of(&format!("{version}/backup"));
+        assert_eq!(verify(backup.path()), Some(0), "{version}");
+        let next_pass = proglog(source.path(), "backup").arg(backup.path()).output();
+        assert!(next_pass.as_ref().is_ok_and(|output| output.status.success()), "{next_pass:?}");
 
-    let backup = copy_of("backup");
-    let server = serve(backup.path(), "");
-    assert_responds_as_released(&server, "standalone.json");
-    assert_continues(&server);
+        let backup = copy_of(&format!("{version}/backup"));
+        let server = serve(backup.path(), "");
+        assert_responds_as_released(&server, &format!("{version}/standalone.json"));
+        assert_continues(&server);
+    }
 }
 
 #[test]
 fn a_cluster_opens_whole_and_continues() {
-    let cluster = copy_of("cluster");
+    for version in VERSIONS {
+        assert_cluster_continues(version);
+    }
+}
+
+fn assert_cluster_continues(version: &str) {
+    let cluster = copy_of(&format!("{version}/cluster"));
     let dirs = NAMES.map(|name| cluster.path().join(name));
     assert_eq!(dirs.each_ref().map(|dir| verify(dir)), [Some(0), Some(0), Some(7)]);
     // An address of this process alone, so that fixed ports are free.
@@ -155,9 +232,12 @@ fn a_cluster_opens_whole_and_continues() {
         serve(&dirs[number], &format!("--node-name {} --initial-nodes {peers}", NAMES[number]))
     });
     for server in &servers {
-        assert_responds_as_released(server, "cluster.json");
+        assert_responds_as_released(server, &format!("{version}/cluster.json"));
     }
     assert_has_group(&servers);
+    if version != "0.1.1" {
+        assert_has_saved_producers(&servers[2]);
+    }
     assert_continues(&servers[2]);
     for server in servers {
         assert_eq!(server.stop(Signal::TERM).0, Some(0));
