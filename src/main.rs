@@ -6,5 +6,34 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    // A static build passes its flag to this crate alone, so the library can't know of it.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    if cfg!(target_feature = "crt-static") {
+        use_only_built_in_name_services();
+    }
     proglog::cli::main()
+}
+
+/// Makes glibc ignore `/etc/nsswitch.conf`, and use only the services that are built into it since version 2.34.
+///
+/// A static glibc would load the modules that the file names, such as systemd's `myhostname`. They bring the host's own
+/// C library into the process, and crash it.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[expect(unsafe_code, reason = "no crate wraps this function of glibc")]
+fn use_only_built_in_name_services() {
+    use std::ffi::{c_char, c_int};
+
+    unsafe extern "C" {
+        fn __nss_configure_lookup(database: *const c_char, services: *const c_char) -> c_int;
+    }
+
+    // The program looks up hosts, and its user if `HOME` isn't set. A dependency may ask for the others.
+    let from_files =
+        [c"passwd", c"group", c"initgroups", c"shadow", c"networks", c"protocols", c"services"];
+    let databases = from_files.map(|database| (database, c"files"));
+    for (database, services) in databases.into_iter().chain([(c"hosts", c"files dns")]) {
+        // SAFETY: Both strings are static and end with a zero byte, and no other thread runs yet. The call fails only
+        // for an unknown database or without memory, and then changes nothing.
+        unsafe { __nss_configure_lookup(database.as_ptr(), services.as_ptr()) };
+    }
 }
