@@ -9,13 +9,14 @@ FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY rust-toolchain.toml Cargo.toml Cargo.lock build.rs ./
 COPY proto proto
-COPY benches benches
 COPY src src
-# The C library is linked statically, and resolves names as usual. Packed relocations save a megabyte.
+COPY deploy/licenses deploy/
+# The C library is linked statically. Packed relocations save a megabyte.
 # Whoever runs the program can write to /data.
 RUN cargo rustc --release --locked --bin proglog -- \
         -C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs \
     && install -D target/release/proglog /image/proglog \
+    && deploy/licenses /image/licenses \
     && install -d -m 0777 /image/data
 
 FROM scratch
