@@ -18,6 +18,8 @@ jobs:
     name: ${{ matrix.jobs }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    # macOS is for development only, so it doesn't hold up a release.
+    continue-on-error: ${{ matrix.jobs == 'macos' && github.ref_type == 'tag' }}
     # The jobs install Debian's packages, mount file systems and start containers.
     container:
       image: rust:1.95-bookworm
@@ -27,8 +29,9 @@ jobs:
       matrix:
         # The jobs of a line share a build.
         jobs:
-          - clippy lint macos
-          - tests simulation portable
+          - clippy lint
+          - macos
+          - tests dockerfile simulation portable
           - e2e chart disks backup kafka console kubernetes
     steps:
       - uses: actions/checkout@v4
@@ -49,7 +52,11 @@ jobs:
   dist:
     if: github.ref_type == 'tag'
     needs: [check, advisories]
+    timeout-minutes: 90
+    # If the build for macOS fails, the release is drafted without its archive.
+    continue-on-error: ${{ startsWith(matrix.os, 'macos') }}
     strategy:
+      fail-fast: false
       matrix:
         os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.os }}
