@@ -23,20 +23,13 @@ impl Client {
         Err(error)
     }
 
+    /// The saved producer table of a log that has reached `end`. It is empty if the server has none, or is too old.
+    pub(crate) async fn saved_producers(&self, end: Offset) -> Result<Vec<u8>, ClientError> {
+        Ok(self.request_frames(end..end, true).await?.producers.into())
+    }
+
     async fn read_frames(&self, range: Range<Offset>) -> Result<Frames, ClientError> {
-        let call = |mut connection: Connection| async move {
-            let (log, log_id) = connection.log_and_id();
-            let offset = range.start.0;
-            let request = v1::ReadFramesRequest {
-                log,
-                log_id,
-                offset,
-                end_offset: range.end.0,
-                accepts_compacted: true,
-            };
-            connection.logs.read_frames(request).await.map_err(Connection::explain)
-        };
-        let response = self.call_with_retries(call).await?;
+        let response = self.request_frames(range, false).await?;
         Ok(Frames {
             bytes: response.frames.into(),
             next: Offset(response.next_offset),
@@ -44,6 +37,27 @@ impl Client {
             previous_tag: response.previous_tag,
             compacted_to: Offset(response.compacted_to),
             purged_to: Offset(response.purged_to),
+            lost_to: Offset(response.lost_to),
         })
+    }
+
+    async fn request_frames(
+        &self,
+        range: Range<Offset>,
+        with_producers: bool,
+    ) -> Result<v1::ReadFramesResponse, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let (log, log_id) = connection.log_and_id();
+            let request = v1::ReadFramesRequest {
+                log,
+                log_id,
+                offset: range.start.0,
+                end_offset: range.end.0,
+                accepts_compacted: true,
+                with_producers,
+            };
+            connection.logs.read_frames(request).await.map_err(Connection::explain)
+        };
+        self.call_with_retries(call).await
     }
 }

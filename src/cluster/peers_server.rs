@@ -235,14 +235,18 @@ impl Peers for PeersService {
             log.note_copy(Offset(request.start), now_us());
         }
         let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
-        let read = move |log: &Log| log.read_frames(Offset(request.start)..Offset(request.end));
+        let read = move |log: &Log| {
+            let frames = log.read_frames(Offset(request.start)..Offset(request.end))?;
+            let table = if request.with_producers { log.saved_producers()? } else { Vec::new() };
+            Ok(peers::Frames { producers: table.into(), ..frames.into() })
+        };
         let frames = match self.read(request.route, request.log, read).await {
-            Ok(frames) if is_old && frames.compacted_to > Offset(0) => {
+            Ok(frames) if is_old && frames.compacted_to > 0 => {
                 return Err(Status::failed_precondition(
                     "upgrade this node to copy a compacted log",
                 ));
             }
-            Ok(frames) => frames.into(),
+            Ok(frames) => frames,
             // The records may have been removed during the read.
             Err(status) => member.removed_frames(&request).ok_or(status)?,
         };

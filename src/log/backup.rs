@@ -216,6 +216,26 @@ impl LogCopy {
         tag_before(self.log().view(), offset)
     }
 
+    /// The first frames of a range of the copy.
+    pub(crate) fn frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
+        self.log().read_frames(range)
+    }
+
+    /// The offset after the last delete marker that the copy lacks, since it was purged.
+    pub(crate) fn purged_to(&self) -> Offset {
+        self.log().pack_status().purged_to
+    }
+
+    /// Whether the copy needs the producer table of its source to recognize retries after a restore.
+    pub(crate) fn needs_producers(&mut self) -> Result<bool, LogError> {
+        Ok(!self.is_default && self.is_whole() && self.receiver.needs_producers()?)
+    }
+
+    /// Saves the producer table of the source, after the last frames.
+    pub(crate) fn save_producers(&mut self, table: &[u8]) -> Result<(), LogError> {
+        self.receiver.save_producers(table)
+    }
+
     /// Whether a repair has discarded this record.
     pub(crate) fn has_lost(&self, offset: Offset) -> bool {
         matches!(self.log().read(offset), Err(LogError::Lost { .. }))
@@ -231,7 +251,7 @@ impl LogCopy {
         self.receiver.whole_at()
     }
 
-    fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         self.whole_at() <= self.receiver.next()
     }
 

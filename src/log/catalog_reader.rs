@@ -11,7 +11,7 @@ use crate::log::raft::RaftDir;
 use crate::log::reader::LogReader;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
-use crate::log::types::{CatalogError, LogError, LogId};
+use crate::log::types::{CatalogError, LogError, LogId, Offset};
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
 ///
@@ -87,6 +87,18 @@ impl CatalogReader {
     pub fn read(&self, log: &LogEntry) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
         LogReader::open_on(dir.fs, &dir.path)
+    }
+
+    /// In a node's directory: the offset below which the cluster has truncated a log. The files may still have older
+    /// records, or only some of them. 0 in any other directory.
+    #[cfg(feature = "directory")]
+    pub(crate) fn trimmed_to(&self, log: &LogEntry) -> Result<Offset, LogError> {
+        let raft = RaftDir::of(&self.file.folder.root);
+        if !raft.has_checkpoint()? {
+            return Ok(Offset(0));
+        }
+        let checkpoint = crate::log::catalog::Checkpoint::load(&raft)?;
+        Ok(checkpoint.logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.lowest))
     }
 
     /// The directories that look like logs, but aren't in the catalog. A crash while a log is created leaves one, and

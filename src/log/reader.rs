@@ -137,6 +137,18 @@ impl LogReader {
         crate::log::reading::frames::Frames::read(&self.view, range)
     }
 
+    /// The base offset of the newest segments that together have `frame_bytes` before compression; 0 if all have less.
+    #[cfg(feature = "program")]
+    pub(crate) fn start_of_newest(&self, frame_bytes: u64) -> Offset {
+        self.view.segments().start_of_newest(frame_bytes)
+    }
+
+    /// The saved producer table, for a copy of this log. Empty if there is none.
+    #[cfg(feature = "directory")]
+    pub(crate) fn saved_producers(&self) -> Result<Vec<u8>, LogError> {
+        crate::log::producers::transfer::export(&self.dir, &self.view)
+    }
+
     /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {

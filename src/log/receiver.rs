@@ -11,6 +11,7 @@ use std::sync::Arc;
 use crate::log::log::Log;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::PackOptions;
+use crate::log::producers::transfer;
 use crate::log::reading::frames::Frames;
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::received::ReceivedBatch;
@@ -22,7 +23,7 @@ impl Frames {
     pub(crate) fn n_records(&self, start: Offset) -> u64 {
         match self.compacted_to {
             Offset(0) => self.next.since(start),
-            _ => self.records().count() as u64,
+            _ => self.records().count() as u64 + self.end().since(self.next),
         }
     }
 }
@@ -99,8 +100,50 @@ impl Receiver {
         Ok(())
     }
 
+    /// Whether the copy needs the producer table of its source, since compaction has removed frames of producers.
+    pub(in crate::log) fn needs_producers(&mut self) -> Result<bool, LogError> {
+        self.end_pack()?;
+        transfer::is_needed(&self.log)
+    }
+
+    /// Saves the producer table of the source, after the last frames.
+    pub(in crate::log) fn save_producers(&mut self, table: &[u8]) -> Result<(), LogError> {
+        self.end_pack()?;
+        transfer::import(&self.log, table)
+    }
+
     /// Adds the pack that is being written to the log, durably.
     pub(in crate::log) fn end_pack(&mut self) -> Result<(), LogError> {
         self.pack.take().map_or(Ok(()), |pack| self.log.append_pack(pack))
+    }
+}
+
+#[cfg(all(test, not(feature = "shuttle")))]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+    use crate::log::LogConfig;
+
+    #[test]
+    fn a_lost_block_of_billions_of_offsets_is_copied_with_one_response() {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [source, copy] =
+            dirs.each_ref().map(|dir| Log::open(dir.path(), LogConfig::default()).unwrap());
+        let end = Offset(5_000_000_000);
+        let mut pack = source.begin_pack(false, end).unwrap();
+        pack.put_copied(&Frames { lost_to: end, ..Frames::default() }, true).unwrap();
+        source.append_pack(pack).unwrap();
+
+        let mut copy = Receiver::new(Arc::new(copy));
+        // The first copy ends within the block.
+        for end in [Offset(1_000_000), end] {
+            copy.append(&source.read_frames(copy.next()..end).unwrap()).unwrap();
+            assert_eq!(copy.next(), end);
+        }
+        copy.end_pack().unwrap();
+        let mut scan = copy.log.scan(Offset(0)).unwrap();
+        assert!(scan.next_record().is_none());
+        assert_eq!(scan.take_lost(), [Range { start: Offset(0), end }]);
     }
 }

@@ -191,6 +191,10 @@ impl CommitLog for LocalLog {
         self.with_log(move |log| log.committed().frames(range)).await
     }
 
+    async fn saved_producers(&self) -> Result<Vec<u8>, ServiceError> {
+        self.with_log(Log::saved_producers).await
+    }
+
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
         reads::offset_at_time(self, timestamp_us).await
     }

@@ -170,7 +170,7 @@ fn open_destination(
         note_holes(logs.iter().map(|log| &log.name), context);
     }
     let default = logs.iter().find(|log| log.name.is_default());
-    let first_offset = match default.map(|log| source.bounds(log, Offset(0))) {
+    let first_offset = match default.map(|log| source.bounds_to_copy(log, Offset(0))) {
         Some(Ok(bounds)) => bounds.offsets.start,
         Some(Err(failure)) if logs.len() == 1 || !is_of_one_log(&failure) => return Err(failure),
         // The pass reports a failure of the default log, and copies the others.

@@ -71,12 +71,56 @@ impl Target {
         }
     }
 
-    /// The first frames of a range within the bounds: at least one, unless the range is empty.
+    /// Like [`Target::bounds`], without the truncated records that the files of a node may still have.
+    pub(crate) fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, Failure> {
+        let trimmed_to = match self {
+            Target::Directory(dir) => dir.catalog()?.trimmed_to(log)?,
+            #[cfg(feature = "program")]
+            Target::Server(_) => Offset(0),
+        };
+        let mut bounds = self.bounds(log, seen)?;
+        let offsets = &mut bounds.offsets;
+        offsets.start = offsets.start.max(trimmed_to).min(offsets.end);
+        Ok(bounds)
+    }
+
+    /// The first frames of a range within those bounds: at least one, unless the range is empty.
     pub(crate) fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, Failure> {
         match self {
-            Target::Directory(dir) => Ok(dir.reader(log)?.frames(range)?),
+            Target::Directory(dir) => {
+                let reader = dir.reader(log)?;
+                let offset = range.start;
+                let frames = reader.frames(range)?;
+                // A node's packs leave out truncated records, which a copy must not take for compacted ones.
+                let is_first_there =
+                    frames.records().flatten().next().is_some_and(|it| it.offset == offset);
+                let lowest =
+                    if is_first_there { offset } else { dir.catalog()?.trimmed_to(log)? };
+                if offset < lowest {
+                    return Err(LogError::OutOfRange {
+                        offset,
+                        lowest,
+                        next: reader.next_offset(),
+                    }
+                    .into());
+                }
+                Ok(frames)
+            }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.of(log).frames(range)),
+        }
+    }
+
+    /// The saved producer table of a log that has reached `end`. It is empty if there is none.
+    #[cfg_attr(
+        not(feature = "program"),
+        allow(unused_variables, reason = "only a server needs `end`")
+    )]
+    pub(crate) fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, Failure> {
+        match self {
+            Target::Directory(dir) => Ok(dir.refreshed(log)?.saved_producers()?),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.of(log).saved_producers(end)),
         }
     }
 }

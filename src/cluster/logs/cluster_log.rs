@@ -11,7 +11,7 @@ use crate::cluster::member::request::Request;
 use crate::cluster::requests::router::{Reply, Submission};
 use crate::cluster::requests::{change_router, peer_copy, truncation};
 use crate::log::replica::{AppliedLog, Extent};
-use crate::log::{CommittedLog, Durability, Frames, LogError, LogId, LogName, Offset};
+use crate::log::{CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset};
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
@@ -206,6 +206,12 @@ impl CommitLog for ClusterLog {
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
         self.read_barrier(Some(range.start)).await?;
         self.with_records(move |log| log.frames(range)).await
+    }
+
+    async fn saved_producers(&self) -> Result<Vec<u8>, ServiceError> {
+        let replica = Arc::clone(self.frontend.member.consensus.replica());
+        let log = Arc::clone(&self.log);
+        Frontend::blocking(move || replica.with_log(&log, Log::saved_producers)).await
     }
 
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {

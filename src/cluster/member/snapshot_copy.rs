@@ -194,7 +194,7 @@ impl Member {
             if copy.is_stale_for(&frames) {
                 return blocking(move || copy.close()).await.and(Ok(Filled::Stale));
             }
-            let next_offset = frames.next;
+            let next_offset = frames.end();
             let start = copy.missing().start;
             let space = Space { n_bytes: frames.bytes.len() as u64, n_inodes: 0 };
             let reservation = match self.reserve_for_copy(space).await {
@@ -214,7 +214,14 @@ impl Member {
         }
         let copied = copy.missing().start;
         let filled = if copy.needs_later_snapshot() { Filled::Short } else { Filled::Whole };
-        blocking(move || copy.close()).await?;
+        let producers = if copied == end && copy.is_compacted() && !copy.needs_later_snapshot() {
+            self.fetch_producers(source, id, end).await
+        } else {
+            Ok(Vec::new())
+        };
+        let table = producers.clone().unwrap_or_default();
+        blocking(move || copy.save_producers(&table).and_then(|()| copy.close())).await?;
+        producers?;
         let lowest = fetched?.and_then(|frames| frames.lowest_offset).map(Offset);
         Ok(lowest.map_or(filled, |lowest| Filled::Removed { copied, lowest }))
     }

@@ -29,6 +29,18 @@ pub(super) struct Source {
     pub(super) next_index: u64,
 }
 
+impl Source {
+    fn request(self, id: LogId, range: Range<Offset>) -> FramesRequest {
+        FramesRequest {
+            log: id.0,
+            start: range.start.0,
+            end: range.end.0,
+            snapshot_next_index: Some(self.next_index),
+            ..FramesRequest::default()
+        }
+    }
+}
+
 impl From<Frames> for peers::Frames {
     fn from(frames: Frames) -> peers::Frames {
         peers::Frames {
@@ -40,6 +52,8 @@ impl From<Frames> for peers::Frames {
             purged_to: frames.purged_to.0,
             // A node rolls plain segments by its own size.
             starts_pack: frames.starts_segment && frames.compacted_to > Offset(0),
+            lost_to: frames.lost_to.0,
+            producers: Default::default(),
         }
     }
 }
@@ -53,6 +67,7 @@ impl From<peers::Frames> for Frames {
             previous_tag: frames.previous_tag,
             compacted_to: Offset(frames.compacted_to),
             purged_to: Offset(frames.purged_to),
+            lost_to: Offset(frames.lost_to),
         }
     }
 }
@@ -78,13 +93,25 @@ impl Member {
         id: LogId,
         range: Range<Offset>,
     ) -> Result<peers::Frames, Status> {
-        let request = FramesRequest {
-            route: None,
-            log: id.0,
-            start: range.start.0,
-            end: range.end.0,
-            snapshot_next_index: Some(source.next_index),
-        };
+        self.fetch_from_any(source, source.request(id, range)).await
+    }
+
+    /// The saved producer table of a log that has reached `end`. It is empty if the peer has none.
+    pub(super) async fn fetch_producers(
+        &self,
+        source: &mut Source,
+        id: LogId,
+        end: Offset,
+    ) -> Result<Vec<u8>, Status> {
+        let request = FramesRequest { with_producers: true, ..source.request(id, end..end) };
+        Ok(self.fetch_from_any(source, request).await?.producers.into())
+    }
+
+    async fn fetch_from_any(
+        &self,
+        source: &mut Source,
+        request: FramesRequest,
+    ) -> Result<peers::Frames, Status> {
         let first = source.peer;
         let from_first = self.fetch_from(first, request).await;
         if from_first.is_err() {

@@ -54,7 +54,7 @@ pub(crate) async fn scan_from_peer(
             log: log.0,
             start: start.0,
             end: end.0,
-            snapshot_next_index: None,
+            ..FramesRequest::default()
         };
         let Ok(Ok(response)) = timeout(RPC_TIMEOUT, client.get_frames(request)).await else {
             continue;
@@ -75,7 +75,7 @@ fn first_chunk(frames: &Frames, limits: ScanLimits) -> Option<Chunk> {
     let mut chunk = Chunk { next: frames.next, ..Chunk::default() };
     let mut n_bytes = 0;
     for record in frames.records() {
-        let record = Record::from(record?);
+        let record = Record::from(record?.to_record());
         n_bytes += record.memory_bytes();
         let is_full = chunk.records.len() >= limits.max_records || n_bytes > limits.max_bytes;
         if is_full && !chunk.records.is_empty() {

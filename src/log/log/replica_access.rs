@@ -4,6 +4,7 @@ use std::mem;
 use std::ops::Range;
 
 use crate::log::log::Log;
+use crate::log::producers::transfer;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::index::Index;
 use crate::log::system::fs::Access;
@@ -31,6 +32,11 @@ impl Log {
     /// The first frames of a range, whether they are committed or not.
     pub(crate) fn read_frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
         Frames::read(&self.view, range)
+    }
+
+    /// The saved producer table, for a copy of this log. Empty if there is none.
+    pub(crate) fn saved_producers(&self) -> Result<Vec<u8>, LogError> {
+        transfer::export(&self.dir, &self.view)
     }
 
     /// Makes the records durable together with their index entries, so that no recovery has to read them.

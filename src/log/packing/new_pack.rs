@@ -79,6 +79,9 @@ impl NewPack {
             rest = after;
         }
         self.writer.extend_to(frames.next);
+        self.writer
+            .put_lost(frames.next..frames.end())
+            .map_err(|error| self.write_failed(error))?;
         self.writer.head.purged_to = self.writer.head.purged_to.max(frames.purged_to);
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! The file `producers`: a saved table. `docs/format.md`, "Producers", specifies its bytes.
 //!
-//! The file is never synced. One that a power cut has torn fails its checksum, and counts as missing.
+//! The file is synced only for a compacted log, whose frames can't replace it. One that a power cut has torn fails its
+//! checksum, and counts as missing.
 
 use super::batch::{Content, StoredBatch};
 use super::table::ProducerTable;
@@ -73,8 +74,8 @@ impl SavedTable {
         end_of_last.is_some_and(|end| end <= self.end.0) && self.horizon <= self.end
     }
 
-    /// `None` if there is no file. One that can't be decoded is removed.
-    pub(super) fn read(dir: &LogDir) -> Result<Option<SavedTable>, LogError> {
+    /// The content of the file; `None` if there is none.
+    pub(super) fn read_bytes(dir: &LogDir) -> Result<Option<Vec<u8>>, LogError> {
         let path = dir.producers_path();
         let file = match dir.open_file(&path, Access::Read) {
             Err(error) if error.is_not_found() => return Ok(None),
@@ -83,6 +84,12 @@ impl SavedTable {
         let failed = |error| LogError::io("read", &path, error);
         let mut bytes = vec![0; file.len().map_err(failed)?.min(MAX_BYTES) as usize];
         fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
+        Ok(Some(bytes))
+    }
+
+    /// `None` if there is no file. One that can't be decoded is removed.
+    pub(super) fn read(dir: &LogDir) -> Result<Option<SavedTable>, LogError> {
+        let Some(bytes) = SavedTable::read_bytes(dir)? else { return Ok(None) };
         let saved = SavedTable::decode(&bytes);
         if saved.is_none() {
             discard(dir, "it is torn, damaged, or of a newer version")?;
@@ -90,8 +97,14 @@ impl SavedTable {
         Ok(saved)
     }
 
-    pub(super) fn write(&self, dir: &LogDir) -> Result<(), LogError> {
-        dir.replace_unsynced(&dir.producers_path(), &self.encode()?)
+    pub(super) fn write(&self, dir: &LogDir, is_compacted: bool) -> Result<(), LogError> {
+        let path = dir.producers_path();
+        let bytes = self.encode()?;
+        if is_compacted && !self.batches.is_empty() {
+            dir.replace_file(&path, |file| fs::write_full(&**file, &bytes, 0)).map(drop)
+        } else {
+            dir.replace_unsynced(&path, &bytes)
+        }
     }
 }
 

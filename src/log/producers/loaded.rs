@@ -115,6 +115,11 @@ impl LoadedTable {
         self.advance(log.next_offset(), received.size.content_bytes);
     }
 
+    /// Whether the log has ever had a producer, as far as this table knows.
+    pub(super) fn has_producers(&self) -> bool {
+        self.saved_end.is_some() || !self.table.is_empty()
+    }
+
     /// Whether the log has records that the saved table doesn't cover.
     pub(super) fn is_changed(&self) -> bool {
         self.saved_end.unwrap_or_default() < self.end

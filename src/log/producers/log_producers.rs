@@ -16,6 +16,7 @@ use crate::log::catalog::LogsFolder;
 use crate::log::log::Log;
 use crate::log::reading::frames::tag_before;
 use crate::log::system::dir::LogDir;
+use crate::log::system::fs::Access;
 use crate::log::types::{LogError, Offset};
 
 /// Fewer bytes of frames are scanned faster than a file is replaced.
@@ -68,9 +69,9 @@ impl TableCopy {
         tag_before(log.view(), self.saved.end).map(|tag| self.saved.tag = tag)
     }
 
-    fn write(&mut self, dir: &LogDir) -> Result<(), LogError> {
+    fn write(&mut self, dir: &LogDir, is_compacted: bool) -> Result<(), LogError> {
         self.saved.batches.sort_unstable_by_key(|batch| batch.first_offset);
-        self.saved.write(dir)
+        self.saved.write(dir, is_compacted)
     }
 
     fn mark_saved(&self, loaded: &mut LoadedTable) {
@@ -87,6 +88,11 @@ impl LogProducers {
             rebuilding: Mutex::default(),
             is_file_checked: AtomicBool::new(false),
         }
+    }
+
+    /// A table for compacting a log that no server has open. It reads all records that the saved table doesn't cover.
+    pub(in crate::log) fn without_server() -> LogProducers {
+        LogProducers::new(&ProducerBudget::new(u64::MAX, u64::MAX))
     }
 
     /// Works with the table, and loads it first if need be. Every append to the log has to happen in here.
@@ -132,6 +138,26 @@ impl LogProducers {
         self.save_if(log, |loaded| loaded.saved_end.unwrap_or_default() < offset);
     }
 
+    /// Completes the table, and makes it durable up to the log's end. Unlike the other saves, this one must not fail.
+    pub(crate) fn save_before_compaction(&self, log: &Log) -> Result<(), LogError> {
+        if !may_have_file(log)? {
+            return Ok(());
+        }
+        self.rebuild_beside(log, |_, _| ())?;
+        self.with_table(log, |loaded| {
+            if !loaded.has_producers() {
+                return Ok(());
+            }
+            if loaded.is_changed() {
+                return sync_and_save(loaded, log, true);
+            }
+            // The file may have been written before the log was first compacted, without a sync.
+            let path = log.dir().producers_path();
+            let synced = log.dir().open_file(&path, Access::Read)?.sync_all();
+            synced.map_err(|error| LogError::io("sync", &path, error))
+        })
+    }
+
     /// Saves the table if that is cheaper than scanning the newer frames. The log may be opened again soon. Then
     /// keeps the tables within their budget.
     pub(crate) fn save_before_close(&self, log: &Log) {
@@ -151,31 +177,33 @@ impl LogProducers {
     fn save_if(&self, log: &Log, is_due: impl FnOnce(&LoadedTable) -> bool) -> bool {
         let mut cell = self.cell.lock();
         let Some(loaded) = cell.as_mut().filter(|loaded| {
-            let has_producers = loaded.saved_end.is_some() || !loaded.table.is_empty();
-            has_producers
+            loaded.has_producers()
                 && loaded.is_changed()
                 && loaded.end == log.next_offset()
                 && is_due(loaded)
         }) else {
             return false;
         };
-        report(sync_and_save(loaded, log));
+        report(sync_and_save(loaded, log, log.view().segments().compacted_to() > Offset(0)));
         loaded.due_bytes = loaded.unsaved_bytes.saturating_add(self.budget.dedup_bytes);
         true
     }
 }
 
-fn sync_and_save(loaded: &mut LoadedTable, log: &Log) -> Result<(), LogError> {
-    // Until there is `logs/`, the Go program may open the directory, and takes every file for a segment's.
-    let may_have_file = log.dir().as_named().is_some() || LogsFolder::of(log.dir()).exists()?;
-    if !may_have_file || log.permanent_rejection().is_some() {
+/// Until there is `logs/`, the Go program may open the directory, and takes every file for a segment's.
+fn may_have_file(log: &Log) -> Result<bool, LogError> {
+    Ok(log.dir().as_named().is_some() || LogsFolder::of(log.dir()).exists()?)
+}
+
+fn sync_and_save(loaded: &mut LoadedTable, log: &Log, is_compacted: bool) -> Result<(), LogError> {
+    if !may_have_file(log)? || log.permanent_rejection().is_some() {
         return Ok(());
     }
     loaded.rebuild(log)?;
     log.sync()?;
     let Some(mut copy) = TableCopy::of(loaded) else { return Ok(()) };
     copy.read_tag(log)?;
-    copy.write(log.dir()).map(|()| copy.mark_saved(loaded))
+    copy.write(log.dir(), is_compacted).map(|()| copy.mark_saved(loaded))
 }
 
 /// No append depends on a save, so a failure is only logged. A full disk has its own warning.
@@ -238,14 +266,24 @@ impl LogProducers {
         }
     }
 
+    /// The offset up to which the saved table covers the log.
+    pub(in crate::log) fn saved_end(&self, log: &Log) -> Offset {
+        self.with_table(log, |loaded| loaded.saved_end.unwrap_or_default())
+    }
+
     /// A copy of the table, unless it is saved already or incomplete.
     pub(in crate::log) fn copy_if_changed(&self) -> Option<TableCopy> {
         TableCopy::of(self.cell.lock().as_ref()?)
     }
 
     /// Saves a copy whose records a start will keep. Calls must not overlap. Returns the copy if the disk is full.
-    pub(in crate::log) fn save_copy(&self, dir: &LogDir, mut copy: TableCopy) -> Option<TableCopy> {
-        let saved = copy.write(dir).map(|()| {
+    pub(in crate::log) fn save_copy(
+        &self,
+        dir: &LogDir,
+        mut copy: TableCopy,
+        is_compacted: bool,
+    ) -> Option<TableCopy> {
+        let saved = copy.write(dir, is_compacted).map(|()| {
             if let Some(loaded) = &mut *self.cell.lock() {
                 copy.mark_saved(loaded);
             }

@@ -2,6 +2,7 @@
 //!
 //! - `batch`, `table`: a producer's batch, and the rules that decide it
 //! - `file`, `scan`: a saved table, and reading a table from a file and from frames
+//! - `transfer`: giving the saved table to a copy of a compacted log
 //! - `loaded`: a table in memory, and how much of it is saved
 //! - `budget`, `log_producers`: the memory of closed logs' tables, and the table of one log
 //!
@@ -9,6 +10,7 @@
 //! - Whoever writes a log keeps its table, and the table outlives the log's open files.
 //! - A saved table is never ahead of the records that a start keeps.
 //! - A saved table counts only if the log still has the record that it ends with, and all records after it.
+//! - Records are compacted only once a durable table covers them, since their frames are gone afterwards.
 
 mod batch;
 mod budget;
@@ -19,6 +21,7 @@ mod scan;
 mod table;
 #[cfg(test)]
 mod tests;
+pub(in crate::log) mod transfer;
 
 pub(crate) use self::batch::{Claim, Content, KEY_EPOCH, SEQUENCE_MODULUS};
 pub(crate) use self::budget::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};

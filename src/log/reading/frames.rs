@@ -24,15 +24,23 @@ pub struct Frames {
     /// The tag of the record before them, unless that was removed, lost or damaged. It shows whether they continue a
     /// copy.
     pub previous_tag: Option<u64>,
-    /// 0 if each offset has a frame. Otherwise compaction may have removed records, even all, for successors below this
+    /// 0 if each offset has a frame, apart from those that a cluster has truncated. Otherwise compaction may have removed records, even all, for successors below this
     /// offset, and a copy is whole only once it reaches it.
     pub compacted_to: Offset,
     /// Delete markers from the start up to this offset may have been purged; 0 if none were. A copy that may still have
     /// older values of their keys must not continue.
     pub purged_to: Offset,
+    /// If this is beyond `next`, the offsets from `next` up to it are lost, too, and have tombstones like the last
+    /// frame. A lost block of a compacted log may span billions of offsets, and a copy needn't read them one by one.
+    pub lost_to: Offset,
 }
 
 impl Frames {
+    /// The offset at which a copy continues after these frames.
+    pub(crate) fn end(&self) -> Offset {
+        self.next.max(self.lost_to)
+    }
+
     /// The first frames of a range. `next` is beyond its start, unless it is empty.
     pub(in crate::log) fn read(view: &Arc<View>, range: Range<Offset>) -> Result<Frames, LogError> {
         let mut scan = Scan::with_tombstones(view, range.start)?;
@@ -47,7 +55,12 @@ impl Frames {
         frames.compacted_to = pinned.compacted_to;
         frames.purged_to =
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
-        match frames.fill(&mut scan, range.end.min(pinned.offsets.end)) {
+        let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end));
+        if frames.compacted_to > Offset(0) {
+            let lost_end = scan.end_of_lost_block(frames.next);
+            frames.lost_to = lost_end.unwrap_or_default().min(range.end);
+        }
+        match filled {
             // The next call reports the error.
             _ if frames.next > range.start => Ok(frames),
             Ok(()) => Err(view.out_of_range(range.start)),

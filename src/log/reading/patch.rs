@@ -2,7 +2,7 @@
 
 use super::frames::Frames;
 use crate::log::format::frame;
-use crate::log::format::record::{Record, TYPE_LOST};
+use crate::log::format::record::{RecordRef, TYPE_LOST};
 #[cfg(any(test, feature = "program"))]
 use crate::log::{reading::pack_status::PackStatus, types::Offset};
 
@@ -20,7 +20,7 @@ impl Frames {
     }
 
     /// The records. An item is `None` if its frame is damaged or a tombstone.
-    pub(crate) fn records(&self) -> impl Iterator<Item = Option<Record>> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = Option<RecordRef<'_>>> {
         let mut rest = &self.bytes[..];
         std::iter::from_fn(move || {
             if rest.is_empty() {
@@ -33,7 +33,7 @@ impl Frames {
                 rest = after;
                 frame::decode(first).ok().filter(|record| record.record_type != TYPE_LOST)
             };
-            Some(decode().map(|record| record.to_record()))
+            Some(decode())
         })
     }
 }

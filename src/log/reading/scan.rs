@@ -111,6 +111,12 @@ impl Scan {
         }))
     }
 
+    /// If the scan is in a lost block that began before `offset` and covers it: the offset after that block.
+    pub(super) fn end_of_lost_block(&self, offset: Offset) -> Option<Offset> {
+        let lost = self.current.as_ref()?.blocks.as_ref()?.lost_offsets()?;
+        (lost.start < offset && offset < lost.end).then_some(lost.end)
+    }
+
     /// The next record; `None` at the end of the visible ones.
     ///
     /// Skips the tombstones that a repair left for lost records; see [`Scan::take_lost`]. Offsets that

@@ -56,7 +56,9 @@ impl Replica {
             // The log's next use reports why it can't be opened.
             let has_tag = !copy.needs_tag() || self.with_log(&log, |it| copy.read_tag(it)).is_ok();
             if has_tag && log.check_exists().is_ok() {
-                unsaved.extend(log.producers.save_copy(&log.dir, copy).map(|copy| (log, copy)));
+                let is_compacted = self.settings(&log.name).compact;
+                let kept = log.producers.save_copy(&log.dir, copy, is_compacted);
+                unsaved.extend(kept.map(|copy| (log, copy)));
             }
         }
         self.producer_budget.shrink();

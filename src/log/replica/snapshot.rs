@@ -69,6 +69,16 @@ impl LogCopy {
         self.receiver.append(frames)
     }
 
+    /// Whether the copy is compacted, so that its frames don't show all producers.
+    pub(crate) fn is_compacted(&self) -> bool {
+        self.receiver.whole_at() > Offset(0)
+    }
+
+    /// Saves the producer table of the source, after the last frames.
+    pub(crate) fn save_producers(&mut self, table: &[u8]) -> Result<(), LogError> {
+        self.receiver.save_producers(table)
+    }
+
     /// Syncs what was copied. A later copy continues there.
     pub(crate) fn close(mut self) -> Result<(), LogError> {
         self.receiver.end_pack()?;
@@ -258,6 +268,7 @@ impl Replica {
                 Some(_) => append_rest(&copy, &dir, self.config_of(&entry.name, Offset(0)))?,
                 None => move_segments(copy, &dir)?,
             }
+            move_producers(&self.copy_dir(entry.id), &dir)?;
         }
         // The store of a closed segment ends with its last record.
         let segment = dir.list()?.segments.last().map_or(extent.next, |last| last.base);
@@ -275,6 +286,16 @@ fn append_rest(copy: &LogCopy, dir: &LogDir, config: LogConfig) -> Result<(), Lo
     }
     own.end_pack()?;
     own.log.close()
+}
+
+/// Replaces a log's producer table with that of its copy, if the copy has one.
+fn move_producers(from: &LogDir, to: &LogDir) -> Result<(), LogError> {
+    let new = to.producers_path();
+    match to.fs.rename(&from.producers_path(), &new) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(LogError::io("rename to", &new, error)),
+        Ok(()) => to.sync(),
+    }
 }
 
 fn move_segments(copy: LogCopy, to: &LogDir) -> Result<(), LogError> {

@@ -99,21 +99,29 @@ impl v1::logs_server::Logs for LogService {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
-        let read = || log.frames(Offset(message.offset)..Offset(message.end_offset));
-        let read = ResponseMemory::of(&request)?.read(read, |frames| frames.bytes.len()).await;
-        let is_compacted = read.as_ref().is_ok_and(|frames| frames.compacted_to > Offset(0));
+        let read = || async {
+            let frames = log.frames(Offset(message.offset)..Offset(message.end_offset)).await?;
+            let table =
+                if message.with_producers { log.saved_producers().await? } else { Vec::new() };
+            Ok((frames, table))
+        };
+        let memory = ResponseMemory::of(&request)?;
+        let read = memory.read(read, |(frames, table)| frames.bytes.len() + table.len()).await;
+        let is_compacted = read.as_ref().is_ok_and(|(frames, _)| frames.compacted_to > Offset(0));
         if is_compacted && !message.accepts_compacted {
             let message = format!("log {name} is compacted, and this client is too old to copy it");
             let hint = "upgrade the client; other programs set `accepts_compacted`";
             return Err(with_code(tonic::Code::FailedPrecondition, "compacted", &message, hint));
         }
-        respond(read, |frames| v1::ReadFramesResponse {
+        respond(read, |(frames, table)| v1::ReadFramesResponse {
             frames: frames.bytes.into(),
             next_offset: frames.next.0,
             starts_segment: frames.starts_segment,
             previous_tag: frames.previous_tag,
             compacted_to: frames.compacted_to.0,
             purged_to: frames.purged_to.0,
+            lost_to: frames.lost_to.0,
+            producers: table.into(),
         })
     }
 

@@ -87,6 +87,14 @@ pub trait CommitLog: Send + Sync + 'static {
         async { Err(LogError::UpgradeNeeded.into()) }
     }
 
+    /// Reads the saved table by which the log recognizes retries, for a backup. It is empty if there is none.
+    ///
+    /// # Errors
+    /// A failed read.
+    fn saved_producers(&self) -> impl Future<Output = Result<Vec<u8>, ServiceError>> + Send {
+        async { Ok(Vec::new()) }
+    }
+
     /// Waits until the log has a record at `offset`.
     ///
     /// # Errors

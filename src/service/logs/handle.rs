@@ -86,6 +86,7 @@ any_log! {
     async fn read(offset: Offset) -> Result<Record, ServiceError>;
     async fn scan(from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError>;
     async fn frames(range: Range<Offset>) -> Result<Frames, ServiceError>;
+    async fn saved_producers() -> Result<Vec<u8>, ServiceError>;
     async fn wait_for(offset: Offset) -> Result<(), ServiceError>;
     async fn offset_at_time(timestamp_us: u64) -> Result<Offset, ServiceError>;
     async fn truncate_before(offset: Offset) -> Result<Offset, ServiceError>;

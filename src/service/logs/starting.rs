@@ -75,6 +75,7 @@ impl<L: CommitLog> CommitLog for StartingLog<L> {
         read(offset: Offset) -> Record;
         scan(from: Offset, limits: ScanLimits) -> Chunk;
         frames(range: Range<Offset>) -> Frames;
+        saved_producers() -> Vec<u8>;
         wait_for(offset: Offset) -> ();
         offset_at_time(timestamp_us: u64) -> Offset;
         truncate_before(offset: Offset) -> Offset;

@@ -41,6 +41,16 @@ pub(super) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset
     mismatch(log, copied, &reason)
 }
 
+/// Only one side has a record at `offset`, and compaction doesn't explain why the other lacks it.
+pub(super) fn unmatched_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
+    let reason = format!(
+        "it holds {}, and only one of the two has a record at offset {offset}. The other has no newer record with \
+         that key either, so the source is another log or a restored one",
+        describe(copied)
+    );
+    mismatch(log, copied, &reason)
+}
+
 /// The source ends before these offsets of the backup.
 pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
     let reason = format!(

@@ -6,6 +6,7 @@
 
 mod check;
 mod copy;
+mod history;
 
 use std::collections::BTreeSet;
 use std::ops::Range;

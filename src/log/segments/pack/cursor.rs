@@ -1,6 +1,7 @@
 //! Moves a frame cursor through the blocks of a pack, from one run of consecutive records to the next.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::block::{Block, BlockStart};
@@ -51,6 +52,12 @@ impl PackCursor {
 
     pub(in crate::log) fn pack(&self) -> &Pack {
         &self.pack
+    }
+
+    /// The offsets of the current block, if that is a lost one.
+    pub(in crate::log) fn lost_offsets(&self) -> Option<&Range<Offset>> {
+        let (header, _) = self.block.as_ref()?;
+        (header.kind == BlockKind::Lost).then_some(&header.offsets)
     }
 
     /// Moves `frames` to `offset`, which lies in the pack.

@@ -1,6 +1,5 @@
 //! Checks that a log of the backup is a prefix of its source, and that the source is the backup's at all.
 
-use std::iter;
 use std::ops::Range;
 
 use super::super::{mismatch, source};
@@ -25,7 +24,7 @@ impl Pass<'_> {
             // Like a new log, this one has yet to enter the catalog.
             return Ok(Checked { copied: None, ..checked });
         }
-        let bounds = self.source.bounds(log, Offset(0))?;
+        let bounds = self.source.bounds_to_copy(log, Offset(0))?;
         Ok(Checked { entry, bounds, copied: None, has_common_record: false })
     }
 
@@ -33,7 +32,7 @@ impl Pass<'_> {
         let log = &entry;
         let copy = self.own(self.backup.open_log(log))?;
         let copied = copy.offsets();
-        let bounds = self.source.bounds(log, copied.end)?;
+        let bounds = self.source.bounds_to_copy(log, copied.end)?;
         let Range { start: lowest, end: next } = bounds.offsets;
         if next < copied.end {
             let beyond = next..copied.end;
@@ -81,30 +80,26 @@ impl Pass<'_> {
         if lost.is_empty() || is_accepted() { Ok(()) } else { Err(mismatch::gap(&log.name, &lost)) }
     }
 
-    /// Compares the last of the `common` records, and the first. Steps back, ever further, from those that either side
-    /// has lost. Returns whether any could be compared.
+    /// Compares the newest of the `common` offsets at which both sides have a record, and the first one. Returns
+    /// whether any record could be compared.
     fn compare(
         &self,
         log: &LogEntry,
         copy: &LogCopy,
         common: Range<Offset>,
     ) -> Result<bool, Failure> {
+        if common.is_empty() {
+            return Ok(false);
+        }
         let is_equal_before = |end: Offset| match self.source.frames(log, end..end) {
             Ok(frames) => self.follows(log, copy, end, &frames),
             // Retention has removed it meanwhile.
             Err(failure) if failure.code == "offset_out_of_range" => Ok(false),
             Err(failure) => Err(failure),
         };
-        let steps = iter::once(0).chain((0..u64::BITS).map(|bit| 1 << bit));
-        let ends = steps.map_while(|step| common.end.0.checked_sub(step).map(Offset));
-        let mut is_equal = false;
-        for end in ends.take_while(|end| *end > common.start) {
-            is_equal = is_equal_before(end)?;
-            if is_equal {
-                break;
-            }
-        }
-        Ok(!common.is_empty() && is_equal_before(common.start.next())? || is_equal)
+        let is_equal =
+            is_equal_before(common.end)? || self.compare_histories(log, copy, common.clone())?;
+        Ok(is_equal_before(common.start.next())? || is_equal)
     }
 
     /// Fails if the source has another record before `offset` than the backup. Returns whether both have one.

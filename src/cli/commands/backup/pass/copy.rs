@@ -13,7 +13,7 @@ use super::{Checked, Pass};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::log::backup::LogCopy;
-use crate::log::{Cursor, LogEntry, LogError, Offset};
+use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
 
 impl Pass<'_> {
@@ -27,7 +27,8 @@ impl Pass<'_> {
     ) -> Result<Option<LogEntry>, Failure> {
         let settings = log.entry.settings;
         let is_compressed = settings.compress.unwrap_or(self.options.compresses);
-        let is_packed = is_compressed || settings.compact && self.options.prunes;
+        // The copy of a compacted log may also lack its producer table.
+        let is_packed = is_compressed || settings.compact;
         let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
         let Checked { entry, bounds, copied, .. } = log;
         let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
@@ -40,6 +41,7 @@ impl Pass<'_> {
                 };
                 let start = copy.offsets().end;
                 let result = self.catch_up(&entry, &mut copy, bounds.offsets.end, &mut report, bar);
+                let result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
                 let result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
                 let offsets = self.own(copy.finish())?;
                 // A copy that isn't whole gives up its packs.
@@ -53,6 +55,15 @@ impl Pass<'_> {
             entry.with_cursors(entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end)));
         outcome.logs.push(Copied { offsets: Some(offsets), ..report });
         Ok(Some(entry))
+    }
+
+    /// Copies the table by which a compacted log recognizes retries. Other logs have all of that in their frames.
+    fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), Failure> {
+        if !self.own(copy.needs_producers())? {
+            return Ok(());
+        }
+        let table = self.source.saved_producers(log, copy.offsets().end)?;
+        self.own(copy.save_producers(&table))
     }
 
     /// Packs a copy by its log's settings. Compaction removes records, so it needs `--prune`.
@@ -73,7 +84,7 @@ impl Pass<'_> {
     fn open(&self, log: &LogEntry, report: &mut Copied) -> Result<LogCopy, Failure> {
         let catalog = self.own(self.backup.catalog())?;
         if catalog.find(&log.name, Some(log.id)).is_err() {
-            let lowest = self.source.bounds(log, Offset(0))?.offsets.start;
+            let lowest = self.source.bounds_to_copy(log, Offset(0))?.offsets.start;
             if let Ok(older) = catalog.get(&log.name) {
                 report.set_aside = Some(self.set_aside(older, log.name.as_str())?);
             }
@@ -102,7 +113,7 @@ impl Pass<'_> {
         report: &mut Copied,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let mut lowest = self.source.bounds(log, end)?.offsets.start;
+        let mut lowest = self.source.bounds_to_copy(log, end)?.offsets.start;
         loop {
             let next = copy.offsets().end;
             self.check_gap(log, next..lowest)?;
@@ -112,7 +123,7 @@ impl Pass<'_> {
                 Err(failure) if failure.code == "offset_out_of_range" => failure,
                 Ok(()) if copy.whole_at() > copy.offsets().end => {
                     end = copy.whole_at();
-                    let offsets = self.source.bounds(log, end)?.offsets;
+                    let offsets = self.source.bounds_to_copy(log, end)?.offsets;
                     if offsets.end < end {
                         return Err(mismatch::partial(&log.name, self.path));
                     }
@@ -121,7 +132,7 @@ impl Pass<'_> {
                 }
                 result => break result?,
             };
-            lowest = self.source.bounds(log, end)?.offsets.start;
+            lowest = self.source.bounds_to_copy(log, end)?.offsets.start;
             if lowest <= copy.offsets().end {
                 return Err(failure);
             }
@@ -149,7 +160,7 @@ impl Pass<'_> {
             scope.spawn(move || {
                 while from < end {
                     let frames = source.frames(log, from..end);
-                    from = frames.as_ref().map_or(end, |frames| frames.next);
+                    from = frames.as_ref().map_or(end, Frames::end);
                     if sender.send(frames).is_err() {
                         return;
                     }
@@ -171,7 +182,7 @@ impl Pass<'_> {
                     appended => self.own(appended)?,
                 }
                 report.n_copied += frames.n_records(first);
-                bar.inc(frames.next.since(first));
+                bar.inc(frames.end().since(first));
                 Ok(())
             })
         })

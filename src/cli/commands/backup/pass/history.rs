@@ -1,0 +1,214 @@
+//! Checks that a backup and its source have the same history, if the backup's last record can't be compared.
+//!
+//! A source that was restored from an older backup gives new records the offsets of lost ones. In a plain log the
+//! backup's last record shows that. Compaction may have removed that record, so the check has two more steps:
+//!
+//! 1. Search backwards for the newest offset at which both sides have a record, and compare those two records.
+//! 2. After that offset, each record is on one side only. If the histories are the same, the other side has removed it
+//!    for a newer record with the same key. So check that the other side has such a record, or has purged the key's
+//!    delete marker. Where the source has purged a marker last, the backup must not have another kind of record.
+//!
+//! Lost, damaged and truncated records could have had any key. Step 2 is left out if it meets one.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::iter;
+use std::ops::Range;
+
+use super::super::mismatch;
+use super::Pass;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::log::backup::LogCopy;
+use crate::log::{Frames, LogEntry, Offset, RecordRef};
+
+/// Step 2 reads at most this much of the backup's end, so that the time of a run doesn't grow with the backup.
+const MAX_TAIL_BYTES: usize = 64 << 20;
+
+/// The keys at the end of a backup, after the newest record that it has in common with its source.
+#[derive(Default)]
+struct Tail {
+    start: Offset,
+    hasher: RandomState,
+    /// The newest record of each key, by the key's hash.
+    keys: HashMap<u64, Newest>,
+    /// The number of those without `is_matched`.
+    n_unmatched: usize,
+}
+
+struct Newest {
+    offset: Offset,
+    is_delete_marker: bool,
+    /// Whether the source has this record, or a newer one with its key.
+    is_matched: bool,
+}
+
+impl Tail {
+    /// A record without a key is never removed, so its offset stands in for the key.
+    fn hash(&self, record: &RecordRef<'_>) -> u64 {
+        self.hasher.hash_one(record.key.ok_or(record.offset.0))
+    }
+
+    /// Notes a record of the source. Returns whether the backup's tail has it, or a newer one with its key.
+    fn match_with(&mut self, record: &RecordRef<'_>) -> bool {
+        let Some(newest) = self.keys.get_mut(&self.hash(record)) else { return false };
+        if newest.offset <= record.offset && !newest.is_matched {
+            newest.is_matched = true;
+            self.n_unmatched -= 1;
+        }
+        newest.offset >= record.offset
+    }
+
+    /// The oldest record that the source should have a successor of, if it has purged the markers below `purged_to`.
+    fn first_unmatched(&self, purged_to: Offset) -> Option<Offset> {
+        let is_purged = |it: &Newest| it.is_delete_marker && it.offset < purged_to;
+        self.keys.values().filter(|it| !it.is_matched && !is_purged(it)).map(|it| it.offset).min()
+    }
+}
+
+/// Divides a range into windows that double in size, the newest first.
+fn windows(range: Range<Offset>) -> impl Iterator<Item = Range<Offset>> {
+    let mut end = range.end;
+    let mut width = 1_u64;
+    iter::from_fn(move || {
+        let window = Offset(end.0.saturating_sub(width)).max(range.start)..end;
+        end = window.start;
+        width = width.saturating_mul(2);
+        (!window.is_empty()).then_some(window)
+    })
+}
+
+impl Pass<'_> {
+    /// Fails if the two histories differ within the `common` offsets. Returns whether both have a record at one of them.
+    pub(super) fn compare_histories(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        common: Range<Offset>,
+    ) -> Result<bool, Failure> {
+        let mut newest = None;
+        for window in windows(common.clone()) {
+            newest = self.compare_window(log, copy, window)?;
+            if newest.is_some() {
+                break;
+            }
+        }
+        let start = newest.map_or(common.start, Offset::next);
+        if let Some(tail) = read_tail(copy, start..common.end) {
+            self.match_tail(log, copy, tail)?;
+        }
+        Ok(newest.is_some())
+    }
+
+    /// The first frames of a range of the source. `None` if they are damaged, or retention has just removed them.
+    fn readable_frames(
+        &self,
+        log: &LogEntry,
+        range: Range<Offset>,
+    ) -> Result<Option<Frames>, Failure> {
+        self.stop.check()?;
+        match self.source.frames(log, range) {
+            Err(failure) if failure.exit == Exit::Damaged => Ok(None),
+            Err(failure) if failure.code == "offset_out_of_range" => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    /// Step 1 for one window. Returns the newest offset in it at which both sides have the same record.
+    fn compare_window(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        mut window: Range<Offset>,
+    ) -> Result<Option<Offset>, Failure> {
+        let mut newest = None;
+        while !window.is_empty() {
+            let Some(frames) = self.readable_frames(log, window.clone())? else { break };
+            for record in Vec::from_iter(frames.records().flatten()).iter().rev() {
+                let Some(own) = self.own(copy.tag_before(record.offset.next()))? else { continue };
+                if own != record.tag() {
+                    return Err(mismatch::other_record(&log.name, &copy.offsets(), record.offset));
+                }
+                newest = Some(record.offset);
+                break;
+            }
+            window.start = frames.end();
+        }
+        Ok(newest)
+    }
+
+    /// Step 2. Reads the source from the start of the tail on, until it has seen each key of the tail or all successors.
+    fn match_tail(&self, log: &LogEntry, copy: &LogCopy, mut tail: Tail) -> Result<(), Failure> {
+        let copied = copy.offsets();
+        let unmatched = |offset| Err(mismatch::unmatched_record(&log.name, &copied, offset));
+        // An unfinished copy may lack a record whose successor lies beyond its end.
+        let checked = if copy.is_whole() { copy.purged_to()..copied.end } else { Range::default() };
+        let mut purged_to = Offset(0);
+        let mut from = tail.start;
+        let mut end = copied.end;
+        while from < end && (from < copied.end || tail.n_unmatched > 0) {
+            let Some(frames) = self.readable_frames(log, from..end)? else { return Ok(()) };
+            for record in frames.records() {
+                let Some(record) = record else { return Ok(()) };
+                if !tail.match_with(&record) && checked.contains(&record.offset) {
+                    return unmatched(record.offset);
+                }
+            }
+            if let Some(offset) = contradicts_purge(copy, &frames) {
+                return Err(mismatch::other_record(&log.name, &copied, offset));
+            }
+            purged_to = purged_to.max(frames.purged_to);
+            from = frames.end();
+            // The successors of the records that these frames lack lie below `compacted_to`.
+            if frames.compacted_to > end {
+                end = frames.compacted_to;
+                // A reader of a directory sees the newer records only after this call.
+                self.source.bounds_to_copy(log, end)?;
+            }
+        }
+        // If the source has purged markers that the backup never got, the copy step reports that gap.
+        match tail.first_unmatched(purged_to) {
+            Some(offset) if purged_to <= copied.end => unmatched(offset),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The offset of the last delete marker that the source of these frames has purged, if the backup has a value there.
+fn contradicts_purge(copy: &LogCopy, frames: &Frames) -> Option<Offset> {
+    let offset = Offset(frames.purged_to.0.checked_sub(1)?);
+    let own = copy.frames(offset..frames.purged_to).ok()?;
+    let record = own.records().next()??;
+    (!record.is_delete_marker()).then_some(offset)
+}
+
+/// Reads the keys of the newest records in a range of the backup. `None` if one of them is lost or damaged.
+fn read_tail(copy: &LogCopy, range: Range<Offset>) -> Option<Tail> {
+    let mut tail = Tail { start: range.end, ..Tail::default() };
+    let mut n_bytes = 0;
+    'windows: for window in windows(range) {
+        let mut keys = HashMap::new();
+        let mut from = window.start;
+        while from < window.end {
+            let frames = copy.frames(from..window.end).ok()?;
+            n_bytes += frames.bytes.len();
+            if n_bytes > MAX_TAIL_BYTES {
+                // A part of a window may have a value without the delete marker that follows it.
+                break 'windows;
+            }
+            for record in frames.records() {
+                let record = record?;
+                let is_delete_marker = record.is_delete_marker();
+                let newest = Newest { offset: record.offset, is_delete_marker, is_matched: false };
+                keys.insert(tail.hash(&record), newest);
+            }
+            from = frames.end();
+        }
+        for (hash, newest) in keys {
+            tail.keys.entry(hash).or_insert(newest);
+        }
+        tail.start = window.start;
+    }
+    tail.n_unmatched = tail.keys.len();
+    Some(tail)
+}
