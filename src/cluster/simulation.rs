@@ -12,7 +12,7 @@ use super::member::config::{NodeConfig, NodeLimits};
 use super::node::Node;
 use super::runtime::machine::{Listener, now_us, spawn_blocking};
 pub use super::runtime::simulated_machine::Machine;
-use crate::log::{LogError, LogId, PackOptions, Packed};
+use crate::log::{LogError, LogId, Offset, PackOptions, Packed};
 use crate::service::KafkaAddresses;
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
@@ -52,7 +52,8 @@ pub async fn pack(
     let pass = spawn_blocking(move || {
         let Some(log) = replica.log(id) else { return Ok(Packed::default()) };
         replica.seal(&log)?;
-        replica.prepare_pass(&log, now_us())?;
+        let before = replica.prepare_pass(&log, Offset(u64::MAX), &mut true, now_us())?;
+        let options = PackOptions { before, ..options };
         let progress = &mut |_| ControlFlow::Continue(());
         replica.with_log(&log, |open| replica.pack((&log, open), &options, now_us(), progress))
     });

@@ -112,9 +112,9 @@ pub use format::headers::{Header, Headers};
 pub use format::record::{NewRecord, Record, RecordRef, TYPE_DATA, TYPE_LOST};
 pub use log::{CommittedLog, Log};
 pub use log_set::LogSet;
-#[cfg(feature = "program")]
-pub(crate) use packing::options::MAX_ACTIVE_BYTES;
 pub use packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, PackOptions, PackProgress, Packed};
+#[cfg(feature = "program")]
+pub(crate) use packing::{control::PassControl, options::MAX_ACTIVE_BYTES};
 pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};
 pub use reading::frames::Frames;

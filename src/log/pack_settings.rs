@@ -2,10 +2,20 @@
 
 use std::time::Duration;
 
-use crate::log::catalog::LogSettings;
+use crate::log::catalog::{LogEntry, LogSettings};
 use crate::log::log::Log;
 use crate::log::packing::options::PackOptions;
 use crate::log::types::{LogError, Offset};
+
+impl LogEntry {
+    /// Whether a pass has to stop that was planned for an `earlier` state of this log, and may remove the records below
+    /// `keep_from`: the settings have changed, or some of those records have got a hold.
+    pub(crate) fn outdates_pass(&self, earlier: &LogEntry, keep_from: Offset) -> bool {
+        // A pass may go beyond a hold that lags too far. That hold stops it only if it has moved back.
+        let unheld_to = earlier.hold().map_or(keep_from, |hold| hold.min(keep_from));
+        self.settings != earlier.settings || self.hold().is_some_and(|hold| hold < unheld_to)
+    }
+}
 
 impl LogSettings {
     /// The options of a pass without limits. `compress` and `retain_deletes` apply unless the log has its own.
@@ -15,7 +25,7 @@ impl LogSettings {
         retain_deletes: Option<Duration>,
         memory_bytes: u64,
     ) -> PackOptions {
-        let is_limited = |time: &Duration| *time != Duration::MAX;
+        let is_limited = LogSettings::is_limited;
         PackOptions {
             compress: self.compress.unwrap_or(compress),
             compact: self.compact,

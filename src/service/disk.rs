@@ -3,6 +3,7 @@
 //! On a full disk nothing works that has to write there. Rejecting appends earlier leaves headroom for what frees
 //! space: retention, and operators. Inodes count as bytes do.
 
+mod temporary;
 mod usage;
 
 use std::fmt;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use rustix::fs::statvfs;
 use thiserror::Error;
 
+pub(crate) use self::temporary::TemporaryBytes;
 pub(crate) use self::usage::Usage;
 use super::ServiceError;
 use crate::telemetry::DiskFigures;
@@ -37,6 +39,16 @@ impl DiskUse {
 
     pub(crate) const fn bytes(&self) -> Usage {
         Usage { used: self.used_bytes, available: self.available_bytes }
+    }
+
+    /// The usage as it will be once a file of this size is removed.
+    fn without(self, n_bytes: u64) -> DiskUse {
+        let n_bytes = n_bytes.min(self.used_bytes);
+        DiskUse {
+            used_bytes: self.used_bytes - n_bytes,
+            available_bytes: self.available_bytes.saturating_add(n_bytes),
+            ..self
+        }
     }
 
     /// Measures the file system that holds a directory.
@@ -193,18 +205,28 @@ impl fmt::Debug for DiskWatch {
 pub(crate) struct DiskCheck {
     pub(crate) watch: DiskWatch,
     dir: PathBuf,
+    temporary: TemporaryBytes,
+    /// The size of the temporary file at the last measurement.
+    pub(crate) temporary_bytes: u64,
     has_warned: bool,
 }
 
 impl DiskCheck {
-    pub(crate) const fn new(watch: DiskWatch, dir: PathBuf) -> DiskCheck {
-        DiskCheck { watch, dir, has_warned: false }
+    pub(crate) const fn new(
+        watch: DiskWatch,
+        dir: PathBuf,
+        temporary: TemporaryBytes,
+    ) -> DiskCheck {
+        DiskCheck { watch, dir, temporary, temporary_bytes: 0, has_warned: false }
     }
 
-    /// The usage of bytes and of inodes. A failure is logged once, and should change nothing: neither rejecting nor
-    /// accepting appends is known to be right.
+    /// The usage of bytes, without the packer's temporary file, and of inodes. A failure is logged once, and should
+    /// change nothing: neither rejecting nor accepting appends is known to be right.
     pub(crate) fn measure(&mut self) -> Option<(DiskUse, Option<Usage>)> {
-        let measured = (self.watch.gauge)();
+        let temporary_bytes = self.temporary.lock();
+        self.temporary_bytes = *temporary_bytes;
+        let measured = (self.watch.gauge)().map(|usage| usage.without(*temporary_bytes));
+        drop(temporary_bytes);
         if let (Err(error), false) = (&measured, self.has_warned) {
             tracing::warn!(%error, "can't tell how full the disk is");
         }
@@ -277,6 +299,20 @@ mod tests {
             level.note(disk(20, 80), Some(inodes), Watermarks::new(95, 90).ok());
             let found = level.rejection.as_ref().map(|rejection| rejection.numbers()[0].1);
             assert_eq!(found, used_percent, "{n_used}");
+        }
+    }
+
+    #[test]
+    fn the_temporary_file_of_a_pass_does_not_count() {
+        let temporary = TemporaryBytes::default();
+        let watch = DiskWatch {
+            gauge: Box::new(|| Ok(disk(98, 2))),
+            ..DiskWatch::of_dir("/".into(), None)
+        };
+        let mut check = DiskCheck::new(watch, "/".into(), temporary.clone());
+        for (n_bytes, used_percent) in [(7, 91), (0, 98)] {
+            temporary.set(n_bytes);
+            assert_eq!(check.measure().expect("measured").0.used_percent(), used_percent);
         }
     }
 

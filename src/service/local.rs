@@ -81,7 +81,8 @@ impl LocalLog {
         let pause = watch.pause;
         let slot = Arc::clone(&self.slot);
         let dir = slot.if_open(|log| log.path().to_owned()).unwrap_or_default();
-        let mut monitor = DiskMonitor::new(DiskCheck::new(watch, dir), self.storage.disk.clone());
+        let check = DiskCheck::new(watch, dir, self.storage.temporary.clone());
+        let mut monitor = DiskMonitor::new(check, self.storage.disk.clone());
         // The first check is made here, so that it comes before the first request.
         monitor.check(&slot);
         self.storage.background.start("proglog-disk", pause, move || monitor.check(&slot))
@@ -94,9 +95,9 @@ impl LocalLog {
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
         let mut enforcer = RetentionEnforcer::default();
         let slot = Arc::clone(&self.slot);
-        self.storage
-            .background
-            .start("proglog-retain", TICK, move || enforcer.tick(&slot, retention))
+        self.storage.background.start("proglog-retain", TICK, move || {
+            enforcer.tick(&slot, retention, Offset(u64::MAX))
+        })
     }
 
     /// Rejects further appends, finishes those that wait, then syncs and closes the log. A second call returns at once.

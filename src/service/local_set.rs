@@ -63,7 +63,8 @@ impl LocalLogSet {
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
         start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
-        start_packer(Arc::clone(&slots) as _, packing, hold_bytes, &storage.background)?;
+        let temporary = storage.temporary.clone();
+        start_packer(Arc::clone(&slots) as _, packing, hold_bytes, temporary, &storage.background)?;
         if let SyncPolicy::Interval(pause) = sync {
             let slots = Arc::clone(&slots);
             storage.background.start("proglog-sync", pause, move || slots.sync_all())?;

@@ -30,7 +30,7 @@ mod types;
 pub(crate) use appends::append_span::AppendSpan;
 pub use appends::queue::LocalLogConfig;
 pub(crate) use appends::queue::{Job, Queue};
-pub(crate) use disk::{DiskCheck, DiskLevel, Usage, disk_figures};
+pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
 pub use disk::{DiskUse, DiskWatch, WatermarkError, Watermarks};
 pub use error::ServiceError;
 pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};

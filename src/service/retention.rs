@@ -1,9 +1,11 @@
 //! Retention: which old segments are removed from a log. By default it keeps all.
 //!
 //! - By age: a segment is removed when its newest record is older than the limit.
-//! - By size: the newest segments stay that together fit into the limit.
+//! - By size: the newest segments stay that together fit into the limit, and always the newest records.
 //! - Only whole segments are removed, the oldest first. So that those of a quiet log expire, too, the active one is
 //!   sealed once its oldest record has a quarter of the age. Limits of size never remove it.
+//! - The packer seals segments long before they are full. A limit of size must not remove records that would otherwise
+//!   still be in the active segment, so a packed log keeps at least the records of one full segment.
 //!
 //! Nowhere else does the wall clock decide whether records are kept. So [`clock`] checks whether it is plausible.
 
@@ -46,7 +48,7 @@ impl Retention {
     pub(crate) fn with(self, settings: &LogSettings) -> Retention {
         let default = if settings.compact { Retention::default() } else { self };
         Retention {
-            max_age: settings.retain_age.or(default.max_age).filter(|age| *age != Duration::MAX),
+            max_age: settings.retain_age.or(default.max_age).filter(LogSettings::is_limited),
             max_bytes: settings
                 .retain_bytes
                 .or(default.max_bytes)
@@ -72,8 +74,14 @@ impl Retention {
     }
 
     /// Returns the offset before which to truncate the log; `None` if nothing is to be removed. `segments` are in
-    /// order, and the last one is active. Without a wall-clock time, no segment is too old.
-    fn cut(&self, segments: &[SegmentFacts], now_us: Option<u64>) -> Option<Offset> {
+    /// order, and the last one is active. Without a wall-clock time, no segment is too old. A limit of size leaves the
+    /// records from `keep_from` on, and the newest segment that has records.
+    fn cut(
+        &self,
+        segments: &[SegmentFacts],
+        now_us: Option<u64>,
+        keep_from: Offset,
+    ) -> Option<Offset> {
         let (active, sealed) = segments.split_last()?;
         let too_old = self.max_age.zip(now_us).and_then(|(age, now_us)| {
             let age_us = u64::try_from(age.as_micros()).unwrap_or(u64::MAX);
@@ -83,6 +91,9 @@ impl Retention {
             Some(rest) => n_too_many(sealed, rest),
             None => sealed.len(),
         });
+        let newest = segments.iter().rposition(|segment| segment.bytes > 0).unwrap_or(0);
+        let n_spare = sealed.partition_point(|segment| segment.next <= keep_from).min(newest);
+        let too_many = too_many.map(|n_segments| n_segments.min(n_spare));
         let n_gone = too_old.max(too_many).unwrap_or(0);
         n_gone.checked_sub(1).map(|last| sealed[last].next)
     }

@@ -187,6 +187,16 @@ impl Disk {
         gate
     }
 
+    /// Like [`Disk::hold_others`], for the threads of one name.
+    #[cfg(feature = "program")]
+    pub(crate) fn hold_thread(&self, name: &'static str, call: Call) -> Arc<Gate> {
+        let mut gate = Gate::new(thread::current().id());
+        gate.only_name = Some(name);
+        let gate = Arc::new(gate);
+        self.state().gate = Some((call, Arc::clone(&gate)));
+        gate
+    }
+
     /// Makes call number `at` meet `fault`, counted from now.
     pub(crate) fn meet(&self, at: u64, fault: Fault) {
         let mut state = self.state();

@@ -4,10 +4,11 @@ use std::sync::{Condvar, Mutex};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
-/// Holds all threads but its keeper, until they are let through.
+/// Holds all threads but its keeper, or those of one name, until they are let through.
 #[derive(Debug)]
 pub(crate) struct Gate {
     keeper: ThreadId,
+    pub(crate) only_name: Option<&'static str>,
     counts: Mutex<Counts>,
     changed: Condvar,
 }
@@ -20,12 +21,14 @@ struct Counts {
 
 impl Gate {
     pub(crate) fn new(keeper: ThreadId) -> Gate {
-        Gate { keeper, counts: Mutex::default(), changed: Condvar::new() }
+        Gate { keeper, only_name: None, counts: Mutex::default(), changed: Condvar::new() }
     }
 
     /// Waits to be let through.
     pub(crate) fn pass(&self) {
-        if thread::current().id() == self.keeper {
+        let thread = thread::current();
+        if thread.id() == self.keeper || self.only_name.is_some_and(|it| thread.name() != Some(it))
+        {
             return;
         }
         let mut counts = self.counts.lock().expect("no panic at the gate");

@@ -10,6 +10,7 @@
 //! - `committed`: what users see while consensus decides, and syncs on demand
 //! - `preallocation`: the zeros that are written ahead of the records
 //! - `packs`: compression and compaction, with crashes, damage and readers
+//! - `packer_pairs`: a server's packer, retention, disk watermarks and holds, each beside each other one
 //!
 //! Formats and damage
 //! - `format`: every byte of a log, compared with golden files and an independent encoder
@@ -65,6 +66,8 @@ mod member;
 #[path = "../support/memory.rs"]
 mod memory;
 mod model;
+#[cfg(feature = "program")]
+mod packer_pairs;
 mod packs;
 mod power_cuts;
 mod preallocation;

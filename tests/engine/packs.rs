@@ -209,6 +209,35 @@ fn a_pass_without_space_changes_nothing() {
 }
 
 #[test]
+fn a_pass_needs_space_only_for_its_output() {
+    for compress in [false, true] {
+        let dir = LogDir::quick();
+        let log = Log::open(&dir.path(), LogConfig::default()).expect("a log");
+        let history = Vec::from_iter((0..100).map(|n| put(&log, n % 2, false)));
+        log.seal().expect("a seal");
+        let mut options = compaction(1);
+        options.compress = compress;
+        options.free_bytes = 600;
+        assert_eq!(log.pack(&options).expect("a pass").n_removed, 98);
+        assert_follows(&all(&log), &history, "after the pass");
+    }
+}
+
+#[test]
+fn a_pack_that_does_not_fit_waits_for_the_space_that_later_ones_free() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), config()).expect("a log");
+    let history = Vec::from_iter((0..120).map(|n| put(&log, n.min(15), false)));
+    log.seal().expect("a seal");
+    let mut options = compaction(1);
+    options.compress = false;
+    options.free_bytes = 600;
+    assert_eq!(log.pack(&options).expect("a pass").n_removed, 104);
+    assert_follows(&all(&log), &history, "after the pass");
+    assert_eq!(verify(&dir.path()).findings, []);
+}
+
+#[test]
 fn segments_of_the_go_original_stay_as_they_are() {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/go-log");
     let dir = LogDir::copy_of(&data);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use proglog::log::fs::{FileSystem, OsFileSystem};
 use proglog::log::{
-    CommitPolicy, Consent, Log, LogConfig, LogName, LogSettings, Offset, PackOptions, SyncPolicy,
-    repair,
+    Append, CommitPolicy, Consent, Log, LogConfig, LogName, LogSettings, Offset, PackOptions,
+    SyncPolicy, repair,
 };
 use proglog::service::{
     Batch, CommitLog, LocalLogSet, LocalLogSetConfig, NewRecord, Producer, ServiceError,
@@ -269,6 +269,32 @@ async fn a_table_does_not_count_across_compacted_records() {
     fs::write(file(&dir), old_table).expect("written");
     let retry = Server::start(&dir).await.send_keyed(0, "removed", Some(Offset(1))).await;
     assert_eq!(retry, Err("producer_unknown"), "TWICE");
+}
+
+#[tokio::test]
+async fn a_pass_saves_the_table_whose_records_it_removes() {
+    // The saved table is behind the log, or missing.
+    for has_file in [true, false] {
+        let dir = LogDir::quick();
+        let server = Server::start(&dir).await;
+        server.send_keyed(0, "order", None).await.expect("appended");
+        server.stop().await;
+        if !has_file {
+            fs::remove_file(file(&dir)).expect("removed");
+        }
+        let log = Log::open(&dir.path(), small_segments()).expect("a log");
+        let newer = proglog::log::NewRecord { key: Some(b"order"), ..Default::default() };
+        log.append(&Append::new(&[newer])).expect("appended");
+        let mut options = PackOptions::default();
+        options.compact = true;
+        assert_eq!(log.seal().and_then(|()| log.pack(&options)).expect("a pass").n_removed, 1);
+        drop(log);
+        assert_eq!(
+            Server::start(&dir).await.send_keyed(0, "order", None).await,
+            Ok(Offset(0)),
+            "TWICE"
+        );
+    }
 }
 
 #[tokio::test]

@@ -14,7 +14,9 @@ use crate::cli::reporting::output::{binary_bytes, counted, print_result};
 use crate::cli::reporting::streams::stderr;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{Log, LogConfig, LogEntry, LogError, LogName, LogSet, PackOptions};
+use crate::log::{
+    CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet, PackOptions, Packed,
+};
 use crate::text::time::now_us;
 
 const DETAILS: &str = "\
@@ -45,6 +47,14 @@ struct Savings {
     n_removed: u64,
 }
 
+/// Runs the passes of a log.
+struct Packer<'a> {
+    /// Other processes may set cursors meanwhile, so the catalog is read again for each pass, and during it.
+    catalog: &'a CatalogReader,
+    flags: &'a PackingArgs,
+    context: &'a Context,
+}
+
 /// Packs log after log, and prints a line for each. The exit code is that of the first log that fails.
 pub(crate) fn run(
     args: &PackArgs,
@@ -52,15 +62,14 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     // Locking would create a directory that doesn't exist.
-    let (catalog, _) = named_log::find(&context.root, &context.log)?;
-    if catalog.load()?.n_named() == 0 && !log_dir::is_log(&context.root) {
+    let (reader, _) = named_log::find(&context.root, &context.log)?;
+    if reader.load()?.n_named() == 0 && !log_dir::is_log(&context.root) {
         return Err(log_dir::failure(&context.root).into());
     }
     log_dir::check_complete(&context.root)?;
     let logs = LogSet::open(&context.root, LogConfig::default()).map_err(advise)?;
-    let PackingArgs { compress, retain_deletes, compact_memory } = args.packing;
-    let options =
-        |log: &LogEntry| log.settings.pack_options(compress, retain_deletes, compact_memory);
+    let packer = Packer { catalog: &reader, flags: &args.packing, context };
+    let options = |log: &LogEntry| packer.options(log);
     let catalog = logs.list()?;
     let chosen = catalog
         .logs()
@@ -73,14 +82,14 @@ pub(crate) fn run(
     }
     let mut exits = Vec::new();
     for entry in named {
-        let packed = logs.get(&entry.name).and_then(|it| pack(&it, entry, options(entry), context));
+        let packed = logs.get(&entry.name).and_then(|it| packer.pack(&it, &entry.name));
         exits.push(report(&entry.name, packed, context, out)?);
     }
     // The default log takes the same lock.
     drop(logs);
     for entry in default.into_iter().filter(|_| log_dir::is_log(&context.root)) {
         let log = Log::open(&context.root, LogConfig::default());
-        let packed = log.and_then(|it| pack(&it, entry, options(entry), context));
+        let packed = log.and_then(|it| packer.pack(&it, &entry.name));
         exits.push(report(&entry.name, packed, context, out)?);
     }
     Ok(exits.into_iter().find(|exit| *exit != Exit::Done).unwrap_or(Exit::Done))
@@ -95,21 +104,6 @@ fn advise(error: LogError) -> Failure {
         _ => return error.into(),
     };
     Failure::from(error).hint(hint)
-}
-
-fn pack(
-    log: &Log,
-    entry: &LogEntry,
-    options: PackOptions,
-    context: &Context,
-) -> Result<Savings, LogError> {
-    recovery_notes::print(context, log.recovery());
-    let size = || log.segments().iter().map(|it| it.store_bytes + it.index_bytes).sum::<u64>();
-    let before = size();
-    let n_removed = run_passes(log, entry, options, context)?;
-    let after = size();
-    log.close()?;
-    Ok(Savings { before, after, n_removed })
 }
 
 /// Prints the result of one log. The hint of a failure names that log.
@@ -138,31 +132,53 @@ fn report(
     Ok(Exit::Done)
 }
 
-/// Seals the log, and runs passes until one finds nothing to do. Returns the number of records removed.
-fn run_passes(
-    log: &Log,
-    entry: &LogEntry,
-    mut options: PackOptions,
-    context: &Context,
-) -> Result<u64, LogError> {
-    log.seal()?;
-    let first_young = entry.settings.first_within_lag(log, now_us())?;
-    options.keep_from = entry.hold().map_or(first_young, |hold| hold.min(first_young));
-    let mut n_removed = 0;
-    loop {
+impl Packer<'_> {
+    fn options(&self, log: &LogEntry) -> PackOptions {
+        let PackingArgs { compress, retain_deletes, compact_memory } = *self.flags;
+        log.settings.pack_options(compress, retain_deletes, compact_memory)
+    }
+
+    /// Seals the log, and runs passes until one finds nothing to do.
+    fn pack(&self, log: &Log, name: &LogName) -> Result<Savings, LogError> {
+        recovery_notes::print(self.context, log.recovery());
+        let size = || log.segments().iter().map(|it| it.store_bytes + it.index_bytes).sum::<u64>();
+        let before = size();
+        log.seal()?;
+        let started_us = now_us();
+        let mut n_removed = 0;
+        loop {
+            let packed = self.run_pass(log, name, started_us)?;
+            n_removed += packed.n_removed;
+            if packed.n_segments == 0 && !packed.is_stopped {
+                break;
+            }
+        }
+        let after = size();
+        log.close()?;
+        Ok(Savings { before, after, n_removed })
+    }
+
+    /// Runs one pass. It stops early if a cursor begins to hold records that it would remove.
+    fn run_pass(&self, log: &Log, name: &LogName, now_us: u64) -> Result<Packed, LogError> {
+        let catalog = self.catalog.load()?;
+        let entry = catalog.get(name)?;
+        let mut options = self.options(entry);
+        let first_young = entry.settings.first_within_lag(log, now_us)?;
+        options.keep_from = entry.hold().map_or(first_young, |hold| hold.min(first_young));
         let space = rustix::fs::statvfs(log.path());
         options.free_bytes = space.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize));
-        let bar = progress::of_bytes(context, "packing", Some(0));
+        let is_valid = |now: &LogEntry| !now.outdates_pass(entry, options.keep_from);
+        let bar = progress::of_bytes(self.context, "packing", Some(0));
         let packed = log.pack_with(&options, &mut |progress| {
             bar.set_length(progress.total_bytes);
             bar.set_position(progress.done_bytes);
-            ControlFlow::Continue(())
+            if self.catalog.load().is_ok_and(|catalog| catalog.get(name).is_ok_and(is_valid)) {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
         });
         bar.finish_and_clear();
-        let packed = packed?;
-        n_removed += packed.n_removed;
-        if packed.n_segments == 0 {
-            return Ok(n_removed);
-        }
+        packed
     }
 }

@@ -75,7 +75,8 @@ impl Frontend {
     pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {
         self.member.consensus.replica().set_compression(packing.compress);
         let hold_bytes = self.state.limits.hold_bytes;
-        start_packer(Arc::clone(&self.table) as _, packing, hold_bytes, &self.threads)
+        let temporary = self.member.disk.temporary.clone();
+        start_packer(Arc::clone(&self.table) as _, packing, hold_bytes, temporary, &self.threads)
     }
 
     /// Runs disk I/O on the runtime's blocking pool.

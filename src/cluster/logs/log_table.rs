@@ -2,7 +2,7 @@
 //! and replicates the new lowest offset.
 
 use std::collections::BTreeMap;
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
@@ -15,8 +15,8 @@ use crate::locks::Mutex;
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
-    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, Offset, PackOptions,
-    PackProgress, PackStatus, Packed, SegmentInfo,
+    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    PackOptions, PackStatus, Packed, PassControl, SegmentInfo,
 };
 use crate::service::{LogTable, Meter, RetainedLog, ServedLog, ServiceError, timestamps_of_open};
 
@@ -76,6 +76,23 @@ impl LogTable for NodeLogs {
         self.health.borrow().rejection.is_none()
     }
 
+    fn lacks_space(&self) -> bool {
+        let Member { disk, consensus, .. } = &self.member;
+        (disk.rejection().is_some() || disk.is_out_of_space()) && consensus.leader().is_some()
+    }
+
+    fn min_free_bytes(&self) -> u64 {
+        self.member.disk.min_free_bytes()
+    }
+
+    fn compresses(&self) -> bool {
+        self.replica().compresses()
+    }
+
+    fn segment_bytes(&self, settings: &LogSettings) -> u64 {
+        self.replica().segment_bytes(settings)
+    }
+
     fn enforces_retention(&self) -> bool {
         self.member.consensus.leader() == Some(self.member.id())
     }
@@ -105,17 +122,25 @@ impl ServedLog for NodeLog<'_> {
         self.table.replica().with_log(&self.log, |log| Ok(log.pack_status()))
     }
 
-    fn prepare_pass(&self) -> Result<Offset, LogError> {
-        self.table.replica().prepare_pass(&self.log, now_us())
+    fn start_of_newest(&self, frame_bytes: u64) -> Result<Offset, LogError> {
+        self.table.replica().with_log(&self.log, |log| Ok(log.start_of_newest(frame_bytes)))
+    }
+
+    fn prepare_pass(
+        &self,
+        options: &PackOptions,
+        may_checkpoint: &mut bool,
+    ) -> Result<Offset, LogError> {
+        self.table.replica().prepare_pass(&self.log, options.before, may_checkpoint, now_us())
     }
 
     fn pack(
         &self,
         files: &Log,
         options: &PackOptions,
-        progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+        control: &mut dyn PassControl,
     ) -> Result<Packed, LogError> {
-        let packed = self.table.replica().pack((&self.log, files), options, now_us(), progress);
+        let packed = self.table.replica().pack((&self.log, files), options, now_us(), control);
         if let Err(damage @ LogError::Corrupt(_)) = &packed {
             self.table.member.links.damage.note(damage);
         }

@@ -16,7 +16,9 @@ use tokio::time::{Instant, timeout};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
 use crate::log::replica::Growth;
-use crate::service::{DiskCheck, DiskLevel, DiskUse, DiskWatch, ServiceError, Usage, Watermarks};
+use crate::service::{
+    DiskCheck, DiskLevel, DiskUse, DiskWatch, ServiceError, TemporaryBytes, Usage, Watermarks,
+};
 
 /// The largest ballast.
 const MAX_BALLAST_BYTES: u64 = 16 << 20;
@@ -77,6 +79,7 @@ pub(crate) enum Claimant {
 #[derive(Debug, Default)]
 pub(crate) struct Disk {
     dir: PathBuf,
+    pub(crate) temporary: TemporaryBytes,
     /// Held during a measurement, which may block.
     check: Mutex<Option<DiskCheck>>,
     state: Arc<Mutex<DiskState>>,
@@ -88,6 +91,8 @@ pub(crate) struct Disk {
 struct DiskState {
     level: DiskLevel,
     watermarks: Option<Watermarks>,
+    /// The packer's temporary file. The level leaves it out, but no reservation may count on its space.
+    temporary: Space,
     /// Reserved, and not written yet.
     pending: Space,
     /// Written since the last measurement began.
@@ -137,7 +142,7 @@ impl DiskState {
                 usage.available.saturating_sub(marks.headroom(usage) / 4)
             }
         };
-        let needed = space + self.pending + self.written;
+        let needed = space + self.pending + self.written + self.temporary;
         let has_inodes = self.level.inodes.is_none_or(|inodes| match claimant {
             Claimant::Snapshot => needed.n_inodes <= inodes.available,
             // Records need inodes, too, for the next segment.
@@ -158,7 +163,7 @@ impl Disk {
     }
 
     pub(crate) fn set_watch(&self, watch: DiskWatch) {
-        *self.check.lock() = Some(DiskCheck::new(watch, self.dir.clone()));
+        *self.check.lock() = Some(DiskCheck::new(watch, self.dir.clone(), self.temporary.clone()));
     }
 
     pub(crate) fn usage(&self) -> Option<DiskUse> {
@@ -178,6 +183,13 @@ impl Disk {
     pub(crate) fn rejection_as_leader(&self) -> Option<ServiceError> {
         let state = self.state.lock();
         state.level.rejection.clone().or_else(|| state.quorum_rejection.clone())
+    }
+
+    /// The free space below which this node would reject records as the leader.
+    pub(crate) fn min_free_bytes(&self) -> u64 {
+        let state = self.state.lock();
+        let marks = state.watermarks.zip(state.level.usage);
+        marks.map_or(0, |(marks, usage)| marks.headroom(usage.bytes()) / 2)
     }
 
     /// Whether this node rejects the leader's entries for lack of space.
@@ -271,6 +283,7 @@ impl Disk {
             let mut state = self.state.lock();
             state.level.note(usage, inodes, check.watch.watermarks);
             state.watermarks = check.watch.watermarks;
+            state.temporary.n_bytes = check.temporary_bytes;
             state.written = state.written - written;
             state.unmeasured_bytes -= unmeasured_bytes;
         }

@@ -81,6 +81,16 @@ impl SettingsChange {
 }
 
 impl LogSettings {
+    /// A `retain_age` in milliseconds that keeps all records, like [`u64::MAX`]. It also records that a Kafka client has
+    /// asked for the policy `compact,delete`, which a compacted log without a limit wouldn't show otherwise.
+    pub(crate) const DELETE_WITHOUT_LIMIT_MS: u64 = u64::MAX - 1;
+
+    /// Whether an age or a lag is a limit, and doesn't stand for "unlimited".
+    #[cfg(feature = "directory")]
+    pub(crate) fn is_limited(time: &Duration) -> bool {
+        LogSettings::age_to_ms(*time) < LogSettings::DELETE_WITHOUT_LIMIT_MS
+    }
+
     /// The configuration of a log with these settings.
     pub(crate) fn apply_to(&self, config: &LogConfig) -> LogConfig {
         LogConfig {
@@ -145,7 +155,13 @@ impl LogSettings {
     /// These settings after a change.
     pub(crate) fn changed(self, change: SettingsChange) -> LogSettings {
         let own = self.to_numbers();
-        LogSettings::from_numbers(std::array::from_fn(|n| change.0[n].unwrap_or(own[n])))
+        let mut new =
+            LogSettings::from_numbers(std::array::from_fn(|n| change.0[n].unwrap_or(own[n])));
+        let delete_without_limit = Duration::from_millis(LogSettings::DELETE_WITHOUT_LIMIT_MS);
+        if self.compact && !new.compact && new.retain_age == Some(delete_without_limit) {
+            new.retain_age = Some(Duration::MAX);
+        }
+        new
     }
 
     pub(crate) fn validate(&self) -> Result<(), CatalogError> {

@@ -8,9 +8,11 @@ use std::sync::Arc;
 
 use crate::log::format::pack::PackHead;
 use crate::log::log::Log;
+use crate::log::packing::control::PassControl;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::Pass;
+use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::segments::pack::Pack;
 use crate::log::segments::segment::Segment;
@@ -24,7 +26,7 @@ impl Log {
     /// meanwhile. Call [`Log::seal`] first to include the newest records.
     ///
     /// A pass may leave work for the next one: keys that didn't fit into memory, packs that have become small enough to
-    /// merge, and delete markers.
+    /// merge, and delete markers. Before it compacts, it saves the table by which a server recognizes retries.
     ///
     /// # Errors
     /// `Corrupt`, `Damaged`, `Closed`, `DiskFull` or an I/O error. Packs that were finished stay, and no record is
@@ -33,14 +35,31 @@ impl Log {
         self.pack_with(options, &mut |_| ControlFlow::Continue(()))
     }
 
-    /// Like [`Log::pack`]. Calls `progress` about once per MiB, which can stop the pass.
+    /// Like [`Log::pack`]. Calls `progress` about once per MiB, and before each pack replaces segments. It can stop the
+    /// pass.
     ///
     /// # Errors
     /// The errors of [`Log::pack`].
     pub fn pack_with(
         &self,
         options: &PackOptions,
-        progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+        mut progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+    ) -> Result<Packed, LogError> {
+        let mut options = options.clone();
+        if options.compact {
+            let _packing = self.packing.lock();
+            self.permanent_rejection().map_or(Ok(()), Err)?;
+            options.keep_from = options.keep_from.min(self.next_offset());
+            LogProducers::without_server().save_before_compaction(self)?;
+        }
+        self.run_pass(&options, &mut progress)
+    }
+
+    /// Runs a pass for a caller that has saved the producer table.
+    pub(crate) fn run_pass(
+        &self,
+        options: &PackOptions,
+        control: &mut dyn PassControl,
     ) -> Result<Packed, LogError> {
         let _packing = self.packing.lock();
         self.permanent_rejection().map_or(Ok(()), Err)?;
@@ -49,15 +68,8 @@ impl Log {
             merge_bytes: options.merge_bytes.min(self.config.segment_bytes),
             ..options.clone()
         };
-        let pass = Pass {
-            dir: &self.dir,
-            view: &self.view,
-            now_us: options.now_us.unwrap_or_else(unix_micros),
-            options,
-            on_progress: progress,
-            progress: PackProgress::default(),
-            packed: Packed::default(),
-        };
+        let now_us = options.now_us.unwrap_or_else(unix_micros);
+        let pass = Pass::new(&self.dir, &self.view, options, now_us, control);
         pass.run(&|inputs, new, pack| self.swap(inputs, new, pack))
     }
 

@@ -4,7 +4,7 @@ use std::mem;
 use std::sync::Arc;
 
 use crate::log::log::{CommittedLog, Log};
-use crate::log::types::LogError;
+use crate::log::types::{LogError, Offset};
 use crate::log::writing::group::Group;
 use crate::log::writing::writer::{Appended, WriteBuffer};
 
@@ -12,6 +12,18 @@ impl Log {
     /// All records, committed or not. A standalone server has no consensus layer that would commit them.
     pub(crate) fn appended(&self) -> CommittedLog {
         CommittedLog::new(Arc::clone(&self.view), Arc::clone(&self.tailing_readers))
+    }
+
+    /// The base offset of the newest segments that together have `frame_bytes` before compression; 0 if all have less.
+    pub(crate) fn start_of_newest(&self, frame_bytes: u64) -> Offset {
+        self.view.segments().start_of_newest(frame_bytes)
+    }
+
+    /// Like [`Log::seal`], also while appends wait for free space. Compacting the segment may be what frees some.
+    pub(crate) fn seal_to_pack(&self) -> Result<(), LogError> {
+        let mut writer = self.writer();
+        writer.resume_without_space()?;
+        if writer.is_active_empty() { Ok(()) } else { writer.roll() }
     }
 
     /// Like [`Log::append_group`], for the batches that `fill` adds. They are encoded in `buffer`, so that a thousand

@@ -30,10 +30,12 @@ pub struct PackOptions {
     pub merge_bytes: u64,
     /// Compaction merges only neighbours whose records span at most this time, so that retention can remove them.
     pub merge_age: Option<Duration>,
-    /// The free disk space. A rewrite whose inputs are larger fails before it begins. Default: no limit.
+    /// The free disk space. A pack that would be larger isn't written, and the pass fails. Default: no limit.
     pub free_bytes: u64,
     /// The time in Unix microseconds. Default: the system's clock.
     pub now_us: Option<u64>,
+    /// A cluster has truncated the records below this offset, so a pack leaves them out.
+    pub(crate) trimmed_to: Offset,
 }
 
 impl Default for PackOptions {
@@ -49,6 +51,7 @@ impl Default for PackOptions {
             merge_age: None,
             free_bytes: u64::MAX,
             now_us: None,
+            trimmed_to: Offset(0),
         }
     }
 }

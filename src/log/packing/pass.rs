@@ -2,13 +2,14 @@
 //!
 //! Invariants
 //! - A record is removed only for a successor in a sealed segment, which is durable.
-//! - Groups are swapped oldest first, so a key's older values are gone before its delete marker can be purged.
+//! - A delete marker is purged only below `clean_to`, where earlier passes have removed the older values of its key. So
+//!   groups don't depend on each other, and one may be skipped.
 //! - Damage ends the pass, since a record that can't be read may be anybody's successor.
 
 use std::io;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use super::control::PassControl;
 use super::key_map::KeyMap;
 use super::new_pack::NewPack;
 use super::options::{PackOptions, PackProgress, Packed};
@@ -31,13 +32,23 @@ pub(in crate::log) type Swap<'a> =
 
 /// A pass, with the limits of its log in `options`.
 pub(in crate::log) struct Pass<'a> {
-    pub(in crate::log) dir: &'a LogDir,
-    pub(in crate::log) view: &'a Arc<View>,
-    pub(in crate::log) options: PackOptions,
-    pub(in crate::log) now_us: u64,
-    pub(in crate::log) on_progress: &'a mut dyn FnMut(PackProgress) -> ControlFlow<()>,
-    pub(in crate::log) progress: PackProgress,
-    pub(in crate::log) packed: Packed,
+    dir: &'a LogDir,
+    view: &'a Arc<View>,
+    options: PackOptions,
+    now_us: u64,
+    control: &'a mut dyn PassControl,
+    progress: PackProgress,
+    packed: Packed,
+    /// The size of the pack that is being written.
+    temporary_bytes: u64,
+}
+
+/// What becomes of the blocks of a new pack.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Output {
+    Write,
+    /// They are only counted, to see whether the pack would fit on the disk.
+    DryRun,
 }
 
 /// Why a pass ends early.
@@ -58,15 +69,31 @@ struct Filter {
     limits: Compaction,
 }
 
-impl Pass<'_> {
+impl<'a> Pass<'a> {
+    pub(in crate::log) fn new(
+        dir: &'a LogDir,
+        view: &'a Arc<View>,
+        options: PackOptions,
+        now_us: u64,
+        control: &'a mut dyn PassControl,
+    ) -> Pass<'a> {
+        let progress = PackProgress::default();
+        let packed = Packed::default();
+        Pass { dir, view, options, now_us, control, progress, packed, temporary_bytes: 0 }
+    }
+
     pub(in crate::log) fn run(mut self, swap: &Swap<'_>) -> Result<Packed, LogError> {
         loop {
             let lowest = self.view.lowest();
+            let freed_bytes = self.freed_bytes();
             match self.rewrite_all(swap) {
                 Ok(()) => return Ok(self.packed),
                 Err(Interruption::Stopped) => {
                     return Ok(Packed { is_stopped: true, ..self.packed });
                 }
+                // A pack that didn't fit may fit into the space that the others have freed.
+                Err(Interruption::Failed(error))
+                    if error.is_full_disk() && self.freed_bytes() > freed_bytes => {}
                 // Retention has removed inputs meanwhile.
                 Err(Interruption::Failed(LogError::OutOfRange { .. }))
                     if self.view.lowest() > lowest => {}
@@ -78,13 +105,25 @@ impl Pass<'_> {
     fn rewrite_all(&mut self, swap: &Swap<'_>) -> Result<(), Interruption> {
         let inputs = self.inputs()?;
         let filter = if self.options.compact { self.map_keys(&inputs)? } else { None };
-        let groups = plan::groups(inputs, filter.as_ref().map(|it| it.limits), &self.options);
+        // Small packs may fit one after the other where a merged one doesn't.
+        let merge_bytes = self.options.merge_bytes.min(self.free_bytes() / 2);
+        let options = PackOptions { merge_bytes, ..self.options.clone() };
+        let groups = plan::groups(inputs, filter.as_ref().map(|it| it.limits), &options);
         let n_bytes: u64 = groups.iter().flat_map(Group::segments).map(|it| it.frame_bytes()).sum();
         self.progress.total_bytes = self.progress.done_bytes + n_bytes;
-        for group in &groups {
-            self.rewrite(group, filter.as_ref().filter(|_| group.is_compacted), swap)?;
+        let mut skipped = Ok(());
+        for group in groups {
+            let rewritten =
+                self.rewrite(&group, filter.as_ref().filter(|_| group.is_compacted), swap);
+            // The inputs take disk space for as long as their files are open.
+            drop(group);
+            self.set_temporary_bytes(0);
+            match rewritten {
+                Err(Interruption::Failed(ref error)) if error.is_full_disk() => skipped = rewritten,
+                other => other?,
+            }
         }
-        Ok(())
+        skipped
     }
 
     /// The sealed segments within the limit, without those that have frames of the Go original.
@@ -99,11 +138,21 @@ impl Pass<'_> {
                 break;
             }
             if let Some((first_timestamp_us, last_timestamp_us)) = self.times_of(segment)? {
+                let has_trimmed = self.has_trimmed(segment)?;
                 let segment = Arc::clone(segment);
-                inputs.push(Input { segment, first_timestamp_us, last_timestamp_us });
+                inputs.push(Input { segment, first_timestamp_us, last_timestamp_us, has_trimmed });
             }
         }
         Ok(inputs)
+    }
+
+    fn has_trimmed(&self, segment: &Segment) -> Result<bool, LogError> {
+        let end = self.options.trimmed_to.min(segment.next());
+        if segment.base >= end {
+            return Ok(false);
+        }
+        let mut scan = Scan::new(self.view, segment.base)?;
+        Ok(scan.next_record().transpose()?.is_some_and(|first| first.offset < end))
     }
 
     fn times_of(&self, segment: &Segment) -> Result<Option<(u64, u64)>, LogError> {
@@ -152,20 +201,14 @@ impl Pass<'_> {
         let segments = Vec::from_iter(group.segments().cloned());
         let n_bytes: u64 = segments.iter().map(|it| it.extent().end + it.index_bytes()).sum();
         let head = self.head_of(&segments, filter);
-        let saved_bytes = self.packed.bytes_before.saturating_sub(self.packed.bytes_after);
-        let needed_bytes = segments.iter().map(|it| plan::max_packed_bytes(it, &self.options));
-        if needed_bytes.sum::<u64>() > self.options.free_bytes.saturating_add(saved_bytes) {
-            let path = self.dir.store_path(head.base);
-            return Err(LogError::io("rewrite", &path, io::ErrorKind::StorageFull.into()).into());
+        if group.max_packed_bytes(&self.options) > self.free_bytes() {
+            self.progress.total_bytes += segments.iter().map(|it| it.frame_bytes()).sum::<u64>();
+            self.fill_pack(group, head, filter, Output::DryRun)?;
         }
-        let mut new = NewPack::create(self.dir, head)?;
-        let mut n_removed = 0;
-        for input in &group.inputs {
-            new.writer.note_time(input.first_timestamp_us);
-            n_removed += self.copy(&input.segment, filter, &mut new)?;
-            new.writer.note_time(input.last_timestamp_us);
-        }
+        let (mut new, n_removed) = self.fill_pack(group, head, filter, Output::Write)?;
         let pack = new.finish()?;
+        // Syncing and verifying may have taken long, so the caller gets a last chance to stop.
+        self.check()?;
         if !swap(&segments, &new, &pack)? {
             return Err(self.view.out_of_range(head.base).into());
         }
@@ -177,7 +220,28 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// A pack says all that its inputs lacked.
+    /// Copies the records of a group that stay into a new pack. Also returns the number of the others.
+    fn fill_pack(
+        &mut self,
+        group: &Group,
+        head: PackHead,
+        filter: Option<&Filter>,
+        output: Output,
+    ) -> Result<(NewPack, u64), Interruption> {
+        let mut new = NewPack::create(self.dir, head)?;
+        new.writer.flushes_itself = false;
+        let mut n_removed = 0;
+        for input in &group.inputs {
+            new.writer.note_time(input.first_timestamp_us);
+            n_removed += self.copy(&input.segment, filter, &mut new, output)?;
+            new.writer.note_time(input.last_timestamp_us);
+        }
+        let file_bytes = new.writer.end_blocks().map_err(|error| new.write_failed(error))?;
+        self.reserve(file_bytes, output)?;
+        Ok((new, n_removed))
+    }
+
+    /// Builds the new pack's head, which keeps how far the inputs were compacted and purged.
     fn head_of(&self, segments: &[Arc<Segment>], filter: Option<&Filter>) -> PackHead {
         let heads = || segments.iter().filter_map(|segment| segment.pack.as_deref());
         let old = heads().next().copied().unwrap_or_default();
@@ -198,6 +262,7 @@ impl Pass<'_> {
         segment: &Segment,
         filter: Option<&Filter>,
         new: &mut NewPack,
+        output: Output,
     ) -> Result<u64, Interruption> {
         let mut n_removed = 0;
         let unless_removed = |error| self.view.unless_removed(segment.base, error);
@@ -207,25 +272,80 @@ impl Pass<'_> {
                 Item::Lost(offsets) => new.writer.put_lost(offsets),
                 Item::Frame(record, frame) => {
                     self.count(record.frame_bytes)?;
-                    if filter.is_some_and(|filter| filter.removes(record, &mut new.writer.head)) {
+                    if record.offset < self.options.trimmed_to
+                        || filter.is_some_and(|it| it.removes(record, &mut new.writer.head))
+                    {
                         n_removed += 1;
                         return Ok(());
                     }
                     new.writer.put(record, frame)
                 }
             };
-            written.map_err(|error| Interruption::Failed(new.write_failed(error)))
+            written.map_err(|error| new.write_failed(error))?;
+            if new.writer.needs_flush() { self.flush(new, output) } else { Ok(()) }
         })?;
         new.writer.extend_to(segment.next());
         Ok(n_removed)
     }
 
+    fn flush(&mut self, new: &mut NewPack, output: Output) -> Result<(), Interruption> {
+        self.reserve(new.head().table_position, output)?;
+        match output {
+            Output::Write => new.writer.flush().map_err(|error| new.write_failed(error))?,
+            Output::DryRun => new.writer.discard_unwritten(),
+        }
+        Ok(())
+    }
+
+    /// Checks that the temporary file may grow to `file_bytes`.
+    fn reserve(&mut self, file_bytes: u64, output: Output) -> Result<(), Interruption> {
+        if file_bytes - self.temporary_bytes > self.free_bytes() {
+            return Err(self.lack_of_space());
+        }
+        if output == Output::Write {
+            self.set_temporary_bytes(file_bytes);
+        }
+        Ok(())
+    }
+
+    fn lack_of_space(&self) -> Interruption {
+        LogError::io("write a pack in", &self.dir.path, io::ErrorKind::StorageFull.into()).into()
+    }
+
+    fn set_temporary_bytes(&mut self, n_bytes: u64) {
+        self.temporary_bytes = n_bytes;
+        self.control.set_temporary_bytes(n_bytes);
+    }
+
+    /// How many more bytes the pass may write, by its options and by its caller.
+    fn free_bytes(&mut self) -> u64 {
+        let allowed = self.options.free_bytes.saturating_add(self.freed_bytes());
+        allowed.saturating_sub(self.temporary_bytes).min(self.control.free_bytes())
+    }
+
+    /// The space that the finished packs have freed.
+    const fn freed_bytes(&self) -> u64 {
+        self.packed.bytes_before.saturating_sub(self.packed.bytes_after)
+    }
+
+    /// Counts bytes that were read, and asks the caller now and then whether to continue.
     fn count(&mut self, n_bytes: u64) -> Result<(), Interruption> {
         let before = self.progress.done_bytes;
         self.progress.done_bytes += n_bytes;
         let is_due =
             before == 0 || before / PROGRESS_BYTES < self.progress.done_bytes / PROGRESS_BYTES;
-        if is_due && (self.on_progress)(self.progress).is_break() {
+        if !is_due {
+            return Ok(());
+        }
+        // Appends may have used up the free space while this pass was only reading.
+        if self.temporary_bytes > 0 && self.control.free_bytes() == 0 {
+            return Err(self.lack_of_space());
+        }
+        self.check()
+    }
+
+    fn check(&mut self) -> Result<(), Interruption> {
+        if self.control.check(self.progress).is_break() {
             return Err(Interruption::Stopped);
         }
         Ok(())

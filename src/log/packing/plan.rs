@@ -14,6 +14,8 @@ pub(super) struct Input {
     pub(super) segment: Arc<Segment>,
     pub(super) first_timestamp_us: u64,
     pub(super) last_timestamp_us: u64,
+    /// Whether it still stores records that the cluster has truncated.
+    pub(super) has_trimmed: bool,
 }
 
 /// The limits of one pass's compaction.
@@ -24,7 +26,8 @@ pub(super) struct Compaction {
     /// Delete markers below this offset are purged.
     pub(super) purge_to: Offset,
     pub(super) aging: Aging,
-    /// Whether markers wait for `aging` to be written.
+    /// True if some delete markers haven't begun their retention period. The first pack is then rewritten to record
+    /// its start.
     starts_aging: bool,
 }
 
@@ -98,17 +101,18 @@ pub(super) fn groups(
         }
     }
     groups.retain(|group| {
-        let [Input { segment, .. }] = &group.inputs[..] else { return true };
+        let [Input { segment, has_trimmed, .. }] = &group.inputs[..] else { return true };
         let is_compressed = segment.pack.as_ref().is_some_and(|head| head.is_compressed);
         let changes = |it: Compaction| it.changes(segment, Some(segment.base) == first_pack);
-        (options.compress && !is_compressed)
+        *has_trimmed
+            || (options.compress && !is_compressed)
             || (group.is_compacted && compaction.is_some_and(changes))
     });
     groups
 }
 
 /// About the most that a segment adds to a pack. Without compression, a compressed one grows.
-pub(super) fn max_packed_bytes(segment: &Segment, options: &PackOptions) -> u64 {
+fn max_packed_bytes(segment: &Segment, options: &PackOptions) -> u64 {
     segment.extent().end.max(if options.compress { 0 } else { segment.frame_bytes() })
 }
 
@@ -121,6 +125,12 @@ impl Group {
         self.is_compacted
             && last.segment.next() == input.segment.base
             && options.merge_age.is_none_or(|age| span_us <= micros(age))
+    }
+
+    /// An upper bound on the size of the group's pack, with an allowance for the headers of blocks and the table.
+    pub(super) fn max_packed_bytes(&self, options: &PackOptions) -> u64 {
+        let n_bytes: u64 = self.segments().map(|it| max_packed_bytes(it, options)).sum();
+        n_bytes + n_bytes / 100 + 4096
     }
 
     pub(super) fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {

@@ -36,6 +36,15 @@ pub struct SegmentInfo {
     pub index_bytes: u64,
 }
 
+impl SegmentInfo {
+    /// Whether it is a pack of several offsets: only those have fewer index entries than offsets.
+    #[cfg(feature = "program")]
+    pub(crate) fn is_pack(&self) -> bool {
+        let n_entries = self.index_bytes / crate::log::segments::index::ENTRY_BYTES;
+        n_entries < self.next_offset.since(self.base_offset)
+    }
+}
+
 /// The segments and the visible offsets of one log.
 #[derive(Debug)]
 pub(in crate::log) struct View {

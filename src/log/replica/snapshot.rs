@@ -8,9 +8,9 @@
 //! The node's own records may include the values that those markers have deleted.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use super::applied_log::AppliedLog;
 use super::log_files::open_unsynced;
@@ -176,7 +176,7 @@ impl Replica {
     ) -> Result<LogCopy, LogError> {
         let dir = self.copy_dir(entry.id);
         let mut config = entry.settings.apply_to(&self.config.log);
-        let compresses = entry.settings.compress.unwrap_or(self.compresses.load(Ordering::Relaxed));
+        let compresses = entry.settings.compress.unwrap_or(self.compresses());
         if compresses {
             config.segment_bytes = config.segment_bytes.min(MAX_ACTIVE_BYTES);
         }

@@ -15,8 +15,8 @@ use crate::locks::Mutex;
 use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
-    Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, PackStatus,
-    SegmentInfo,
+    Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, PackOptions,
+    PackStatus, SegmentInfo,
 };
 use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
@@ -312,13 +312,27 @@ impl ServedLog for Arc<Slot> {
         }
     }
 
-    fn prepare_pass(&self) -> Result<Offset, LogError> {
-        self.changing(|log| {
-            let next = log.next_offset();
-            // A scan for producers stops at removed records, so the saved table has to cover them.
-            self.producers.save_before_trim(log, next);
-            Ok(next)
-        })
+    fn start_of_newest(&self, frame_bytes: u64) -> Result<Offset, LogError> {
+        match self.if_open(|log| log.start_of_newest(frame_bytes)) {
+            Some(start) => Ok(start),
+            None => Ok(self
+                .owner
+                .as_ref()
+                .ok_or(LogError::Closed)?
+                .peek(self)?
+                .start_of_newest(frame_bytes)),
+        }
+    }
+
+    fn seal_to_pack(&self) -> Result<(), LogError> {
+        self.changing(Log::seal_to_pack)
+    }
+
+    fn prepare_pass(&self, options: &PackOptions, _: &mut bool) -> Result<Offset, LogError> {
+        if options.compact {
+            self.changing(|log| self.producers.save_before_compaction(log))?;
+        }
+        Ok(options.before)
     }
 
     fn with_files(

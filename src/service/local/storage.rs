@@ -11,7 +11,7 @@ use super::slot::Slot;
 use crate::log::LogError;
 use crate::service::ServiceError;
 use crate::service::appends::queue::{LocalLogConfig, QueueBudget};
-use crate::service::disk::DiskLevel;
+use crate::service::disk::{DiskLevel, TemporaryBytes};
 use crate::service::periodic::Background;
 
 #[derive(Debug)]
@@ -19,6 +19,7 @@ pub(in crate::service) struct Storage {
     pub(super) budget: QueueBudget,
     pub(super) pool: Pool<Slot>,
     pub(in crate::service) disk: watch::Sender<DiskLevel>,
+    pub(in crate::service) temporary: TemporaryBytes,
     pub(in crate::service) background: Background,
 }
 
@@ -30,6 +31,7 @@ impl Storage {
             budget: QueueBudget::new(config),
             pool: Pool::start(config.max_group_bytes, Box::new(write))?,
             disk: watch::Sender::default(),
+            temporary: TemporaryBytes::default(),
             background: Background::default(),
         })
     }

@@ -10,7 +10,9 @@ use tokio::sync::watch;
 
 use super::directory::Directory;
 use crate::locks::Mutex;
-use crate::log::{Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, TopicChange};
+use crate::log::{
+    Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, TopicChange,
+};
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::{DiskLevel, LogTable, ServedLog};
 
@@ -177,6 +179,18 @@ impl LogTable for Slots {
 
     fn accepts_appends(&self) -> bool {
         self.disk.borrow().rejection.is_none()
+    }
+
+    fn lacks_space(&self) -> bool {
+        !self.accepts_appends()
+    }
+
+    fn compresses(&self) -> bool {
+        self.directory.config.packing.compress
+    }
+
+    fn segment_bytes(&self, settings: &LogSettings) -> u64 {
+        settings.segment_bytes.unwrap_or(self.directory.log_config.segment_bytes)
     }
 
     fn enforces_retention(&self) -> bool {

@@ -1,14 +1,14 @@
 //! What the `Logs` service needs of a standalone server or of a cluster node.
 
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
 use super::handle::LogHandle;
 use crate::log::{
-    Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, Offset, PackOptions,
-    PackProgress, PackStatus, Packed, TopicChange,
+    Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    PackOptions, PackStatus, Packed, PassControl, TopicChange,
 };
 use crate::service::{BrokerInfo, Meter, RetainedLog, ServiceError};
 
@@ -96,6 +96,20 @@ pub(crate) trait LogTable: Send + Sync {
     /// Whether appends are accepted, unless their log has a problem of its own.
     fn accepts_appends(&self) -> bool;
 
+    /// Whether this server's own disk is too full for more records. A node without a leader never says so.
+    fn lacks_space(&self) -> bool;
+
+    /// The free space below which appends are rejected, even if the watermarks would allow them.
+    fn min_free_bytes(&self) -> u64 {
+        0
+    }
+
+    /// Whether logs without a setting of their own are compressed.
+    fn compresses(&self) -> bool;
+
+    /// The size at which a log with these settings starts a new segment.
+    fn segment_bytes(&self, settings: &LogSettings) -> u64;
+
     /// Whether this server decides now which segments are removed.
     fn enforces_retention(&self) -> bool;
 }
@@ -112,8 +126,22 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
     /// What is packed, and what is left to pack. Reads the files of a closed log.
     fn pack_status(&self) -> Result<PackStatus, LogError>;
 
-    /// Makes durable what a pass relies on, and returns the offset up to which it may rewrite sealed segments.
-    fn prepare_pass(&self) -> Result<Offset, LogError>;
+    /// See [`Log::start_of_newest`]. Reads the files of a closed log.
+    fn start_of_newest(&self, frame_bytes: u64) -> Result<Offset, LogError>;
+
+    /// Seals the active segment for a pass.
+    fn seal_to_pack(&self) -> Result<(), LogError> {
+        self.seal()
+    }
+
+    /// Makes durable what a pass with these options relies on, and returns the offset up to which it may rewrite sealed
+    /// segments. On a node that may fall short of `options.before`, unless `may_checkpoint` is set. A checkpoint
+    /// clears that flag.
+    fn prepare_pass(
+        &self,
+        options: &PackOptions,
+        may_checkpoint: &mut bool,
+    ) -> Result<Offset, LogError>;
 
     /// Calls `work` with the open log, which isn't closed meanwhile.
     fn with_files(
@@ -126,9 +154,9 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
         &self,
         files: &Log,
         options: &PackOptions,
-        progress: &mut dyn FnMut(PackProgress) -> ControlFlow<()>,
+        control: &mut dyn PassControl,
     ) -> Result<Packed, LogError> {
-        files.pack_with(options, progress)
+        files.run_pass(options, control)
     }
 
     /// Whether a pass has to stop, because the log is to be closed, reconfigured or deleted.

@@ -1,31 +1,51 @@
 //! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, log after log.
+//! `schedule` decides what is due, and `run` runs one pass. `log/packing` explains the pass itself.
+//!
+//! Four things decide which records a log keeps and how much disk it takes, each on a thread of its own: the packer,
+//! retention, the disk watermarks and holding cursors. This table says what each may do while another is at work.
+//! `tests/engine/packer_pairs.rs` tests each pair, and `tests/disks/compaction.py` those with the disk on a real small one.
+//!
+//! | pair | rules |
+//! | --- | --- |
+//! | packer, retention | The packer's seal gives a size limit nothing more to remove: a packed log keeps at least `segment_bytes`. |
+//! | | Retention may remove the inputs of a running pass. The pass then starts again with what is left. |
+//! | | A pass leaves out the records that a cluster has truncated, and merges no more than a quarter of a limit. |
+//! | packer, watermarks | The temporary file of a pass doesn't count towards the watermarks. |
+//! | | While appends are accepted, a pass leaves some free space for them. If it can't, it fails and is retried. |
+//! | | While appends are rejected for lack of space, all new records are compacted at once, if the output fits. |
+//! | packer, holds | A pass keeps the records from a hold on, up to `hold_bytes`. |
+//! | | A pass starts again if a hold is added or moved back while it runs, or if the log's settings change. |
+//! | | The records that a hold or the minimum lag has kept from a pass are compacted once they are released. |
+//! | retention, watermarks | Retention continues on a full disk. A full disk never makes it remove more. |
+//! | retention, holds | Retention keeps the segments from a hold on, up to `hold_bytes`. |
+//! | watermarks, holds | A full disk doesn't override a hold. Cursors can still be moved and deleted, which frees the space. |
 
+mod keep_from;
+mod run;
 mod schedule;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::ControlFlow;
-use std::panic;
 use std::sync::Arc;
-use std::thread;
 use std::time::{Duration, Instant};
 
-use self::schedule::{Policy, Schedule, Step};
+use self::keep_from::KeepFrom;
+use self::run::PassRun;
+use self::schedule::{Policy, Schedule, Situation, Step};
 use super::backend::{LogTable, ServedLog};
 use crate::log::{
-    CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, Log, LogEntry, LogError, LogId, LogSettings,
-    Offset, PackOptions, Packed, held_before,
+    CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings, Offset,
+    PackOptions,
 };
-use crate::platform;
-use crate::service::Background;
+use crate::service::{Background, ServiceError, TemporaryBytes};
 use crate::telemetry::PackFigures;
-use crate::text::time::now_us;
 
-/// The pause between two looks at all logs.
+/// The pause between two checks of all logs.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Lets requests go before a pass, which still gets a tenth of a busy core.
-const PASS_NICENESS: i32 = 10;
+/// A node's checkpoint syncs all logs that were written. After one for a pass, the next has to wait this many times as
+/// long as that one took, and at least one tick. The passes that fall due meanwhile share it.
+const CHECKPOINT_PAUSE_FACTOR: u32 = 10;
 
 /// How a server packs its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +55,7 @@ pub struct Packing {
     pub compress: bool,
     /// How long delete markers stay in compacted logs without a setting of their own. By default for good.
     pub retain_deletes: Option<Duration>,
-    /// The time between sealing a segment and compacting it, in which retries are recognized. Default 10 minutes.
+    /// The time between sealing a segment and compacting it, unless the disk is full. Default 10 minutes.
     pub delay: Duration,
     /// The memory for the keys of a pass. Default 100 MiB.
     pub memory_bytes: u64,
@@ -56,6 +76,16 @@ struct Packer {
     table: Arc<dyn LogTable>,
     config: Packing,
     hold_bytes: u64,
+    temporary: TemporaryBytes,
+    /// The earliest time at which a node may take another checkpoint for a pass.
+    next_checkpoint: Instant,
+}
+
+/// What the packer remembers of one log.
+#[derive(Default)]
+struct LogState {
+    schedule: Schedule,
+    keep_from: KeepFrom,
 }
 
 /// Starts the thread. It has its own, so that a long pass doesn't hold up retention.
@@ -63,30 +93,33 @@ pub(crate) fn start_packer(
     table: Arc<dyn LogTable>,
     config: Packing,
     hold_bytes: u64,
+    temporary: TemporaryBytes,
     background: &Background,
 ) -> io::Result<()> {
-    let packer = Packer { table, config, hold_bytes };
-    let mut schedules = BTreeMap::new();
-    background.start("proglog-pack", TICK, move || packer.tick(&mut schedules))
+    let next_checkpoint = Instant::now();
+    let mut packer = Packer { table, config, hold_bytes, temporary, next_checkpoint };
+    let mut states = BTreeMap::new();
+    background.start("proglog-pack", TICK, move || packer.tick(&mut states))
 }
 
 impl Packer {
-    fn tick(&self, schedules: &mut BTreeMap<LogId, Schedule>) {
+    fn tick(&mut self, states: &mut BTreeMap<LogId, LogState>) {
         // Without the catalog, settings and holds are unknown.
-        let Ok(catalog) = self.table.catalog() else { return };
-        let mut previous = std::mem::take(schedules);
+        let Ok(catalog) = self.table.refresh_catalog() else { return };
+        let table = Arc::clone(&self.table);
+        let mut previous = std::mem::take(states);
         for entry in catalog.logs() {
             let is_packed = self.policy(&entry.settings).is_some();
             let known = previous.remove(&entry.id);
             if !is_packed && known.is_none() {
                 continue;
             }
-            let mut schedule = known.unwrap_or_default();
+            let mut state = known.unwrap_or_default();
             // Requests for a log report why it can't be opened.
-            if let Ok(log) = self.table.log(entry) {
-                self.visit(entry, &*log, &mut schedule);
+            if let Ok(log) = table.log(entry) {
+                self.visit(entry, &*log, &mut state);
             }
-            schedules.extend(is_packed.then_some((entry.id, schedule)));
+            states.extend(is_packed.then_some((entry.id, state)));
         }
     }
 
@@ -105,23 +138,23 @@ impl Packer {
     }
 
     /// Does what is due in a log, and publishes its figures.
-    fn visit(&self, entry: &LogEntry, log: &dyn ServedLog, schedule: &mut Schedule) {
+    fn visit(&mut self, entry: &LogEntry, log: &dyn ServedLog, state: &mut LogState) {
         let policy = self.policy(&entry.settings);
-        if let Some(policy) = policy.filter(|_| schedule.may_try(Instant::now()))
-            && let Err(error) = self.step(entry, log, policy, schedule)
+        if let Some(policy) = policy
+            && let Err(error) = self.step(entry, log, policy, state)
         {
             let is_gone = matches!(
                 error,
                 LogError::Closed | LogError::Catalog(CatalogError::NoSuchLog { .. })
             );
             if !is_gone {
-                let pause = schedule.failed(Instant::now());
+                let pause = state.schedule.failed(error.is_full_disk(), Instant::now());
                 let log = entry.name.as_str();
                 tracing::error!(log, %error, ?pause, "packing failed, and will be retried");
             }
         }
         if let Some(metrics) = log.meter().metrics() {
-            let status = &schedule.status;
+            let status = &state.schedule.status;
             metrics.set_packing(policy.map(|policy| PackFigures {
                 dirty_bytes: if policy.compact {
                     status.dirty_bytes
@@ -130,129 +163,86 @@ impl Packer {
                 },
                 saved_bytes: status.saved_bytes(),
                 last_pass_us: status.last_pass_us,
-                n_failures: schedule.n_failures,
+                n_failures: state.schedule.n_failures,
             }));
         }
     }
 
     fn step(
-        &self,
+        &mut self,
         entry: &LogEntry,
         log: &dyn ServedLog,
         policy: Policy,
-        schedule: &mut Schedule,
+        LogState { schedule, keep_from }: &mut LogState,
     ) -> Result<(), LogError> {
+        let problem = log.problem();
+        let is_log_full = matches!(problem, Some(ServiceError::DiskFull(_)));
+        let lacks_space = is_log_full || self.table.lacks_space();
+        if !schedule.may_try(lacks_space, Instant::now()) {
+            return Ok(());
+        }
         // A log that hasn't changed isn't opened.
         let shape = (log.offsets(), log.segments().len());
         if schedule.shape.as_ref() != Some(&shape) {
             schedule.status = log.pack_status()?;
             schedule.shape = Some(shape);
         }
-        if !self.table.accepts_appends() || log.problem().is_some() {
+        if !run::may_pack(&*self.table) || (problem.is_some() && !is_log_full) {
             return Ok(());
         }
         let next = log.offsets().end;
-        match schedule.next_step(policy, next, Instant::now()) {
+        let situation = Situation { next, lacks_space, now: Instant::now() };
+        let mut kept_from = |limit| keep_from.estimate(log, entry, limit, self.hold_bytes);
+        match schedule.next_step(policy, situation, &mut kept_from)? {
             Step::Wait => {}
-            Step::Seal => log.seal()?,
+            Step::Seal => log.seal_to_pack()?,
             Step::SealForCompaction => {
-                log.seal()?;
+                log.seal_to_pack()?;
                 schedule.sealed(next, Instant::now());
             }
-            Step::Pass { compact_before } => {
-                let packed = self.pass(entry, log, compact_before)?;
-                schedule.status = log.pack_status()?;
-                schedule.passed(compact_before, &packed, Instant::now());
-            }
+            Step::Pass { compact_before } => self.pass(entry, log, compact_before, schedule)?,
         }
         Ok(())
     }
 
-    /// Runs a pass, which keeps the log open. Without `compact_before`, it only compresses.
+    /// Runs a pass, and tells the schedule how far it has come. Without `compact_before`, it only compresses.
     fn pass(
-        &self,
+        &mut self,
         entry: &LogEntry,
         log: &dyn ServedLog,
         compact_before: Option<Offset>,
-    ) -> Result<Packed, LogError> {
+        schedule: &mut Schedule,
+    ) -> Result<(), LogError> {
         let mut options = self.options(&entry.settings);
         options.compact = compact_before.is_some();
-        options.before = log.prepare_pass()?;
-        // Passes of other logs may have taken long since `entry` was read.
+        let active = || log.segments().last().map_or(Offset(0), |active| active.base_offset);
+        let wanted = compact_before.unwrap_or_else(active);
+        options.before = wanted;
+        let started = Instant::now();
+        let is_allowed = started >= self.next_checkpoint;
+        let mut may_checkpoint = is_allowed;
+        let covered = log.prepare_pass(&options, &mut may_checkpoint);
+        if is_allowed && !may_checkpoint {
+            self.next_checkpoint =
+                Instant::now() + TICK.max(started.elapsed() * CHECKPOINT_PAUSE_FACTOR);
+        }
+        options.before = covered?;
+        // Compacting a part now would rewrite the older records twice.
+        if options.compact && options.before < wanted && !is_allowed {
+            return Ok(());
+        }
+        // The passes of other logs may have taken long since `entry` was read.
         let catalog = self.table.refresh_catalog()?;
         let current = catalog.find(&entry.name, Some(entry.id))?;
-        let mut packed = Packed { is_stopped: true, ..Packed::default() };
         if current.settings != entry.settings {
-            return Ok(packed);
+            return Ok(());
         }
-        let mut progress = |_| match log.is_pass_in_the_way() || !self.table.accepts_appends() {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        };
-        log.with_files(&mut |files| {
-            if let Some(limit) = compact_before {
-                options.keep_from = self.lowered(files, current, limit)?;
-            }
-            let space = rustix::fs::statvfs(files.path());
-            options.free_bytes =
-                space.map_or(u64::MAX, |it| it.f_bavail.saturating_mul(it.f_frsize));
-            packed = with_low_priority(|| log.pack(files, &options, &mut progress))
-                .map_err(|error| LogError::io("start a thread to pack", files.path(), error))??;
-            Ok(())
-        })?;
-        report(entry, &packed);
-        Ok(packed)
-    }
-
-    /// Lowers the limit of a pass for the minimum lag, and for a holding cursor by at most `hold_bytes`.
-    fn lowered(&self, log: &Log, entry: &LogEntry, limit: Offset) -> Result<Offset, LogError> {
-        let limit = limit.min(entry.settings.first_within_lag(log, now_us())?);
-        let Some(hold) = entry.hold().filter(|hold| *hold < limit) else { return Ok(limit) };
-        // The limit may lie within a segment, whose records before it count as held, too.
-        let mut segments = log.segments();
-        segments.retain(|segment| segment.base_offset < limit);
-        segments
-            .iter_mut()
-            .for_each(|segment| segment.next_offset = segment.next_offset.min(limit));
-        Ok(held_before(&segments, limit, Some(hold), self.hold_bytes).max(hold))
-    }
-}
-
-/// Runs `work` on a thread of its own, since a priority can't be raised again, and new threads inherit it.
-fn with_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
-    thread::scope(|scope| {
-        let worker =
-            thread::Builder::new().name("proglog-pass".to_owned()).spawn_scoped(scope, || {
-                // A sandbox may forbid this, which only costs requests some CPU time.
-                let _ = platform::lower_thread_priority(PASS_NICENESS);
-                work()
-            })?;
-        Ok(worker.join().unwrap_or_else(|payload| panic::resume_unwind(payload)))
-    })
-}
-
-fn report(entry: &LogEntry, packed: &Packed) {
-    if packed.n_segments > 0 {
-        tracing::info!(
-            log = entry.name.as_str(),
-            segments = packed.n_segments,
-            removed = packed.n_removed,
-            bytes_before = packed.bytes_before,
-            bytes_after = packed.bytes_after,
-            "packed sealed segments"
-        );
-    }
-}
-
-#[cfg(all(test, target_os = "linux"))]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_pass_gets_a_lower_priority() {
-        let niceness = || rustix::process::getpriority_process(None).expect("a nice value");
-        let own = niceness();
-        assert_eq!(with_low_priority(niceness).expect("a thread"), (own + PASS_NICENESS).min(19));
-        assert_eq!(niceness(), own);
+        let run = PassRun::new(&*self.table, log, current, &self.temporary);
+        let mut packed = run.run(&mut options, compact_before, self.hold_bytes)?;
+        // The rest has to wait for a node's next checkpoint.
+        packed.is_stopped |= options.before < wanted;
+        schedule.status = log.pack_status()?;
+        schedule.passed(compact_before, options.keep_from, &packed, Instant::now());
+        Ok(())
     }
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
-use super::backend::LogTable;
+use super::backend::{LogTable, ServedLog};
 use super::catalog_space::SpaceWarning;
-use crate::log::{LogName, Offset, SegmentInfo, held_before};
+use crate::log::{LogEntry, LogName, Offset, SegmentInfo, held_before};
 use crate::service::retention::enforcer::{RetentionEnforcer, TICK};
 use crate::service::{Background, Retention};
 
@@ -16,7 +17,7 @@ pub(crate) fn start_retention(
     default: Retention,
     background: &Background,
 ) -> io::Result<()> {
-    let mut enforcers = BTreeMap::<_, RetentionEnforcer>::new();
+    let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeFloor)>::new();
     let mut space = SpaceWarning::default();
     background.start("proglog-retain", TICK, move || {
         // Without the catalog, holds are unknown.
@@ -28,18 +29,79 @@ pub(crate) fn start_retention(
             if retention.keeps_all() {
                 continue;
             }
-            let mut enforcer = previous.remove(&entry.id).unwrap_or_default();
+            let (mut enforcer, mut floor) = previous.remove(&entry.id).unwrap_or_default();
             // Requests for a log report why it can't be opened.
             if table.enforces_retention()
                 && let Ok(log) = table.log(entry)
             {
                 let name = Some(entry.name.as_str()).filter(|_| !entry.name.is_default());
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());
-                enforcer.tick(&*log, retention);
+                let keep_from = floor.keep_from(&*table, entry, &*log, retention.max_bytes);
+                enforcer.tick(&*log, retention, keep_from);
             }
-            enforcers.insert(entry.id, enforcer);
+            enforcers.insert(entry.id, (enforcer, floor));
         }
     })
+}
+
+/// Keeps a limit of size from removing the records of a packed log that would still be in the active segment, had the
+/// packer not sealed that early.
+#[derive(Default)]
+struct SizeFloor {
+    /// The last result, since finding it may read the files of a closed log.
+    last: Option<(LogState, Offset)>,
+    has_warned: bool,
+}
+
+/// What the floor of a log depends on.
+#[derive(PartialEq)]
+struct LogState {
+    offsets: Range<Offset>,
+    n_bytes: u64,
+    segment_bytes: u64,
+}
+
+impl SizeFloor {
+    /// The offset from which a limit of `max_bytes` must leave the records.
+    fn keep_from(
+        &mut self,
+        table: &dyn LogTable,
+        entry: &LogEntry,
+        log: &dyn ServedLog,
+        max_bytes: Option<u64>,
+    ) -> Offset {
+        let Some(max_bytes) = max_bytes else { return Offset(u64::MAX) };
+        let settings = &entry.settings;
+        let segments = log.segments();
+        let is_packed = settings.compact
+            || settings.compress.unwrap_or_else(|| table.compresses())
+            || segments.iter().any(SegmentInfo::is_pack);
+        if !is_packed {
+            return Offset(u64::MAX);
+        }
+        let size = |segment: &SegmentInfo| segment.store_bytes + segment.index_bytes;
+        let n_bytes: u64 = segments.iter().map(size).sum();
+        if n_bytes <= max_bytes {
+            return Offset(0);
+        }
+        let segment_bytes = table.segment_bytes(settings);
+        let state = LogState { offsets: log.offsets(), n_bytes, segment_bytes };
+        if let Some((_, keep_from)) = self.last.as_ref().filter(|(last, _)| *last == state) {
+            return *keep_from;
+        }
+        // Requests for a log report why it can't be read.
+        let Ok(keep_from) = log.start_of_newest(segment_bytes) else { return Offset(0) };
+        self.last = Some((state, keep_from));
+        let kept = segments.iter().filter(|segment| segment.base_offset >= keep_from);
+        if kept.map(size).sum::<u64>() > max_bytes && !std::mem::replace(&mut self.has_warned, true)
+        {
+            tracing::warn!(
+                "this log takes more than its --retain-bytes, since a compacted or compressed log keeps the records \
+                 of one full segment: lower its --segment-bytes"
+            );
+        }
+        keep_from
+    }
 }
 
 /// Lowers the offset `before` which segments are removed, for a holding cursor. Warns if it loses records even so.

@@ -74,8 +74,9 @@ impl Default for RetentionEnforcer {
 }
 
 impl RetentionEnforcer {
-    /// Checks the log if the pause is over, or if it has new limits or a new segment since the last check.
-    pub(crate) fn tick(&mut self, log: &dyn RetainedLog, retention: Retention) {
+    /// Checks the log if the pause is over, or if it has new limits or a new segment since the last check. A limit
+    /// of size leaves the records from `keep_from` on.
+    pub(crate) fn tick(&mut self, log: &dyn RetainedLog, retention: Retention, keep_from: Offset) {
         let active = || log.segments().last().map(|segment| segment.base_offset);
         let is_recent = |(at, limits, base): (Instant, _, _)| {
             at.elapsed() < retention.pause() && limits == retention && base == active()
@@ -85,7 +86,7 @@ impl RetentionEnforcer {
         }
         let before = active();
         let reading = ClockReading { wall_us: now_us(), running: self.started.elapsed() };
-        let checked = self.check(log, retention, reading);
+        let checked = self.check(log, retention, keep_from, reading);
         // A segment that this check has started is no reason for another one.
         let base = if matches!(checked, Ok(true)) { active() } else { before };
         self.last_check = Some((Instant::now(), retention, base));
@@ -107,6 +108,7 @@ impl RetentionEnforcer {
         &mut self,
         log: &dyn RetainedLog,
         retention: Retention,
+        keep_from: Offset,
         reading: ClockReading,
     ) -> Result<bool, LogError> {
         let mut segments = log.segments();
@@ -133,7 +135,7 @@ impl RetentionEnforcer {
             last_timestamp_us: self.last_time(segment),
         };
         let kept: Vec<SegmentFacts> = segments.iter().map(facts).collect();
-        if let Some(cut) = retention.cut(&kept, now_us) {
+        if let Some(cut) = retention.cut(&kept, now_us, keep_from) {
             let lowest = log.truncate_before(cut)?;
             let gone = &kept[..kept[..kept.len() - 1].partition_point(|kept| kept.next <= lowest)];
             let segments = gone.len();

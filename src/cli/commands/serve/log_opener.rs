@@ -75,10 +75,11 @@ impl ClusterOpener {
         let metrics = Some(Arc::clone(&self.metrics));
         let node =
             Node::start_on(self.listener, self.config, self.limits, self.kafka, metrics).await?;
-        let retained = node.log().retain(self.retention);
-        retained.map_err(|error| failed("start the thread for retention", &error))?;
         let packed = node.log().pack(self.packing);
         packed.map_err(|error| failed("start the thread for packing", &error))?;
+        // Retention comes second, since it has to know which logs are compressed.
+        let retained = node.log().retain(self.retention);
+        retained.map_err(|error| failed("start the thread for retention", &error))?;
         Ok(node)
     }
 }

@@ -283,6 +283,61 @@ fn a_pass_leaves_the_last_segment_of_the_checkpoint_alone() {
 }
 
 #[test]
+fn a_pass_drops_the_records_that_the_cluster_has_truncated() {
+    for (compact, is_packed_before) in [(true, false), (false, false), (true, true), (false, true)]
+    {
+        let mut updates = Updates::random(8, 2);
+        updates.append(&[(50, false), (51, false), (52, false)]);
+        let lowest = Offset(updates.records.len() as u64 - 1);
+        // The history's own model doesn't know these records.
+        updates.history.models.last_mut().unwrap().get_mut(&LOG).unwrap().lowest = lowest.0;
+        updates.history.push(vec![(LOG, Command::Trim(lowest))]);
+        let disk = MemoryDisk::new(true);
+        let replica = updates.node(&disk, 3);
+        let log = replica.log(LOG).unwrap();
+        let pass = || {
+            replica.seal(&log).unwrap();
+            let before = replica.prepare_pass(&log, log.extent().next, &mut true, 0).unwrap();
+            let options = PackOptions { compact, compress: true, before, ..PackOptions::default() };
+            let control = &mut |_| ControlFlow::Continue(());
+            replica.with_log(&log, |open| replica.pack((&log, open), &options, 0, control)).unwrap()
+        };
+        if is_packed_before {
+            pass();
+        }
+        updates.follow(&replica, 4);
+        pass();
+        let mut stored = replica.with_log(&log, |open| open.scan(open.lowest_offset())).unwrap();
+        assert!(stored.position() < lowest, "the truncation ends within a segment");
+        assert_eq!(stored.next_record().unwrap().unwrap().offset, lowest, "TRUNCATED records stay");
+        assert_eq!(pass().n_segments, 0);
+        let restarted = disk.after(End::PowerCut, &mut Random::new(8));
+        let report = verify_on(Arc::new(restarted.clone()), node::dir(), &|_| {}).unwrap();
+        assert_ne!(report.verdict(), Verdict::Damaged, "{report:?}");
+        assert_eq!(node::open(&restarted).unwrap().log(LOG).unwrap().extent().lowest, lowest);
+    }
+}
+
+#[test]
+fn a_pass_takes_a_checkpoint_only_if_the_last_one_does_not_cover_it() {
+    let updates = Updates::random(9, N_ROUNDS);
+    let replica = updates.node(&MemoryDisk::new(true), 10);
+    let log = replica.log(LOG).unwrap();
+    replica.checkpoint().unwrap();
+    replica.seal(&log).unwrap();
+    let sealed = log.extent().next;
+    assert!(replica.prepare_pass(&log, sealed, &mut false, 0).unwrap() < sealed);
+    let mut may_checkpoint = true;
+    assert_eq!(replica.prepare_pass(&log, sealed, &mut may_checkpoint, 0).unwrap(), sealed);
+    assert!(!may_checkpoint);
+
+    receive(&replica, &updates.history).and_then(|_| apply_all(&replica)).unwrap();
+    let durable = replica.durable();
+    assert_eq!(replica.prepare_pass(&log, sealed, &mut true, 0).unwrap(), sealed);
+    assert!(replica.applied() != durable.last && replica.durable() == durable);
+}
+
+#[test]
 fn a_log_is_not_compacted_while_the_copy_of_a_peer_advances() {
     let replica = Updates::random(7, N_ROUNDS).node(&MemoryDisk::new(true), N_ROUNDS);
     let pass_after_request = |start, hour: u64| {

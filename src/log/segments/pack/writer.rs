@@ -35,6 +35,8 @@ pub(in crate::log) struct PackWriter {
     /// The end of the file, which isn't written yet.
     unwritten: Vec<u8>,
     n_written: u64,
+    /// If false, the owner calls [`PackWriter::flush`], so that it can check the free space before each write.
+    pub(in crate::log) flushes_itself: bool,
 }
 
 impl PackWriter {
@@ -60,6 +62,7 @@ impl PackWriter {
             lost_end: head.base,
             unwritten: Vec::new(),
             n_written: HEAD_BYTES,
+            flushes_itself: true,
         }
     }
 
@@ -148,14 +151,30 @@ impl PackWriter {
         self.block_start = end;
         self.n_block_records = 0;
         self.frames.clear();
-        if self.unwritten.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
+        if self.flushes_itself && self.needs_flush() { self.flush() } else { Ok(()) }
     }
 
-    fn flush(&mut self) -> io::Result<()> {
+    pub(in crate::log) const fn needs_flush(&self) -> bool {
+        self.unwritten.len() >= WRITE_BYTES
+    }
+
+    /// Writes the finished blocks. The file then has the size `head.table_position`.
+    pub(in crate::log) fn flush(&mut self) -> io::Result<()> {
         write_full(&*self.file, &self.unwritten, self.n_written)?;
+        self.discard_unwritten();
+        Ok(())
+    }
+
+    /// Like [`PackWriter::flush`], for a dry run that only measures the pack.
+    pub(in crate::log) fn discard_unwritten(&mut self) {
         self.n_written += self.unwritten.len() as u64;
         self.unwritten.clear();
-        Ok(())
+    }
+
+    /// Ends the last block, and returns the size that the finished file will have.
+    pub(in crate::log) fn end_blocks(&mut self) -> io::Result<u64> {
+        self.end_block()?;
+        Ok(self.head.table_position + self.table.encode().len() as u64 + HEAD_BYTES)
     }
 
     /// Writes the rest, without a sync.

@@ -42,6 +42,16 @@ impl Writer {
         self.sync_or_latch()
     }
 
+    /// Like [`Writer::resume`], but doesn't wait until the rejected batches would fit.
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn resume_without_space(&mut self) -> Result<(), LogError> {
+        self.discard_rejected()?;
+        if let Some(SpaceNeeded::Bytes(n_bytes)) = &mut self.space_needed {
+            *n_bytes = 0;
+        }
+        self.resume()
+    }
+
     /// Syncs the store. After a failure appends are rejected until the log is opened again.
     fn sync_or_latch(&mut self) -> Result<(), LogError> {
         let synced = self.files.sync(|store| store.sync_all());

@@ -3,12 +3,12 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use crate::log::{MAX_ACTIVE_BYTES, Offset, PackStatus, Packed};
+use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed};
 
 /// Compaction is due once the bytes that it hasn't seen exceed this, and those that it has.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;
 
-/// The pause after a pass that could do nothing, as behind a hold.
+/// The pause after a pass that could do nothing.
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
 
 /// The pause after a failure, which doubles with each further one.
@@ -26,6 +26,19 @@ pub(super) struct Policy {
     pub(super) delay: Duration,
 }
 
+/// The state of a log and of its disk at one moment.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Situation {
+    /// The log's next offset.
+    pub(super) next: Offset,
+    /// Whether appends are rejected because the disk is full or nearly full.
+    pub(super) lacks_space: bool,
+    pub(super) now: Instant,
+}
+
+/// Lowers the limit of a pass to the first record that a hold or the minimum lag keeps.
+pub(super) type KeptFrom<'a> = &'a mut dyn FnMut(Offset) -> Result<Offset, LogError>;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Wait,
@@ -38,7 +51,7 @@ pub(super) enum Step {
     },
 }
 
-/// What the packer remembers of one log.
+/// The seals, passes and failures of one log so far.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
     pub(super) status: PackStatus,
@@ -48,52 +61,105 @@ pub(super) struct Schedule {
     /// The limit and the time of a seal whose pass is still to come.
     seal: Option<(Offset, Instant)>,
     last_compaction: Option<Instant>,
-    /// The dirty bytes that the last compaction had to leave, for a hold or the minimum lag.
-    left_bytes: u64,
+    /// The limit of the last compaction, if a hold or the minimum lag kept it from getting there.
+    unreached_limit: Option<Offset>,
     /// When the last pass ended, if it did nothing.
     idle_since: Option<Instant>,
     /// The time of the last failure and the pause after it, until a pass succeeds.
     failure: Option<(Instant, Duration)>,
+    /// Whether the disk lacked space at the last check.
+    lacked_space: bool,
 }
 
 impl Schedule {
-    pub(super) fn may_try(&self, now: Instant) -> bool {
+    /// Whether the pause after a failure is over. It also ends when the disk fills up, since a pass may then use the
+    /// space that it had to leave for appends.
+    pub(super) fn may_try(&mut self, lacks_space: bool, now: Instant) -> bool {
+        if lacks_space && !self.lacked_space {
+            self.failure = None;
+        }
+        self.lacked_space = lacks_space;
         self.failure.is_none_or(|(at, pause)| now - at >= pause)
     }
 
-    /// `next` is the log's next offset.
-    pub(super) fn next_step(&self, policy: Policy, next: Offset, now: Instant) -> Step {
-        let status = &self.status;
-        let is_rested = self.idle_since.is_none_or(|since| now - since >= IDLE_PAUSE);
-        let has_work = status.clean_to < next || (policy.purges && status.has_purgeable_markers);
-        let is_late = self.last_compaction.is_none_or(|last| now - last >= policy.max_lag);
-        let new_bytes = status.dirty_bytes.saturating_sub(self.left_bytes);
-        let old_bytes = status.clean_bytes + self.left_bytes;
-        let is_large = new_bytes > MIN_DIRTY_BYTES.max(old_bytes) && is_rested;
-        match self.seal.filter(|_| policy.compact) {
-            Some((limit, at)) if now - at >= policy.delay => {
-                Step::Pass { compact_before: Some(limit) }
+    pub(super) fn next_step(
+        &self,
+        policy: Policy,
+        situation: Situation,
+        kept_from: KeptFrom<'_>,
+    ) -> Result<Step, LogError> {
+        if policy.compact {
+            if let Some((limit, at)) = self.seal {
+                // The pass will compress, too.
+                let is_due = situation.lacks_space || situation.now - at >= policy.delay;
+                return Ok(if is_due {
+                    Step::Pass { compact_before: Some(limit) }
+                } else {
+                    Step::Wait
+                });
             }
-            // The pass will compress, too.
-            Some(_) => Step::Wait,
-            None if policy.compact && has_work && (is_late || is_large) => Step::SealForCompaction,
-            None if !policy.compress => Step::Wait,
-            None if status.uncompressed_bytes > 0 && is_rested => {
-                Step::Pass { compact_before: None }
+            if let Some(limit) = self.unreached_limit
+                && kept_from(limit)? >= limit
+            {
+                return Ok(Step::Pass { compact_before: Some(limit) });
             }
-            None if status.active_bytes >= MAX_ACTIVE_BYTES => Step::Seal,
-            None => Step::Wait,
+            if self.is_compaction_due(policy, situation, kept_from)? {
+                return Ok(Step::SealForCompaction);
+            }
         }
+        Ok(if !policy.compress {
+            Step::Wait
+        } else if self.status.uncompressed_bytes > 0 && self.is_rested(situation.now) {
+            Step::Pass { compact_before: None }
+        } else if self.status.active_bytes >= MAX_ACTIVE_BYTES {
+            Step::Seal
+        } else {
+            Step::Wait
+        })
+    }
+
+    /// The rule of docs/compaction.md, "When a server packs".
+    fn is_compaction_due(
+        &self,
+        policy: Policy,
+        Situation { next, lacks_space, now }: Situation,
+        kept_from: KeptFrom<'_>,
+    ) -> Result<bool, LogError> {
+        let PackStatus { clean_to, dirty_bytes, clean_bytes, .. } = self.status;
+        let is_late = self.last_compaction.is_none_or(|last| now - last >= policy.max_lag);
+        if is_late && policy.purges && self.status.has_purgeable_markers {
+            return Ok(true);
+        }
+        let needs_space = lacks_space && self.is_rested(now);
+        let min_bytes = MIN_DIRTY_BYTES.max(clean_bytes);
+        let is_large = dirty_bytes > min_bytes && self.is_rested(now);
+        if clean_to >= next || !(is_late || needs_space || is_large) {
+            return Ok(false);
+        }
+        let n_released = kept_from(next)?.0.saturating_sub(clean_to.0);
+        let released_bytes =
+            u128::from(dirty_bytes) * u128::from(n_released) / u128::from(next.since(clean_to));
+        // A pass rewrites all older records, too. That isn't worth it for the few that a hold releases each second.
+        let is_recent = self.last_compaction.is_some_and(|last| now - last < IDLE_PAUSE);
+        let is_worth_it = (needs_space && (!is_recent || n_released == next.since(clean_to)))
+            || (is_large && released_bytes > min_bytes.min(dirty_bytes / 4).into());
+        Ok(n_released > 0 && (is_late || is_worth_it))
+    }
+
+    fn is_rested(&self, now: Instant) -> bool {
+        self.idle_since.is_none_or(|since| now - since >= IDLE_PAUSE)
     }
 
     pub(super) const fn sealed(&mut self, limit: Offset, now: Instant) {
         self.seal = Some((limit, now));
     }
 
-    /// A pass that was stopped, or has left keys, is due again at once. `status` has to be up to date.
+    /// Notes a pass that had to keep the records from `keep_from` on. One that was stopped, or has left keys, is due
+    /// again at once.
     pub(super) fn passed(
         &mut self,
         compacted_before: Option<Offset>,
+        keep_from: Offset,
         packed: &Packed,
         now: Instant,
     ) {
@@ -105,13 +171,18 @@ impl Schedule {
         self.idle_since = (packed.n_segments == 0).then_some(now);
         if let Some(limit) = compacted_before {
             self.last_compaction = Some(now);
-            self.left_bytes =
-                if self.status.clean_to < limit { self.status.dirty_bytes } else { 0 };
+            self.unreached_limit = (keep_from < limit).then_some(limit);
         }
     }
 
     /// Returns the pause before the next attempt.
-    pub(super) fn failed(&mut self, now: Instant) -> Duration {
+    pub(super) fn failed(&mut self, is_full_disk: bool, now: Instant) -> Duration {
+        // The next attempt seals again: records that were appended meanwhile may make its output smaller.
+        if is_full_disk {
+            self.seal = None;
+            self.unreached_limit = None;
+            self.last_compaction = None;
+        }
         let pause = self.failure.map_or(FIRST_RETRY, |(_, pause)| (2 * pause).min(LAST_RETRY));
         self.failure = Some((now, pause));
         self.shape = None;
@@ -121,62 +192,4 @@ impl Schedule {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const MINUTE: Duration = Duration::from_secs(60);
-    const HOUR: Duration = Duration::from_secs(3600);
-    const COMPACT: Policy =
-        Policy { compress: false, compact: true, purges: false, max_lag: HOUR, delay: MINUTE };
-
-    #[test]
-    fn compaction_waits_for_its_delay_and_then_for_bytes_or_the_maximum_lag() {
-        let start = Instant::now();
-        let mut schedule = Schedule::default();
-        assert_eq!(schedule.next_step(COMPACT, Offset(0), start), Step::Wait);
-        assert_eq!(schedule.next_step(COMPACT, Offset(5), start), Step::SealForCompaction);
-        schedule.sealed(Offset(5), start);
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), start), Step::Wait);
-        let now = start + MINUTE;
-        let pass = Step::Pass { compact_before: Some(Offset(5)) };
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now), pass);
-        schedule.passed(Some(Offset(5)), &Packed::default(), now);
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now + MINUTE), Step::Wait);
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now + HOUR), Step::SealForCompaction);
-        schedule.status.dirty_bytes = MIN_DIRTY_BYTES + 1;
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now), Step::Wait);
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now + MINUTE), Step::SealForCompaction);
-    }
-
-    #[test]
-    fn what_a_pass_had_to_leave_does_not_make_the_next_one_due() {
-        let now = Instant::now();
-        let mut schedule = Schedule::default();
-        schedule.status.dirty_bytes = 2 * MIN_DIRTY_BYTES;
-        schedule.passed(Some(Offset(5)), &Packed { n_segments: 1, ..Packed::default() }, now);
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now), Step::Wait);
-        schedule.status.dirty_bytes = 4 * MIN_DIRTY_BYTES + 1;
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now), Step::SealForCompaction);
-    }
-
-    #[test]
-    fn keys_that_did_not_fit_are_compacted_at_once() {
-        let now = Instant::now();
-        let mut schedule = Schedule::default();
-        schedule.sealed(Offset(5), now);
-        let packed = Packed { n_segments: 1, has_more_keys: true, ..Packed::default() };
-        schedule.passed(Some(Offset(5)), &packed, now + MINUTE);
-        let pass = Step::Pass { compact_before: Some(Offset(5)) };
-        assert_eq!(schedule.next_step(COMPACT, Offset(9), now + MINUTE), pass);
-    }
-
-    #[test]
-    fn failures_back_off_until_a_pass_succeeds() {
-        let now = Instant::now();
-        let mut schedule = Schedule::default();
-        assert_eq!([schedule.failed(now), schedule.failed(now)], [FIRST_RETRY, 2 * FIRST_RETRY]);
-        assert!(!schedule.may_try(now + FIRST_RETRY) && schedule.may_try(now + 2 * FIRST_RETRY));
-        schedule.passed(None, &Packed::default(), now);
-        assert_eq!((schedule.failed(now), schedule.n_failures), (FIRST_RETRY, 3));
-    }
-}
+mod tests;

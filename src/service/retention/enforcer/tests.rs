@@ -7,6 +7,8 @@ use tempfile::TempDir;
 use super::*;
 use crate::log::{Append, Log, LogConfig, NewRecord};
 
+/// Lets a limit of size remove any segment.
+const ANY: Offset = Offset(u64::MAX);
 const MINUTE_US: u64 = 60_000_000;
 const HOUR_US: u64 = 60 * MINUTE_US;
 const NOW_US: u64 = 1_000_000 * HOUR_US;
@@ -53,7 +55,7 @@ fn enforcer(log: &Arc<Log>, max_age: Option<Duration>, max_bytes: Option<u64>) -
 
 fn check_at((enforcer, log, retention): &mut Enforcer, wall_us: u64) {
     let reading = ClockReading { wall_us, running: enforcer.started.elapsed() };
-    enforcer.check(log, *retention, reading).expect("checked");
+    enforcer.check(log, *retention, ANY, reading).expect("checked");
 }
 
 const MINUTES_5: Option<Duration> = Some(Duration::from_secs(300));
@@ -125,10 +127,10 @@ fn it_checks_when_the_log_starts_a_segment() {
     let log = open(&dir);
     fill(&log);
     let (mut enforcer, _, retention) = enforcer(&log, None, Some(log.size_bytes()));
-    enforcer.tick(&log, retention);
+    enforcer.tick(&log, retention, ANY);
     assert_eq!(log.lowest_offset(), Offset(0));
     append(&log, NOW_US);
-    enforcer.tick(&log, retention);
+    enforcer.tick(&log, retention, ANY);
     assert_eq!(log.lowest_offset(), Offset(2), "the time for the next check has not come");
 }
 

@@ -1,0 +1,74 @@
+//! Finds the offset from which a pass has to keep all records, for the minimum lag and for holding cursors.
+
+use std::time::{Duration, Instant};
+
+use crate::log::{Log, LogEntry, LogError, Offset, SegmentInfo, held_before};
+use crate::service::logs::backend::ServedLog;
+use crate::text::time::now_us;
+
+/// Bounds on the time between two searches for the first record within the minimum lag.
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(60);
+
+/// Tells the schedule of one log how far a pass would get.
+#[derive(Debug, Default)]
+pub(super) struct KeepFrom {
+    last_search: Option<Search>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Search {
+    at: Instant,
+    lag: Duration,
+    first_young: Offset,
+}
+
+impl KeepFrom {
+    /// At most what [`of_pass`] would return. Searching by time opens the log, so it is done ten times within the lag.
+    pub(super) fn estimate(
+        &mut self,
+        log: &dyn ServedLog,
+        entry: &LogEntry,
+        mut limit: Offset,
+        hold_bytes: u64,
+    ) -> Result<Offset, LogError> {
+        if let Some(lag) = entry.settings.compact_min_lag.filter(|lag| !lag.is_zero()) {
+            let pause = (lag / 10).clamp(MIN_PAUSE, MAX_PAUSE);
+            self.last_search.take_if(|last| last.lag != lag || last.at.elapsed() >= pause);
+            if self.last_search.is_none() {
+                log.with_files(&mut |files| {
+                    let first_young = entry.settings.first_within_lag(files, now_us())?;
+                    self.last_search = Some(Search { at: Instant::now(), lag, first_young });
+                    Ok(())
+                })?;
+            }
+            limit = self.last_search.map_or(limit, |last| last.first_young.min(limit));
+        }
+        Ok(lowered_for_hold(log.segments(), entry, limit, hold_bytes))
+    }
+}
+
+/// Lowers the limit of a pass for the minimum lag, and for a holding cursor.
+pub(super) fn of_pass(
+    log: &Log,
+    entry: &LogEntry,
+    limit: Offset,
+    hold_bytes: u64,
+) -> Result<Offset, LogError> {
+    let limit = limit.min(entry.settings.first_within_lag(log, now_us())?);
+    Ok(lowered_for_hold(log.segments(), entry, limit, hold_bytes))
+}
+
+/// Lowers a limit to the log's hold, but by at most `hold_bytes`.
+fn lowered_for_hold(
+    mut segments: Vec<SegmentInfo>,
+    entry: &LogEntry,
+    limit: Offset,
+    hold_bytes: u64,
+) -> Offset {
+    let Some(hold) = entry.hold().filter(|hold| *hold < limit) else { return limit };
+    // The limit may lie within a segment, whose records before it count as held, too.
+    segments.retain(|segment| segment.base_offset < limit);
+    segments.iter_mut().for_each(|segment| segment.next_offset = segment.next_offset.min(limit));
+    held_before(&segments, limit, Some(hold), hold_bytes).max(hold)
+}

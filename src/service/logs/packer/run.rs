@@ -1,0 +1,145 @@
+//! Runs one pass for a server: at a low priority, within the free disk space, and only while its limits still hold.
+
+use std::io;
+use std::ops::ControlFlow;
+use std::panic;
+use std::path::PathBuf;
+use std::thread;
+
+use super::keep_from;
+use crate::log::{LogEntry, LogError, Offset, PackOptions, PackProgress, Packed, PassControl};
+use crate::platform;
+use crate::service::logs::backend::{LogTable, ServedLog};
+use crate::service::{DiskUse, TemporaryBytes};
+
+/// Lets requests go before a pass, which still gets a tenth of a busy core.
+const PASS_NICENESS: i32 = 10;
+
+/// A pass leaves a hundredth of the disk free for appends, within these bounds. While appends are rejected, it leaves
+/// only the lower bound, for changes of cursors and logs.
+const MIN_SPARE_BYTES: u64 = 64 << 10;
+const MAX_SPARE_BYTES: u64 = 256 << 20;
+
+/// Whether passes may run. A server that rejects appends for another reason than its disk is failing, or it is cut off
+/// from its cluster and may not know the newest holds.
+pub(super) fn may_pack(table: &dyn LogTable) -> bool {
+    table.accepts_appends() || table.lacks_space()
+}
+
+/// One pass over one log.
+pub(super) struct PassRun<'a> {
+    table: &'a dyn LogTable,
+    log: &'a dyn ServedLog,
+    /// The log's settings and cursors when the pass began.
+    entry: &'a LogEntry,
+    temporary: &'a TemporaryBytes,
+    dir: PathBuf,
+    /// The pass may remove records below this offset.
+    keep_from: Offset,
+}
+
+impl<'a> PassRun<'a> {
+    pub(super) fn new(
+        table: &'a dyn LogTable,
+        log: &'a dyn ServedLog,
+        entry: &'a LogEntry,
+        temporary: &'a TemporaryBytes,
+    ) -> PassRun<'a> {
+        PassRun { table, log, entry, temporary, dir: PathBuf::new(), keep_from: Offset(0) }
+    }
+
+    /// Runs the pass, which keeps the log open. Sets `options.keep_from` if it compacts.
+    pub(super) fn run(
+        mut self,
+        options: &mut PackOptions,
+        compact_before: Option<Offset>,
+        hold_bytes: u64,
+    ) -> Result<Packed, LogError> {
+        let log = self.log;
+        let mut packed = Packed::default();
+        log.with_files(&mut |files| {
+            if let Some(limit) = compact_before {
+                options.keep_from = keep_from::of_pass(files, self.entry, limit, hold_bytes)?;
+                self.keep_from = options.keep_from;
+            }
+            self.dir = files.path().to_owned();
+            packed = with_low_priority(|| log.pack(files, options, &mut self))
+                .map_err(|error| LogError::io("start a thread to pack", files.path(), error))??;
+            Ok(())
+        })?;
+        report(self.entry, &packed);
+        Ok(packed)
+    }
+
+    /// Whether the log still has the settings and the holds that the pass was planned for.
+    fn is_plan_valid(&self) -> bool {
+        let Ok(catalog) = self.table.refresh_catalog() else { return false };
+        let now = catalog.find(&self.entry.name, Some(self.entry.id));
+        now.is_ok_and(|now| !now.outdates_pass(self.entry, self.keep_from))
+    }
+}
+
+impl PassControl for PassRun<'_> {
+    fn check(&mut self, _: PackProgress) -> ControlFlow<()> {
+        if may_pack(self.table) && !self.log.is_pass_in_the_way() && self.is_plan_valid() {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
+    }
+
+    fn free_bytes(&mut self) -> u64 {
+        // If the disk can't be measured, only a failed write shows that it is full.
+        let Ok(disk) = DiskUse::measure(&self.dir) else { return u64::MAX };
+        let spare_bytes = if self.table.lacks_space() {
+            MIN_SPARE_BYTES
+        } else {
+            self.table.min_free_bytes()
+                + (disk.size_bytes / 100).clamp(MIN_SPARE_BYTES, MAX_SPARE_BYTES)
+        };
+        disk.available_bytes.saturating_sub(spare_bytes)
+    }
+
+    fn set_temporary_bytes(&mut self, n_bytes: u64) {
+        self.temporary.set(n_bytes);
+    }
+}
+
+/// Runs `work` on a thread of its own, since a priority can't be raised again, and new threads inherit it.
+fn with_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    thread::scope(|scope| {
+        let worker =
+            thread::Builder::new().name("proglog-pass".to_owned()).spawn_scoped(scope, || {
+                // A sandbox may forbid this, which only costs requests some CPU time.
+                let _ = platform::lower_thread_priority(PASS_NICENESS);
+                work()
+            })?;
+        Ok(worker.join().unwrap_or_else(|payload| panic::resume_unwind(payload)))
+    })
+}
+
+fn report(entry: &LogEntry, packed: &Packed) {
+    if packed.n_segments > 0 {
+        tracing::info!(
+            log = entry.name.as_str(),
+            segments = packed.n_segments,
+            removed = packed.n_removed,
+            bytes_before = packed.bytes_before,
+            bytes_after = packed.bytes_after,
+            "packed sealed segments"
+        );
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_pass_gets_a_lower_priority() {
+        let niceness = || rustix::process::getpriority_process(None).expect("a nice value");
+        let own = niceness();
+        assert_eq!(with_low_priority(niceness).expect("a thread"), (own + PASS_NICENESS).min(19));
+        assert_eq!(niceness(), own);
+    }
+}

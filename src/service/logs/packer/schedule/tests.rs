@@ -1,0 +1,128 @@
+//! When compaction is due, with holds, failures and a full disk.
+
+use super::*;
+
+const MINUTE: Duration = Duration::from_secs(60);
+const HOUR: Duration = Duration::from_secs(3600);
+const COMPACT: Policy =
+    Policy { compress: false, compact: true, purges: false, max_lag: HOUR, delay: MINUTE };
+const NO_HOLD: u64 = u64::MAX;
+
+/// The step for a log that ends at `next`, with a hold at `hold`.
+fn step(schedule: &Schedule, next: u64, hold: u64, now: Instant) -> Step {
+    step_in(schedule, Situation { next: Offset(next), lacks_space: false, now }, hold)
+}
+
+fn step_in(schedule: &Schedule, situation: Situation, hold: u64) -> Step {
+    let kept_from = &mut |limit: Offset| Ok(limit.min(Offset(hold)));
+    schedule.next_step(COMPACT, situation, kept_from).expect("a step")
+}
+
+fn pass(limit: u64) -> Step {
+    Step::Pass { compact_before: Some(Offset(limit)) }
+}
+
+/// A log with `dirty_bytes` from `clean_to` on, after a pass that was to compact it up to `limit`.
+fn after_pass(limit: u64, clean_to: u64, dirty_bytes: u64, now: Instant) -> Schedule {
+    let mut schedule = Schedule::default();
+    schedule.status.clean_to = Offset(clean_to);
+    schedule.status.dirty_bytes = dirty_bytes;
+    let packed = Packed { n_segments: 1, ..Packed::default() };
+    schedule.passed(Some(Offset(limit)), Offset(clean_to), &packed, now);
+    schedule
+}
+
+#[test]
+fn compaction_waits_for_its_delay_and_then_for_bytes_or_the_maximum_lag() {
+    let start = Instant::now();
+    let mut schedule = Schedule::default();
+    assert_eq!(step(&schedule, 0, NO_HOLD, start), Step::Wait);
+    assert_eq!(step(&schedule, 5, NO_HOLD, start), Step::SealForCompaction);
+    schedule.sealed(Offset(5), start);
+    assert_eq!(step(&schedule, 9, NO_HOLD, start), Step::Wait);
+    let now = start + MINUTE;
+    assert_eq!(step(&schedule, 9, NO_HOLD, now), pass(5));
+    schedule.passed(Some(Offset(5)), Offset(5), &Packed::default(), now);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), Step::Wait);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now + HOUR), Step::SealForCompaction);
+    schedule.status.dirty_bytes = MIN_DIRTY_BYTES + 1;
+    assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::Wait);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), Step::SealForCompaction);
+}
+
+#[test]
+fn what_a_pass_had_to_leave_is_compacted_once_it_is_released() {
+    let now = Instant::now();
+    for dirty_bytes in [1000, 2 * MIN_DIRTY_BYTES] {
+        let schedule = after_pass(100, 2, dirty_bytes, now);
+        assert_eq!(step(&schedule, 101, 2, now), Step::Wait);
+        assert_eq!(step(&schedule, 101, 10, now), Step::Wait);
+        assert_eq!(step(&schedule, 101, 100, now), pass(100));
+    }
+}
+
+#[test]
+fn a_large_log_is_compacted_once_a_quarter_of_its_new_records_is_released() {
+    let now = Instant::now();
+    let schedule = after_pass(100, 0, 2 * MIN_DIRTY_BYTES, now);
+    assert_eq!(step(&schedule, 100, 25, now), Step::Wait);
+    assert_eq!(step(&schedule, 100, 26, now), Step::SealForCompaction);
+}
+
+#[test]
+fn the_maximum_lag_stays_due_while_a_hold_keeps_all_new_records() {
+    let now = Instant::now();
+    let schedule = after_pass(5, 5, 1000, now);
+    assert_eq!(step(&schedule, 9, 5, now + HOUR), Step::Wait);
+    assert_eq!(step(&schedule, 9, 6, now + HOUR), Step::SealForCompaction);
+}
+
+#[test]
+fn a_full_disk_makes_any_new_record_due_without_the_delay_unless_it_is_held() {
+    let now = Instant::now();
+    let full = Situation { next: Offset(9), lacks_space: true, now };
+    let mut schedule = after_pass(5, 5, 1000, now);
+    assert_eq!(step_in(&schedule, full, 5), Step::Wait);
+    assert_eq!(step_in(&schedule, full, 6), Step::Wait);
+    assert_eq!(
+        step_in(&schedule, Situation { now: now + MINUTE, ..full }, 6),
+        Step::SealForCompaction
+    );
+    assert_eq!(step_in(&schedule, full, NO_HOLD), Step::SealForCompaction);
+    schedule.sealed(Offset(9), now);
+    assert_eq!(step_in(&schedule, full, NO_HOLD), pass(9));
+}
+
+#[test]
+fn keys_that_did_not_fit_are_compacted_at_once() {
+    let now = Instant::now();
+    let mut schedule = Schedule::default();
+    schedule.sealed(Offset(5), now);
+    let packed = Packed { n_segments: 1, has_more_keys: true, ..Packed::default() };
+    schedule.passed(Some(Offset(5)), Offset(5), &packed, now + MINUTE);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), pass(5));
+}
+
+#[test]
+fn failures_back_off_until_a_pass_succeeds() {
+    let now = Instant::now();
+    let mut schedule = Schedule::default();
+    let pauses = [schedule.failed(false, now), schedule.failed(false, now)];
+    assert_eq!(pauses, [FIRST_RETRY, 2 * FIRST_RETRY]);
+    assert!(!schedule.may_try(false, now + FIRST_RETRY));
+    assert!(schedule.may_try(false, now + 2 * FIRST_RETRY));
+    schedule.passed(None, Offset(u64::MAX), &Packed::default(), now);
+    assert_eq!((schedule.failed(false, now), schedule.n_failures), (FIRST_RETRY, 3));
+}
+
+#[test]
+fn a_pass_that_did_not_fit_is_tried_again_with_a_new_seal_once_the_disk_is_full() {
+    let now = Instant::now();
+    let mut schedule = after_pass(5, 5, 1000, now);
+    schedule.sealed(Offset(7), now);
+    schedule.failed(true, now);
+    assert!(!schedule.may_try(false, now) && schedule.may_try(true, now));
+    assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::SealForCompaction);
+    schedule.failed(true, now);
+    assert!(!schedule.may_try(true, now));
+}
