@@ -104,6 +104,25 @@ fn only_the_delete_policy_lets_retention_trim_a_compacted_topic() {
 }
 
 #[test]
+fn a_topic_that_our_own_commands_have_compacted_shows_delete_only_with_a_limit() {
+    let broker = Broker::start();
+    let check = |flags: &str, policy: &str| {
+        block_on(broker.0.run(0, &format!("topics set {TOPIC} {flags}"))).expect("a change");
+        let shown = describe(&Wire::new(broker.connect(), 4), TOPIC);
+        assert_eq!(shown["cleanup.policy"], policy, "{flags}");
+    };
+    check("--compact --retain-age unlimited --retain-bytes unlimited", "compact");
+    check("--retain-bytes 1GiB", "compact,delete");
+    check("--retain-bytes unlimited", "compact");
+    assert_eq!(change_topic(&broker, &[Set("cleanup.policy", "compact,delete")], false).0, 0);
+    check("--compress", "compact,delete");
+    let listed = block_on(broker.0.run(0, "topics list")).expect("a list");
+    assert!(listed.contains("--retain-age unlimited"), "{listed}");
+    check("--compact=false", "delete");
+    check("--compact", "compact");
+}
+
+#[test]
 fn harmless_settings_are_accepted() {
     let broker = Broker::start();
     let harmless = [

@@ -1,4 +1,5 @@
-//! Kafka's `cleanup.policy` as settings of a log. A compacted log has `delete` if it has a retention of its own.
+//! Kafka's `cleanup.policy` as settings of a log. A compacted log has `delete` if a retention limit applies to it, or
+//! if a Kafka client has asked for that policy.
 
 use crate::log::{LogSettings, SettingsChange};
 
@@ -15,7 +16,9 @@ pub(super) struct CleanupPolicy {
 
 impl CleanupPolicy {
     pub(super) fn of(settings: &LogSettings) -> CleanupPolicy {
-        let has_retention = settings.retain_age.is_some() || settings.retain_bytes.is_some();
+        let numbers = settings.to_numbers();
+        let is_limit = |position: usize| numbers[position].is_some_and(|it| it != u64::MAX);
+        let has_retention = is_limit(RETAIN_AGE) || is_limit(RETAIN_BYTES);
         CleanupPolicy { compact: settings.compact, delete: !settings.compact || has_retention }
     }
 
@@ -71,7 +74,7 @@ impl CleanupPolicy {
             return;
         }
         if self.delete {
-            change.0[RETAIN_AGE] = Some(Some(u64::MAX));
+            change.0[RETAIN_AGE] = Some(Some(LogSettings::DELETE_WITHOUT_LIMIT_MS));
         } else {
             change.0[RETAIN_AGE] = Some(None);
             change.0[RETAIN_BYTES] = Some(None);
