@@ -22,6 +22,8 @@ const HALF_DONE: &str = "a membership change is half done: until the leader fini
 const STALLED: &str = "the leader commits nothing, since no quorum stores its entries: see the problems of the nodes, and \
                        start those that are missing";
 
+const GIVES_WAY: &str = "because of this damage it leaves the leadership to intact voters; ";
+
 const OLD_VERSION: &str = "it runs an older version, which follows no upgraded leader: upgrade it";
 
 /// After this many election timeouts without a leader, the election counts as failed.
@@ -92,7 +94,8 @@ impl<'a> Diagnosis<'a> {
     fn own_problem(&self, node: &peers::Member, info: &NodeInfo) -> Option<String> {
         // Damage may also make a node unavailable, and then a restart doesn't help.
         if !info.damage.is_empty() {
-            return Some(format!("{}; {}", info.damage, self.replacement(node)));
+            let gives_way = if node.is_voter && self.voters.n_all > 1 { GIVES_WAY } else { "" };
+            return Some(format!("{}; {gives_way}{}", info.damage, self.replacement(node)));
         }
         let percent = info.disk_percent;
         let own = if percent > 0 {

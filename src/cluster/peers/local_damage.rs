@@ -7,7 +7,11 @@ use crate::log::LogError;
 
 /// The first damage that this node has found since it started.
 #[derive(Debug, Default)]
-pub(crate) struct Damage(Mutex<Option<String>>);
+pub(crate) struct Damage {
+    first: Mutex<Option<String>>,
+    /// A peer that has records which this node has just failed to serve, since the peer's copy doesn't fit its own.
+    pub(crate) better_peer: Mutex<Option<u64>>,
+}
 
 impl Damage {
     /// Records and logs a failed read, if it is the first one that means damage.
@@ -18,7 +22,7 @@ impl Damage {
         {
             return;
         }
-        let mut first = self.0.lock();
+        let mut first = self.first.lock();
         if first.is_none() {
             let damage = damage.to_string();
             tracing::error!("{damage}; `proglog cluster status` says what to do");
@@ -27,7 +31,7 @@ impl Damage {
     }
 
     pub(crate) fn first(&self) -> Option<String> {
-        self.0.lock().clone()
+        self.first.lock().clone()
     }
 }
 

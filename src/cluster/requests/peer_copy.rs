@@ -46,6 +46,7 @@ pub(crate) async fn scan_from_peer(
 ) -> Option<Chunk> {
     let start = rest.start;
     let end = limits.end.unwrap_or(rest.end).min(rest.end).min(start.plus(MAX_OFFSETS));
+    let mut readable_at = None;
     for peer in peers(member) {
         let Ok(mut client) = member.client(peer, Lane::Entries) else { continue };
         let route = Some(member.links.route_about(log, peer));
@@ -66,7 +67,9 @@ pub(crate) async fn scan_from_peer(
         {
             return Some(chunk);
         }
+        readable_at = Some(peer);
     }
+    *member.links.damage.better_peer.lock() = readable_at;
     None
 }
 
