@@ -1,17 +1,21 @@
 //! Backups of compacted and compressed logs: no copy lacks a key's newest value, and no deleted key comes back.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, iter};
 
 use proglog::log::{
     Append, CatalogReader, Header, Log, LogConfig, LogName, LogSet, NewRecord, PackOptions,
     PackStatus, SyncPolicy,
 };
 
+use rustix::process::Signal;
+
 use crate::backup::{Source, from_both};
+use crate::http::try_call;
 use crate::logs::assert_fails;
+use crate::serving::Serving;
 use crate::support::RunOutput;
 
 fn with_log(source: &Source, work: impl FnOnce(&Log)) {
@@ -275,4 +279,76 @@ fn a_flag_compresses_the_copies_of_logs_without_a_setting() {
         assert_eq!(status_of_copy(source).uncompressed_bytes, 0);
         source.assert_equal("kv");
     });
+}
+
+#[test]
+fn a_source_that_was_restored_and_compacted_is_a_mismatch() {
+    // The keys that follow `abc` in the backup's history, whether the backup is compacted, and the keys in the source's.
+    for (lost, flags, new) in [
+        // Both have a record at an offset that was used twice.
+        ("hhhh", "", "nAhhhhh"),
+        // The source has compacted all those offsets, and never got the key `x`.
+        ("xhhh", "", "hhhhhh"),
+        ("Ahhh", "", "hhhhhh"),
+        // The backup has compacted the offset at which the source has the key `n`.
+        ("hhhh", " --prune", "nhhhhh"),
+        // The source has purged a delete marker at an offset where the backup has a value.
+        ("hhhh", "", "hAhhhh"),
+    ] {
+        from_both(|source| {
+            source.run("logs create kv --compact");
+            update(source, "abc");
+            source.run("backup older");
+            update(source, lost);
+            source.back_up(flags).success();
+            fs::remove_dir_all(source.place.log()).expect("removed");
+            source.run("restore older");
+            update(source, new);
+            source.run(if new.starts_with("hA") { "pack --retain-deletes 0s" } else { "pack" });
+            let before = n_in_copy(source);
+            assert_fails(source.back_up(""), 5, "another log or a restored one");
+            assert_eq!(n_in_copy(source), before);
+        });
+    }
+}
+
+#[test]
+fn a_backup_whose_last_records_were_compacted_or_purged_in_the_source_is_continued() {
+    from_both(|source| {
+        source.run("logs create kv --compact --segment-bytes 1KiB");
+        update(source, "abcAbC");
+        source.back_up("").success();
+        update(source, "bd");
+        compact(source, true);
+        source.back_up("").success();
+        assert_eq!(source.in_copy("--log kv read --latest --format %k"), "b\nd\n");
+    });
+}
+
+#[test]
+fn a_restored_log_recognizes_the_retry_of_a_compacted_record() {
+    let open_order = |server: Serving| {
+        let headers = ["Idempotency-Key: one", "X-Proglog-Key: o"];
+        let send = || try_call(server.http, "POST /v1/logs/kv/records", &headers, "open");
+        let (_, response) =
+            iter::repeat_with(send).take(10_000).flatten().find(|it| it.0 != 503).expect("a start");
+        server.stop(Signal::TERM);
+        response
+    };
+    // The source has compacted the record, or the backup does.
+    for flags in ["", " --prune"] {
+        from_both(|source| {
+            source.run("logs create kv --compact");
+            open_order(source.place.serve());
+            update(source, "o");
+            if flags.is_empty() {
+                source.run("pack");
+            }
+            source.back_up(flags).success();
+            assert_eq!(n_in_copy(source), 1);
+            fs::remove_dir_all(source.place.log()).expect("removed");
+            source.run("restore copy");
+            assert_eq!(open_order(source.place.serve())["duplicate"], true, "TWICE");
+        });
+    }
 }
