@@ -109,7 +109,8 @@ impl Guard {
         action: Action,
     ) -> Result<Subject, Refusal> {
         let subject = self.require_known_for(credentials, Some(action))?;
-        self.require_allowed(&subject, &self.log_name, action)?;
+        self.authorize(&subject, action)
+            .map_err(|_| self.denied(&subject, &self.log_name, action))?;
         Ok(subject)
     }
 
@@ -144,7 +145,8 @@ impl Guard {
     /// The subject's certificate or token has expired, or the ACL has changed.
     #[doc(hidden)]
     pub fn require_still(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
-        self.require_still_for(subject, &self.log_name, action)
+        self.require_unexpired(subject, action)?;
+        self.authorize(subject, action).map_err(|_| self.denied(subject, &self.log_name, action))
     }
 
     /// Like [`Guard::require_still`], for the log of this name in the ACL.
@@ -154,13 +156,18 @@ impl Guard {
         log: &str,
         action: Action,
     ) -> Result<(), Refusal> {
+        self.require_unexpired(subject, action)?;
+        self.require_allowed(subject, log, action)
+    }
+
+    fn require_unexpired(&self, subject: &Subject, action: Action) -> Result<(), Refusal> {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
             && now_s() >= *expires_at_s
         {
             let expired = Unauthenticated { reason: TokenError::Expired.into() };
             return Err(self.unauthenticated(expired, Some(action)));
         }
-        self.require_allowed(subject, log, action)
+        Ok(())
     }
 
     /// Authenticates the caller. If it has a certificate and a token, both have to be for the same subject.
@@ -204,16 +211,18 @@ impl Guard {
     /// The subject may not do this.
     #[doc(hidden)]
     pub fn authorize(&self, subject: &Subject, action: Action) -> Result<(), Denied> {
-        if self.allows(subject, &self.log_name, action) { Ok(()) } else { Err(Denied) }
+        // Not `allows`, which would panic if another program called this in a `LocalSet` of tokio.
+        let is_allowed = self.access_list.as_ref().is_none_or(|list| {
+            subject.name().is_some_and(|name| list.decide(name, &self.log_name, action).allowed)
+        });
+        if is_allowed { Ok(()) } else { Err(Denied) }
     }
 
-    /// Whether the subject may do this with the log of this name in the ACL.
+    /// Whether the subject may do this with the log of this name in the ACL. A custom model may take long to decide,
+    /// but holds up no other task meanwhile.
     pub(crate) fn allows(&self, subject: &Subject, log: &str, action: Action) -> bool {
-        match (&self.access_list, subject) {
-            (None, _) => true,
-            (Some(_), Subject::Anonymous) => false,
-            (Some(list), Subject::Named { name, .. }) => list.decide(name, log, action).allowed,
-        }
+        let Some(list) = &self.access_list else { return true };
+        subject.name().is_some_and(|name| list.allows(name, log, action))
     }
 
     /// Like [`Guard::allows`]. A denial is counted and logged.
@@ -224,11 +233,16 @@ impl Guard {
         action: Action,
     ) -> Result<(), Refusal> {
         if self.allows(subject, log, action) {
-            return Ok(());
+            Ok(())
+        } else {
+            Err(self.denied(subject, log, action))
         }
+    }
+
+    fn denied(&self, subject: &Subject, log: &str, action: Action) -> Refusal {
         self.n_denied.fetch_add(1, Ordering::Relaxed);
         tracing::warn!(%subject, %action, log = (log != self.log_name).then_some(log), "permission denied");
-        Err(Denied.into())
+        Denied.into()
     }
 
     fn unauthenticated(&self, error: Unauthenticated, action: Option<Action>) -> Refusal {

@@ -56,6 +56,11 @@ impl AccessList {
         Decision { allowed: evaluation.allowed, rule: evaluation.rule }
     }
 
+    /// Like [`AccessList::decide`], for a server: an evaluation holds up no other task.
+    pub(in crate::security) fn allows(&self, subject: &str, log: &str, action: Action) -> bool {
+        self.rules.get().allows(subject, log, action)
+    }
+
     /// Reloads the files if they changed. If they can't be used, the old rules stay. Call this every second. It blocks
     /// on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> Reload {
@@ -88,15 +93,14 @@ impl FileSource for AccessListConfig {
         let model = Model::parse(text.model.as_deref().unwrap_or(DEFAULT_MODEL))
             .map_err(|reason| AccessListError::Model { path: self.model_file.clone(), reason })?;
         let policy = Policy::parse(&text.policy, &self.policy_file, &model)?;
-        warn_of_useless_rules(&policy, &model, text.model.as_deref());
+        warn_of_useless_rules(&policy, &model);
         Rules::new(model, self.model_file.as_deref(), policy)
     }
 }
 
 /// Warns of rules that never match. They are no error, since earlier versions have accepted them.
-fn warn_of_useless_rules(policy: &Policy, model: &Model, model_text: Option<&str>) {
-    let is_built_in =
-        model_text.is_none_or(|text| text.split_whitespace().eq(DEFAULT_MODEL.split_whitespace()));
+fn warn_of_useless_rules(policy: &Policy, model: &Model) {
+    let is_built_in = model.is_built_in();
     let names = model.fields("p").unwrap_or_default();
     let Some(object) = names.iter().position(|name| *name == "obj") else { return };
     for (fields, rule) in &policy.rules {
@@ -173,6 +177,17 @@ mod tests {
         fs::write(&model, &anybody[..anybody.len() / 2]).expect("written");
         assert!(matches!(list.reload_if_changed(), Reload::Refused(_)));
         assert!(allows(&list, "bob"));
+    }
+
+    #[test]
+    fn no_cached_decision_outlives_a_reload() {
+        let model = DEFAULT_MODEL.replace("r.obj == p.obj", "keyMatch(r.obj, p.obj)");
+        let (dir, list) = open("p, root, l*, produce\n", Some(&model));
+        let list = list.expect("a list");
+        assert!(allows(&list, "root") && !allows(&list, "bob"));
+        fs::write(dir.path().join("policy.csv"), "p, bob, l*, produce\n").expect("written");
+        assert_eq!(list.reload_if_changed(), Reload::Reloaded);
+        assert!(!allows(&list, "root") && allows(&list, "bob"));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Access control lists (ACLs). Casbin evaluates them, from a model and a policy file.
+//! Access control lists (ACLs). They consist of a model and a policy file, and mean what they mean to Casbin.
 //!
 //! The policy holds the rules, and the model defines how a request is matched with them. The default model is that of
 //! the Go original: subject, object and action have to be equal to those of the rule. The original always asked for the
@@ -11,16 +11,19 @@
 //!   decide.
 //! - If a rule can't be evaluated, the request is denied.
 //! - A policy file is applied atomically.
+//! - The index of the default model and the cache of other models never change a decision.
 
 mod access_list;
 mod action;
 mod effect;
 mod error;
+mod evaluator;
 mod expression;
 mod model;
 mod object;
 mod policy;
 mod rules;
+mod verdicts;
 
 pub use access_list::{AccessList, AccessListConfig, Decision};
 pub use action::Action;

@@ -61,6 +61,12 @@ impl Model {
         }
     }
 
+    /// Whether this model decides as the built-in one does, however its file is laid out.
+    pub(super) fn is_built_in(&self) -> bool {
+        self.matcher == "r_sub==p_sub&&r_obj==p_obj&&r_act==p_act"
+            && self.fields("p").is_some_and(|fields| fields == ["sub", "obj", "act"])
+    }
+
     /// Whether a rule with this action can match a request. Always true if the model does more than compare actions,
     /// since that can't be predicted.
     pub(super) fn knows_action(&self, action: &str) -> bool {

@@ -1,44 +1,40 @@
-//! The rules of an ACL, evaluated by Casbin.
+//! The rules of an ACL: a request is decided by their verdicts for its log and for `*`.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
-
-use casbin::{CoreApi, Enforcer, NullAdapter};
-use futures_util::FutureExt;
 
 use super::action::Action;
 use super::effect::Effect;
 use super::error::AccessListError;
+use super::evaluator::Evaluator;
 use super::model::Model;
 use super::policy::{Policy, Rule};
+use super::verdicts::{Request, Verdict, Verdicts};
 
 /// The object of rules that are for all logs.
 pub(super) const ANY_LOG: &str = "*";
 
-/// The rules of an ACL, as Casbin evaluates them.
+/// The rules of an ACL.
 pub(in crate::security) struct Rules {
-    enforcer: Enforcer,
+    source: Source,
     effect: Effect,
     /// Where each rule stands in the policy file, in Casbin's order.
     rules: Vec<Arc<Rule>>,
 }
 
-/// The result of evaluating a request, for one object or for both.
+/// Where verdicts come from.
+enum Source {
+    /// In the built-in model each rule allows exactly one request, so a lookup does what Casbin would.
+    Index(Verdicts),
+    Casbin(Box<Evaluator>),
+}
+
+/// The result of evaluating a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Evaluation {
     pub(super) allowed: bool,
     /// The rule that decided. `None` if no rule matches, or if one can't be evaluated; both deny.
     pub(super) rule: Option<Arc<Rule>>,
-    /// The deciding rule's index in the policy. Where the model lets the first matching rule decide, the lower one
-    /// wins.
-    index: Option<usize>,
-}
-
-impl Evaluation {
-    const fn is_denied_by_a_rule(&self) -> bool {
-        !self.allowed && self.rule.is_some()
-    }
 }
 
 impl Rules {
@@ -47,80 +43,87 @@ impl Rules {
         model_file: Option<&Path>,
         policy: Policy,
     ) -> Result<Rules, AccessListError> {
-        let Model { casbin, effect, .. } = model;
         let error =
             |reason| AccessListError::Model { path: model_file.map(Path::to_owned), reason };
-        // The rules come from memory, so the future is ready at once.
-        let enforcer = Enforcer::new(casbin, NullAdapter).now_or_never();
-        let enforcer = enforcer.ok_or_else(|| error("it can't be read".into()))?;
-        let mut enforcer = enforcer.map_err(|reason| error(reason.to_string()))?;
-        enforcer.set_effector(Box::new(effect));
-        let mut rules = Vec::new();
-        for (fields, rule) in policy.rules {
-            enforcer.get_mut_model().add_policy("p", "p", fields);
-            rules.push(rule);
-        }
-        for fields in policy.roles {
-            enforcer.get_mut_model().add_policy("g", "g", fields);
-        }
-        enforcer.build_role_links().map_err(|reason| error(reason.to_string()))?;
-        let rules = Rules { enforcer, effect, rules };
+        let effect = model.effect;
+        let is_built_in = model.is_built_in();
+        let evaluator = Evaluator::new(model, &policy).map_err(error)?;
         // Only evaluating a matcher shows whether it can be evaluated.
-        rules.enforce("somebody", ANY_LOG, Action::Produce).map_err(error)?;
-        Ok(rules)
-    }
-
-    /// Decides whether `subject` may do this with the log of this name. If a rule can't be evaluated, the request is
-    /// denied, whatever other rules say, since it may be the rule that forbids it.
-    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
-        self.evaluate(subject, log, action).unwrap_or_else(|reason| {
-            tracing::error!("ACL: {reason}; denied");
-            Evaluation::default()
-        })
-    }
-
-    /// Evaluates the request for this log and for `*`. A deny rule wins over an allow rule, except where the model lets
-    /// the first matching rule decide.
-    fn evaluate(&self, subject: &str, log: &str, action: Action) -> Result<Evaluation, String> {
-        let of_log = self.evaluate_object(subject, log, action)?;
-        let needs_no_more = match self.effect {
-            Effect::AllowOverride => of_log.allowed,
-            Effect::DenyOverride | Effect::Priority => of_log.is_denied_by_a_rule(),
+        let trial = Request { subject: "somebody", object: ANY_LOG, action: Action::Produce };
+        evaluator.evaluate(trial).map_err(error)?;
+        let source = if is_built_in {
+            Source::Index(index_of(&policy))
+        } else {
+            Source::Casbin(Box::new(evaluator))
         };
-        if needs_no_more || log == ANY_LOG {
-            return Ok(of_log);
-        }
-        let of_all = self.evaluate_object(subject, ANY_LOG, action)?;
-        let overrules = of_all.is_denied_by_a_rule()
-            && (self.effect != Effect::Priority || of_all.index < of_log.index);
-        Ok(if of_log.allowed && !overrules { of_log } else { of_all })
+        let rules = policy.rules.into_iter().map(|(_, rule)| rule).collect();
+        Ok(Rules { source, effect, rules })
     }
 
-    fn evaluate_object(
+    /// Decides whether `subject` may do this with the log of this name, and finds the rule that says so.
+    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
+        let verdict = self.verdict(Request { subject, object: log, action }, Evaluator::verdict);
+        let rule = match verdict {
+            Verdict::AllowedBy(index) | Verdict::DeniedBy(index) => self.rules.get(index as usize),
+            Verdict::NoRule | Verdict::Failed => None,
+        };
+        Evaluation { allowed: matches!(verdict, Verdict::AllowedBy(_)), rule: rule.cloned() }
+    }
+
+    /// Like [`Rules::decide`], for a server: an evaluation holds up no other task.
+    pub(super) fn allows(&self, subject: &str, log: &str, action: Action) -> bool {
+        let request = Request { subject, object: log, action };
+        matches!(self.verdict(request, Evaluator::verdict_for_server), Verdict::AllowedBy(_))
+    }
+
+    /// Combines the verdicts for the log and for `*`. A deny rule wins over an allow rule, except where the model lets
+    /// the first matching rule decide. If a rule can't be evaluated, the request is denied, whatever other rules say,
+    /// since it may be the rule that forbids it.
+    fn verdict(
         &self,
-        subject: &str,
-        object: &str,
-        action: Action,
-    ) -> Result<Evaluation, String> {
-        let allowed = self.enforce(subject, object, action)?;
-        let index = Effect::decided_by();
-        let rule = index.and_then(|index| self.rules.get(index)).cloned();
-        // An empty policy has no rule, but Casbin asks the matcher about an empty one, which may match.
-        Ok(Evaluation {
-            allowed: allowed && rule.is_some(),
-            index: index.filter(|_| rule.is_some()),
-            rule,
-        })
-    }
-
-    fn enforce(&self, subject: &str, object: &str, action: Action) -> Result<bool, String> {
-        let request = (subject, object, action.as_str());
-        // Some of Casbin's functions panic on some arguments. The enforcer has no state that a panic could break.
-        let enforced = catch_unwind(AssertUnwindSafe(|| self.enforcer.enforce(request)));
-        let enforced = enforced.map_err(|_| "evaluation failed: Casbin panicked".to_owned())?;
-        enforced.map_err(|error| format!("evaluation failed: {error}"))
+        request: Request<'_>,
+        ask: impl Fn(&Evaluator, Request<'_>) -> Verdict,
+    ) -> Verdict {
+        let verdict_of = |request| match &self.source {
+            Source::Index(index) => index.get(request).unwrap_or(Verdict::NoRule),
+            Source::Casbin(evaluator) => ask(evaluator, request),
+        };
+        let of_log = verdict_of(request);
+        let is_final = match of_log {
+            Verdict::NoRule => false,
+            Verdict::AllowedBy(_) => self.effect == Effect::AllowOverride,
+            Verdict::DeniedBy(_) | Verdict::Failed => true,
+        };
+        if is_final || request.object == ANY_LOG {
+            return of_log;
+        }
+        match (of_log, verdict_of(Request { object: ANY_LOG, ..request })) {
+            (Verdict::AllowedBy(_), Verdict::NoRule | Verdict::AllowedBy(_)) => of_log,
+            (Verdict::AllowedBy(allow), Verdict::DeniedBy(deny))
+                if self.effect == Effect::Priority && allow < deny =>
+            {
+                of_log
+            }
+            (_, of_all) => of_all,
+        }
     }
 }
+
+/// The verdicts of a policy for the built-in model. It has no duplicates, so no rule replaces an earlier one.
+fn index_of(policy: &Policy) -> Verdicts {
+    let mut verdicts = Verdicts::default();
+    for (index, (fields, _)) in (0..).zip(&policy.rules) {
+        if let [subject, object, action] = &fields[..]
+            && let Some(action) = Action::from_name(action)
+        {
+            verdicts.insert(Request { subject, object, action }, Verdict::AllowedBy(index));
+        }
+    }
+    verdicts
+}
+
+#[cfg(test)]
+mod like_casbin;
 
 #[cfg(test)]
 mod tests {
