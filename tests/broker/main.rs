@@ -1,6 +1,7 @@
 //! The program as a Kafka broker, through its socket. `tests/harness/kafka` runs Kafka's own clients.
 //!
 //! - `coordinator`: joining, syncing, heartbeats, leaving, static members and timeouts
+//! - `full_groups`: whom a group rejects at its size limit
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
 //! - `restarts`: groups and offsets after a kill, a failover, and the return of a deposed coordinator
@@ -21,6 +22,7 @@ mod commits;
 mod conformance;
 mod coordinator;
 mod fetches;
+mod full_groups;
 #[path = "../support/kafka/mod.rs"]
 mod kafka;
 mod layouts;

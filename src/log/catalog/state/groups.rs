@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-use super::{Catalog, cursor_bytes};
+use super::{Catalog, MAX_BYTES, cursor_bytes, group_bytes};
 use crate::log::catalog::change::{Edit, GroupChange, OffsetUpdate};
 use crate::log::catalog::cursor::{Cursor, CursorUpdate};
 use crate::log::catalog::entry::LogEntry;
@@ -21,6 +21,12 @@ impl Catalog {
 
     pub(crate) fn has_members(&self, group: &str) -> bool {
         self.groups.contains_key(group) && group != GENERATION_FLOOR
+    }
+
+    /// The bytes that the members of a group may take, before the catalog is full.
+    pub(crate) fn room_for_members(&self, group: &str) -> u64 {
+        let own_bytes = group_bytes(group, self.groups.get(group));
+        MAX_BYTES.saturating_sub(self.n_bytes - own_bytes)
     }
 
     /// The members of a group. A state that can't be read has none, as for the coordinator.

@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::groups::coordinator::Waiter;
 use crate::server::kafka::groups::member::MemberMetadata;
-use crate::server::kafka::groups::state::{Group, Joined, Joiner, Reply};
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::server::kafka::groups::state::{Group, Joined, Joiner, Reply, Room};
+use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
 use crate::server::kafka::protocol::request::{Join, MemberId, Membership};
 use crate::server::kafka::protocol::writer::Writer;
 
@@ -22,16 +22,18 @@ const SESSION_TIMEOUTS_MS: RangeInclusive<i32> = 1000..=1_800_000;
 const MAX_PROTOCOLS: usize = 32;
 const MAX_PREFIX_BYTES: usize = 128;
 
-/// Passes a request to its group, and waits for the reply.
+/// Passes a request to its group, and waits for the reply. `send` fails if the group has no room for it.
 async fn ask(
     call: &Call<'_>,
     group: &str,
-    n_bytes: usize,
-    send: impl FnOnce(&mut Group<Waiter>, Waiter),
+    send: impl FnOnce(&mut Group<Waiter>, Room, Waiter) -> Result<(), ErrorCode>,
 ) -> Result<Reply, Failure> {
     let (waiter, reply) = oneshot::channel();
     call.check_group(group)?;
-    call.broker.groups.change(group, n_bytes, |group| send(group, waiter)).await?;
+    let sent = call.broker.groups.change(group, |group, room| send(group, room, waiter)).await?;
+    sent.map_err(|error| {
+        error.because("the members of this group or of all groups take too much memory, or the catalog is full")
+    })?;
     // The groups are dropped when this node ceases to lead.
     match reply.await.map_err(|_| code::NOT_COORDINATOR)? {
         Reply::Rejected(error) => Err(error.into()),
@@ -45,7 +47,6 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
     let protocol_type = request.protocol_type.clone();
     let reply = match metadata(call, &mut request) {
         Ok(metadata) => {
-            let n_bytes = metadata.memory_bytes();
             let joiner = Joiner {
                 id: id.clone(),
                 is_new,
@@ -54,8 +55,11 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
                 protocol_type: request.protocol_type,
                 metadata,
             };
-            ask(call, group, n_bytes, |group, waiter| group.join(joiner, waiter, Instant::now()))
-                .await
+            let send = |group: &mut Group<_>, room, waiter| {
+                let now = Instant::now();
+                group.admit(&joiner, room, now).map(|()| group.join(joiner, waiter, now))
+            };
+            ask(call, group, send).await
         }
         Err(failure) => Err(failure),
     };
@@ -113,14 +117,15 @@ pub(super) async fn sync(
     assignments: Vec<(String, Vec<u8>)>,
     out: &mut Writer,
 ) {
-    let n_bytes = assignments.iter().map(|(_, bytes)| bytes.len()).sum();
     let member = (&claim.member, claim.generation);
     let mut protocol = None;
-    let send = |group: &mut Group<_>, waiter| {
+    let send = |group: &mut Group<_>, room, waiter| {
+        group.check_assignments(&claim.member, &assignments, room)?;
         protocol = Some((group.protocol_type.clone(), group.protocol.clone()));
         group.sync(member, assignments, waiter, Instant::now());
+        Ok(())
     };
-    let reply = ask(call, &claim.group, n_bytes, send).await;
+    let reply = ask(call, &claim.group, send).await;
     let assignment =
         if let Ok(Reply::Assigned(assignment)) = &reply { &assignment[..] } else { &[] };
     let (protocol_type, protocol) = protocol.filter(|_| reply.is_ok()).unzip();
@@ -149,7 +154,7 @@ pub(super) async fn heartbeat(
 
 pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], out: &mut Writer) {
     let (waiter, stored) = oneshot::channel();
-    let leave_all = |group: &mut Group<_>| {
+    let leave_all = |group: &mut Group<_>, _| {
         group.flush(waiter);
         Vec::from_iter(
             members.iter().map(|it| group.leave(it, Instant::now()).map_err(Failure::from)),
@@ -157,7 +162,7 @@ pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], ou
     };
     let left = async move {
         call.check_group(group)?;
-        call.broker.groups.change(group, 0, leave_all).await
+        call.broker.groups.change(group, leave_all).await
     };
     let left = left.await;
     // A reset right after the response must not find the last member in the catalog. The members have left either way.

@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, RwLock, oneshot};
 use tokio::time::{Instant, sleep};
 
-use super::state::{Group, Reply};
+use super::state::{Group, Reply, Room};
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
 use crate::server::kafka::failure::of_coordinator;
@@ -28,9 +28,12 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::MemberId;
 use crate::service::LogRegistry;
 
-/// The memory for the members of one group, and of all groups.
+/// The memory up to which one group takes newcomers, and up to which all groups together do.
 const MAX_GROUP_BYTES: usize = 8 << 20;
 const MAX_BYTES: usize = 64 << 20;
+
+/// The members that groups already have may take this many times as much.
+const FACTOR_FOR_MEMBERS: usize = 2;
 
 /// The approximate memory of a group without members.
 const BYTES_PER_GROUP: usize = 2048;
@@ -126,7 +129,7 @@ impl Coordinator {
     async fn retry_vacating(self: &Arc<Self>) -> Result<(), Failure> {
         let names = self.state().unvacated.clone();
         for name in names {
-            self.change(&name, 0, Group::store_if_empty).await?;
+            self.change(&name, |group, _| group.store_if_empty()).await?;
         }
         Ok(())
     }
@@ -208,26 +211,38 @@ impl Coordinator {
         })
     }
 
-    /// Changes a group, which grows by up to `n_bytes`.
+    /// The bytes by which a group may grow.
+    fn room(&self, state: &State, name: &str) -> Room {
+        let entry = state.groups.get(name);
+        let own_bytes = entry.map_or(0, |entry| entry.n_bytes);
+        let within = |factor: usize| {
+            let in_group = (factor * MAX_GROUP_BYTES).saturating_sub(own_bytes);
+            in_group.min((factor * MAX_BYTES).saturating_sub(state.n_bytes))
+        };
+        // A group that outgrows the catalog gets no further generation, so one newcomer would stop all its members.
+        // A fifth is left for their assignments.
+        let has_members = entry.is_some_and(|entry| !entry.group.members.is_empty());
+        let catalog = self.logs.set().ok().and_then(|set| set.backend.cached_catalog());
+        let in_catalog = catalog.filter(|_| has_members).map_or(usize::MAX, |catalog| {
+            (catalog.room_for_members(name) as usize / 5 * 4).saturating_sub(own_bytes)
+        });
+        Room { for_newcomers: within(1).min(in_catalog), for_members: within(FACTOR_FOR_MEMBERS) }
+    }
+
+    /// Changes a group, which has to stay within the room that it is told.
     pub(in crate::server::kafka) async fn change<T>(
         self: &Arc<Self>,
         name: &str,
-        n_bytes: usize,
-        change: impl FnOnce(&mut Group<Waiter>) -> T,
+        change: impl FnOnce(&mut Group<Waiter>, Room) -> T,
     ) -> Result<T, Failure> {
         let term = self.term().await?;
         let state = &mut *self.state_for(term, name)?;
-        let own_bytes = state.groups.get(name).map_or(0, |entry| entry.n_bytes);
-        if n_bytes > 0
-            && (own_bytes + n_bytes > MAX_GROUP_BYTES || state.n_bytes + n_bytes > MAX_BYTES)
-        {
-            return Err(code::GROUP_MAX_SIZE_REACHED.into());
-        }
+        let room = self.room(state, name);
         let entry = state
             .groups
             .entry(name.to_owned())
             .or_insert_with(|| self.start(name, Group::after(state.floor), term));
-        let result = change(&mut entry.group);
+        let result = change(&mut entry.group, room);
         entry.measure(&mut state.n_bytes);
         entry.signals.changed.notify_one();
         Ok(result)

@@ -11,6 +11,7 @@
 
 mod protocols;
 mod rebalance;
+mod room;
 mod stored;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use std::mem;
 
 use tokio::time::Instant;
 
+pub(in crate::server::kafka) use self::room::Room;
 use super::member::{Member, MemberMetadata, OVERHEAD_BYTES};
 use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
 use crate::server::kafka::protocol::request::MemberId;
