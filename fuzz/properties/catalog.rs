@@ -14,8 +14,11 @@ use crate::log::{Catalog, LogName};
 /// A catalog with the log `orders`, cursors, groups and a tail.
 const WITH_TAIL: &[u8] = include_bytes!("../seeds/catalog/with-tail");
 
+/// A catalog whose tail creates, configures and deletes logs.
+const WITH_TAIL_OF_LOGS: &[u8] = include_bytes!("../seeds/catalog/with-tail-of-logs");
+
 /// Takes `bytes` as a round, as a group, as a whole file of each kind, and as the message in one with a valid checksum.
-/// The last two are also appended to a catalog.
+/// The last two are also appended to catalogs.
 ///
 /// # Panics
 /// A property doesn't hold.
@@ -27,8 +30,10 @@ pub fn catalog(bytes: &[u8]) {
     item.resize(item.len().next_multiple_of(4), 0);
     item.extend_from_slice(&checksum::of(&item).to_le_bytes());
     check(&item);
-    check(&[WITH_TAIL, bytes].concat());
-    check(&[WITH_TAIL, &item].concat());
+    for catalog in [WITH_TAIL, WITH_TAIL_OF_LOGS] {
+        check(&[catalog, bytes].concat());
+        check(&[catalog, &item].concat());
+    }
 }
 
 fn check_name(name: &LogName) {
@@ -85,6 +90,9 @@ fn check(bytes: &[u8]) {
     }
     let Ok(read) = replay(bytes) else { return };
     check_names(&read.catalog);
+    // A start removes the directories of the marked ids.
+    let is_listed = |id| read.catalog.logs().any(|log| log.id == id);
+    assert!(!read.catalog.deleted().any(is_listed), "a listed log is marked as deleted");
     let written = encode(&read.catalog).expect("what was read can be written");
     let Ok(again) = replay(&written) else { panic!("what was written can't be read") };
     assert_eq!(again.catalog, read.catalog);

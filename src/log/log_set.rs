@@ -83,12 +83,9 @@ impl LogSet {
     }
 
     fn locked(root: &LogDir, config: LogConfig, lock: DirLock) -> Result<LogSet, LogError> {
-        let folder = LogsFolder::of(root);
-        if folder.exists()? {
-            // A killed process may have replaced the catalog without syncing its name.
-            folder.dir.sync()?;
-        }
-        let reader = CatalogReader::of(folder);
+        let reader = CatalogReader::of(LogsFolder::of(root));
+        // Records must not be acknowledged in a log that a power cut could take out of the catalog.
+        reader.file.make_durable()?;
         let logs = LogSet { reader, config, max_logs: DEFAULT_MAX_LOGS, _lock: lock };
         match logs.remove_deleted() {
             // Each call that needs the catalog reports these errors.
@@ -184,7 +181,10 @@ impl LogSet {
         let folder = &self.file().folder;
         let dir = folder.log_dir(name, id);
         // After an I/O error the catalog may list the log all the same.
-        let is_unlisted = || self.list().is_ok_and(|now| now.find(name, Some(id)).is_err());
+        let is_unlisted = || {
+            let now = self.file().settle().and_then(|()| self.list());
+            now.is_ok_and(|now| now.find(name, Some(id)).is_err())
+        };
         if !name.is_default() && dir.fs.is_dir(&dir.path).is_ok() && is_unlisted() {
             let _ = folder.remove(&dir.path);
         }
@@ -230,12 +230,14 @@ impl LogSet {
 
     /// Removes the directories of the logs that the catalog marks as deleted, and then the marks.
     fn remove_deleted(&self) -> Result<(), LogError> {
-        let forget = self.remove_directories()?;
+        let forget = self.remove_directories(&[])?;
         if forget.is_empty() { Ok(()) } else { self.file().change_all(&forget).map(drop) }
     }
 
     /// Removes the directories of the logs that the catalog marks as deleted. Returns the changes that drop the marks.
-    pub(crate) fn remove_directories(&self) -> Result<Vec<Change>, LogError> {
+    ///
+    /// If the `committed` changes have made all marks, they name the directories, and no other one is looked at.
+    pub(crate) fn remove_directories(&self, committed: &[Change]) -> Result<Vec<Change>, LogError> {
         let folder = &self.file().folder;
         if self.list()?.deleted().next().is_none() {
             return Ok(Vec::new());
@@ -243,8 +245,15 @@ impl LogSet {
         // Under the lock, since a process that is creating a topic has marked its new logs, too.
         let deleted = BTreeSet::from_iter(self.file().begin()?.catalog().deleted());
         // First the marks have to be durable, whoever has written them. Then an earlier removal, too.
+        self.file().settle()?;
         folder.dir.sync()?;
-        for (_, path) in folder.list()?.iter().filter(|(id, _)| deleted.contains(id)) {
+        let named = Vec::from_iter(committed.iter().filter_map(|change| match change {
+            Change::Delete { name, id } => Some((*id, folder.log_dir(name, *id).path)),
+            _ => None,
+        }));
+        let are_all_named = deleted == named.iter().map(|(id, _)| *id).collect();
+        let found = if are_all_named { named } else { folder.list()? };
+        for (_, path) in found.iter().filter(|(id, _)| deleted.contains(id)) {
             folder.remove_unsynced(path)?;
         }
         folder.dir.sync()?;

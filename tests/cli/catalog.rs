@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 use serde_json::{Value, json};
 
 use crate::http::{call, try_call};
@@ -156,8 +156,41 @@ fn the_partitions_of_a_topic_share_the_writes_of_the_catalog() {
     assert_eq!(n_names(), 1);
     assert_eq!(place.run("logs list --output json").success().lines().count(), 1);
     // Most of these bytes are messages. With a write for each log, there would be 2 MB.
-    let io =
-        fs::read_to_string(format!("/proc/{}/io", server.pid().as_raw_nonzero())).expect("read");
-    let written = io.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse::<u64>().ok());
-    assert!(written.is_some_and(|n_bytes| n_bytes < 300_000), "{io}");
+    let n_bytes = bytes_written(server.pid());
+    assert!(n_bytes < 300_000, "{n_bytes} bytes");
+}
+
+fn bytes_written(pid: Pid) -> u64 {
+    let io = fs::read_to_string(format!("/proc/{}/io", pid.as_raw_nonzero())).expect("read");
+    io.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse().ok()).expect("a count")
+}
+
+#[test]
+fn changes_of_topics_and_logs_do_not_rewrite_the_catalog_and_outlive_a_kill() {
+    let place = place_with_large_catalog();
+    let server = place.serve();
+    // A server's first change replaces the file.
+    assert!(commit(server.http, "c", 1, 1));
+    let before = bytes_written(server.pid());
+    for (request, body, status) in [
+        ("PUT /v1/topics/kept", r#"{"partitions":2}"#, 201),
+        ("PATCH /v1/topics/kept", r#"{"partitions":3,"retain_bytes":1000000}"#, 200),
+        ("PUT /v1/topics/gone", r#"{"partitions":2}"#, 201),
+        ("DELETE /v1/topics/gone", "", 204),
+        ("PUT /v1/logs/single", "{}", 201),
+        ("PATCH /v1/logs/single", r#"{"retain_bytes":1000000}"#, 200),
+        ("DELETE /v1/logs/single", "", 204),
+    ] {
+        let response = try_call(server.http, request, &[], body);
+        assert_eq!(response.map(|(status, _)| status), Some(status), "{request}");
+    }
+    // The catalog has more than 68,000 bytes.
+    let n_bytes = bytes_written(server.pid()) - before;
+    assert!(n_bytes < 30_000, "{n_bytes} bytes");
+    server.stop(Signal::KILL);
+    assert!(has_tail(&place));
+    let listed = place.run("logs list --output json").success();
+    let kept = listed.lines().filter(|log| log.contains("kept") && log.contains("1000000"));
+    assert_eq!((kept.count(), listed.lines().count()), (3, 5), "LOST: {listed}");
+    assert_eq!(fs::read_dir(place.log().join("logs")).expect("a folder").count(), 5);
 }

@@ -110,13 +110,16 @@ pub(super) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
 }
 
 pub(super) fn catalog_of(logs: Vec<LogEntry>, deleted: Vec<LogId>) -> Result<Catalog, DecodeError> {
-    // A log that is also marked as deleted would lose its directory.
-    let ids: BTreeSet<LogId> = logs.iter().map(|log| log.id).chain(deleted.clone()).collect();
     let is_valid = logs.is_sorted_by(|one, next| one.name < next.name)
-        && deleted.is_sorted()
-        && ids.len() == logs.len() + deleted.len()
+        && deleted.is_sorted_by(|one, next| one < next)
         && logs.iter().any(|log| log.name.is_default());
-    is_valid.then(|| Catalog::of(logs, deleted)).ok_or(MALFORMED)
+    is_valid.then(|| Catalog::of(logs, deleted)).filter(has_distinct_ids).ok_or(MALFORMED)
+}
+
+/// A log that is also marked as deleted, or shares its id with one that is deleted later, would lose its directory.
+pub(super) fn has_distinct_ids(catalog: &Catalog) -> bool {
+    let mut seen = BTreeSet::new();
+    catalog.logs().map(|log| log.id).chain(catalog.deleted()).all(|id| seen.insert(id))
 }
 
 pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>, DecodeError> {

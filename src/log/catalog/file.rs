@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 
-use super::change::{Change, Edit};
+use super::change::Change;
 use super::checkpoint::Checkpoint;
 use super::cursor::Cursor;
 use super::folder::LogsFolder;
 use super::state::Catalog;
-use super::tail;
+use super::tail::{self, TailEdit};
 use super::version::Version;
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::format::item::FileKind;
@@ -180,7 +180,7 @@ impl CatalogFile {
         let mut catalog = transaction.catalog();
         let (results, edits) = apply_all(&mut catalog, changes);
         if transaction.version.is_none() || results.iter().any(Result::is_ok) {
-            let item = edits.filter(|_| may_append).and_then(|edits| tail::encode(&edits).ok());
+            let item = may_append.then(|| tail::encode(&edits).ok()).flatten();
             transaction.write(catalog, item)?;
         }
         Ok(results)
@@ -195,12 +195,42 @@ impl CatalogFile {
         transaction.write(catalog, None)
     }
 
-    /// Replaces a file that has a tail by one without. Afterwards all that the tail had is durable, and version 0.1.1
+    /// Replaces a file that has a tail by one without. Afterwards all that the tail had is durable, and older versions
     /// can read the file.
     #[cfg(feature = "program")]
     pub(crate) fn fold(&self) -> Result<(), LogError> {
+        self.fold_if(Version::has_tail)
+    }
+
+    /// Folds a tail that may differ on the disk: a killed server has left it, or an append has failed. This has to
+    /// succeed before a log's directory is removed, or a later start could find the log listed.
+    pub(in crate::log) fn settle(&self) -> Result<(), LogError> {
+        self.fold_if(Version::has_doubtful_tail)
+    }
+
+    fn fold_if(&self, is_needed: fn(&Version) -> bool) -> Result<(), LogError> {
         let version = self.refresh(&mut self.seen.lock())?;
-        if version.is_some_and(|version| version.has_tail()) { self.update(|_| {}) } else { Ok(()) }
+        if !version.as_ref().is_some_and(is_needed) {
+            return Ok(());
+        }
+        let mut transaction = self.begin()?;
+        let catalog = transaction.catalog();
+        transaction.write(catalog, None)
+    }
+
+    /// Makes the file durable as it is now, whoever has written it. A killed process may have replaced it without
+    /// syncing its name, or appended to it without a sync.
+    pub(in crate::log) fn make_durable(&self) -> Result<(), LogError> {
+        if !self.folder.exists()? {
+            return Ok(());
+        }
+        // Folding also helps after a sync that has failed, but a full disk allows only another sync.
+        if self.settle().is_err()
+            && let Some(version) = self.seen.lock().version.as_ref()
+        {
+            version.sync(&self.path())?;
+        }
+        self.folder.dir.sync()
     }
 
     /// Takes the lock, and reads the catalog.
@@ -228,18 +258,11 @@ impl CatalogFile {
     }
 }
 
-/// Applies independent changes. Also returns the edits of those that were applied, if the tail can hold all of them.
-fn apply_all(catalog: &mut Catalog, changes: &[Change]) -> (Vec<Changed>, Option<Vec<Edit>>) {
-    let mut all_edits = Some(Vec::new());
-    let apply = |change| -> Changed {
-        let (cursors, edits) = tail::apply(catalog, change)?;
-        match (&mut all_edits, edits) {
-            (Some(all_edits), Some(edits)) => all_edits.extend(edits),
-            _ => all_edits = None,
-        }
-        Ok(cursors)
-    };
-    (changes.iter().map(apply).collect(), all_edits)
+/// Applies independent changes. Also returns the edits of those that were applied.
+fn apply_all(catalog: &mut Catalog, changes: &[Change]) -> (Vec<Changed>, Vec<TailEdit>) {
+    let mut edits = Vec::new();
+    let apply = |change| Ok(tail::apply(catalog, change, &mut edits)?);
+    (changes.iter().map(apply).collect(), edits)
 }
 
 impl Transaction<'_> {

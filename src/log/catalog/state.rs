@@ -152,7 +152,7 @@ impl Catalog {
                 self.check_create(name, settings, *max_logs)?;
                 self.check_size(BYTES_PER_LOG + name.as_str().len() as u64, 0, MAX_BYTES)?;
                 self.put_log(name.clone(), *id, *settings);
-                self.deleted.remove_mut(id);
+                self.unmark_deleted(*id);
             }
             Change::Configure { name, id, change } => {
                 let settings = self.find(name, Some(*id))?.settings.changed(*change);
@@ -161,9 +161,9 @@ impl Catalog {
             Change::Delete { name, id } => {
                 self.find(name, Some(*id))?;
                 self.remove_log(name);
-                self.deleted.insert_mut(*id);
+                self.mark_deleted(*id);
             }
-            Change::Forget(id) => drop(self.deleted.remove_mut(id)),
+            Change::Forget(id) => self.unmark_deleted(*id),
             Change::SetCursors(updates) => return self.set_cursors(updates),
             Change::DeleteCursor { name, id, cursor, expected } => {
                 let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
@@ -239,6 +239,14 @@ impl Catalog {
     /// A copy of the catalog without the marks of deleted logs, which a cluster doesn't need.
     pub(in crate::log) fn without_marks(&self) -> Catalog {
         Catalog { deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
+    }
+
+    pub(super) fn mark_deleted(&mut self, id: LogId) {
+        self.deleted.insert_mut(id);
+    }
+
+    pub(super) fn unmark_deleted(&mut self, id: LogId) {
+        self.deleted.remove_mut(&id);
     }
 
     /// Adds a log. Like the next seven methods it applies no rule, since a cluster's leader has done that.

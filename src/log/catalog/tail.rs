@@ -1,6 +1,9 @@
-//! The tail of the catalog's file: the items that a server appends for changes of cursors and groups. They carry
-//! results, not requests, so replaying them applies no rule.
+//! The tail of the catalog's file: the items that a server appends for its changes. They carry results, not requests,
+//! so replaying them applies no rule.
 
+mod log_edit;
+
+use self::log_edit::{CONTRADICTION, LogEdit};
 use super::change::{Change, Edit};
 use super::codec::{self, repeated};
 use super::cursor::Cursor;
@@ -20,86 +23,119 @@ pub(in crate::log) struct Replayed {
     pub(in crate::log) is_torn: bool,
 }
 
-impl Edit {
-    /// The results of an applied change that has set `cursors`. `None` if they don't follow from these.
-    fn of(change: &Change, cursors: &[Cursor]) -> Option<Vec<Edit>> {
-        match change {
-            Change::SetCursors(updates) => {
-                let logs = updates.iter().map(|(log, ..)| log.clone());
-                let set = logs.zip(cursors.iter().cloned());
-                Some(set.map(|(log, cursor)| Edit::SetCursor(log, cursor)).collect())
-            }
-            Change::DeleteCursor { name, cursor, .. } => {
-                Some(vec![Edit::DeleteCursor(name.clone(), cursor.clone())])
-            }
-            Change::SetGroup(name, state) => {
-                Some(vec![Edit::SetGroup(name.clone(), state.clone())])
-            }
-            Change::Create { .. }
-            | Change::Configure { .. }
-            | Change::Delete { .. }
-            | Change::Group(..)
-            | Change::Forget(_)
-            | Change::All(_) => None,
-        }
-    }
+/// One result in an item of the tail.
+#[derive(Clone, Debug)]
+pub(super) enum TailEdit {
+    CursorOrGroup(Edit),
+    Log(LogEdit),
+}
 
+impl TailEdit {
     fn write(&self, message: &mut MessageWriter) {
         match self {
-            Edit::SetCursor(log, cursor) => {
+            TailEdit::CursorOrGroup(Edit::SetCursor(log, cursor)) => {
                 message.bytes(2, log.as_str().as_bytes());
                 message.message(7, |message| codec::write_cursor(message, cursor));
             }
-            Edit::DeleteCursor(log, cursor) => {
+            TailEdit::CursorOrGroup(Edit::DeleteCursor(log, cursor)) => {
                 message.bytes(2, log.as_str().as_bytes());
                 message.bytes(8, cursor.as_bytes());
             }
-            Edit::SetGroup(name, state) => {
+            TailEdit::CursorOrGroup(Edit::SetGroup(name, state)) => {
                 message.message(9, |message| codec::write_group(message, name, state.as_deref()));
             }
+            TailEdit::Log(edit) => edit.write(message),
         }
     }
 
-    fn read(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
+    fn read(message: &mut MessageReader<'_>) -> Result<TailEdit, DecodeError> {
         let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
         let log = message.bytes(2)?.map(text).transpose()?;
         let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
         let set = message.message(7, codec::read_cursor)?;
         let deleted = message.bytes(8)?.map(text).transpose()?;
         let group = message.message(9, codec::read_group)?;
-        match (log, set, deleted, group) {
-            (Some(log), Some(cursor), None, None) => Ok(Edit::SetCursor(log, cursor)),
-            (Some(log), None, Some(cursor), None) => Ok(Edit::DeleteCursor(log, cursor.to_owned())),
-            (None, None, None, Some((name, state))) => Ok(Edit::SetGroup(name, state)),
-            (_, None, None, None) => Err(DecodeError::Newer),
-            _ => Err(MALFORMED),
-        }
+        Ok(TailEdit::CursorOrGroup(match (log, set, deleted, group) {
+            (Some(log), Some(cursor), None, None) => Edit::SetCursor(log, cursor),
+            (Some(log), None, Some(cursor), None) => Edit::DeleteCursor(log, cursor.to_owned()),
+            (None, None, None, Some((name, state))) => Edit::SetGroup(name, state),
+            (log, None, None, None) => return LogEdit::read(log, message).map(TailEdit::Log),
+            _ => return Err(MALFORMED),
+        }))
     }
 
     fn apply(self, catalog: &mut Catalog) -> Result<(), DecodeError> {
-        if let Edit::SetCursor(log, _) | Edit::DeleteCursor(log, _) = &self {
-            catalog.get(log).map_err(|_| DecodeError::Damage("its items contradict each other"))?;
+        let edit = match self {
+            TailEdit::CursorOrGroup(edit) => edit,
+            TailEdit::Log(edit) => return edit.apply(catalog),
+        };
+        if let Edit::SetCursor(log, _) | Edit::DeleteCursor(log, _) = &edit {
+            catalog.get(log).map_err(|_| CONTRADICTION)?;
         }
-        catalog.put(self);
+        catalog.put(edit);
         Ok(())
     }
 }
 
-/// Applies a change. Returns the cursors that it has set, and its results if the tail can hold them.
+/// Applies a change, and adds its results to `edits`; or does nothing. Returns the cursors that it has set.
 pub(super) fn apply(
     catalog: &mut Catalog,
     change: &Change,
-) -> Result<(Vec<Cursor>, Option<Vec<Edit>>), CatalogError> {
-    if let Change::Group(name, change) = change {
-        return Ok((Vec::new(), Some(catalog.change_group(name, change, true)?)));
+    edits: &mut Vec<TailEdit>,
+) -> Result<Vec<Cursor>, CatalogError> {
+    let cursors = match change {
+        Change::All(changes) => return apply_atomically(catalog, changes, edits),
+        Change::Group(name, change) => {
+            let results = catalog.change_group(name, change, true)?;
+            edits.extend(results.into_iter().map(TailEdit::CursorOrGroup));
+            return Ok(Vec::new());
+        }
+        _ => catalog.apply(change)?,
+    };
+    match change.clone() {
+        Change::Create { name, id, settings, .. } => {
+            edits.push(TailEdit::Log(LogEdit::Create(name, id, settings)));
+        }
+        Change::Configure { name, .. } => {
+            let settings = catalog.get(&name)?.settings;
+            edits.push(TailEdit::Log(LogEdit::Configure(name, settings)));
+        }
+        Change::Delete { name, .. } => edits.push(TailEdit::Log(LogEdit::Delete(name))),
+        Change::Forget(id) => edits.push(TailEdit::Log(LogEdit::Forget(id))),
+        Change::SetCursors(updates) => {
+            let set = updates.into_iter().zip(cursors.iter().cloned());
+            let set = set.map(|((log, ..), cursor)| Edit::SetCursor(log, cursor));
+            edits.extend(set.map(TailEdit::CursorOrGroup));
+        }
+        Change::DeleteCursor { name, cursor, .. } => {
+            edits.push(TailEdit::CursorOrGroup(Edit::DeleteCursor(name, cursor)));
+        }
+        Change::SetGroup(name, state) => {
+            edits.push(TailEdit::CursorOrGroup(Edit::SetGroup(name, state)));
+        }
+        Change::All(_) | Change::Group(..) => {}
     }
-    let cursors = catalog.apply(change)?;
-    let edits = Edit::of(change, &cursors);
-    Ok((cursors, edits))
+    Ok(cursors)
+}
+
+fn apply_atomically(
+    catalog: &mut Catalog,
+    changes: &[Change],
+    edits: &mut Vec<TailEdit>,
+) -> Result<Vec<Cursor>, CatalogError> {
+    let mut changed = catalog.clone();
+    let mut own_edits = Vec::new();
+    let mut cursors = Vec::new();
+    for change in changes {
+        cursors.extend(apply(&mut changed, change, &mut own_edits)?);
+    }
+    *catalog = changed;
+    edits.append(&mut own_edits);
+    Ok(cursors)
 }
 
 /// Encodes one item of the tail.
-pub(super) fn encode(edits: &[Edit]) -> Result<Vec<u8>, LogError> {
+pub(super) fn encode(edits: &[TailEdit]) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
         edits.iter().for_each(|edit| message.message(6, |message| edit.write(message)));
     })
@@ -112,13 +148,16 @@ pub(in crate::log) fn replay(bytes: &[u8]) -> Result<Replayed, DecodeError> {
     let mut catalog = codec::decode(first)?;
     let first_bytes = bytes.len() - rest.len();
     while let Some((message, after)) = item::split(rest) {
-        let read = |message: &mut _| repeated(message, 6, Edit::read);
+        let read = |message: &mut _| repeated(message, 6, TailEdit::read);
         let edits = item::decode(FileKind::Catalog, message, read)?;
         edits.into_iter().try_for_each(|edit| edit.apply(&mut catalog))?;
         rest = after;
     }
     if !rest.is_empty() && !is_torn(rest, bytes.len() - rest.len()) {
         return Err(DecodeError::Damage("the checksum of an appended change is wrong"));
+    }
+    if bytes.len() - rest.len() > first_bytes && !codec::has_distinct_ids(&catalog) {
+        return Err(CONTRADICTION);
     }
     Ok(Replayed { catalog, first_bytes, is_torn: !rest.is_empty() })
 }

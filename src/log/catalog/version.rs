@@ -13,8 +13,9 @@ use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{self, FileId, StorageFile};
 use crate::log::types::{CatalogError, LogError};
 
-/// Up to this size, replacing the file is cheap. Such a file never has a tail, so version 0.1.1 always reads it.
-const MAX_REPLACED_BYTES: u64 = 64 << 10;
+/// Up to this size, replacing the file writes no more pages than appending does. Such a file never has a tail, which
+/// older versions couldn't read.
+const MAX_REPLACED_BYTES: u64 = 4 << 10;
 
 /// The tail stays shorter than the first item.
 const MAX_FILE_BYTES: u64 = 2 * item::MAX_BYTES as u64;
@@ -81,9 +82,17 @@ impl Version {
         Ok(self.id.is_some() && self.id == file.id()? && self.n_bytes == file.len()?)
     }
 
-    #[cfg(feature = "program")]
     pub(super) const fn has_tail(&self) -> bool {
         self.n_bytes > self.first_bytes
+    }
+
+    /// Whether a power cut or a restart may leave another tail than this version shows.
+    pub(super) const fn has_doubtful_tail(&self) -> bool {
+        self.has_tail() && !self.is_own
+    }
+
+    pub(super) fn sync(&self, path: &Path) -> Result<(), LogError> {
+        self.file.sync_data().map_err(|error| LogError::io("sync", path, error))
     }
 
     pub(super) const fn may_append(&self, item: &[u8]) -> bool {

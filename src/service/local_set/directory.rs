@@ -73,8 +73,8 @@ impl Directory {
     }
 
     /// Removes the directories of the deleted logs, and then their marks. Blocks.
-    pub(super) fn remove_deleted(&self) -> Result<(), LogError> {
-        let forgotten = self.served.commit_all(self.logs.remove_directories()?);
+    pub(super) fn remove_deleted(&self, committed: &[Change]) -> Result<(), LogError> {
+        let forgotten = self.served.commit_all(self.logs.remove_directories(committed)?);
         forgotten.into_iter().try_for_each(|result| result.map(drop))
     }
 

@@ -138,7 +138,7 @@ fn fold(file: &CatalogFile) -> bool {
         // Each call that needs the catalog reports these.
         Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => false,
         Err(error) => {
-            tracing::warn!(%error, "the catalog keeps its appended changes, which version 0.1.1 can't read");
+            tracing::warn!(%error, "the catalog keeps its appended changes, which older versions may not be able to read");
             false
         }
     }

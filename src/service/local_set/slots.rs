@@ -94,7 +94,7 @@ impl Slots {
         let plan = directory.logs.plan(change)?;
         let committed = directory.logs.execute(&plan, |change| directory.commit(change));
         if committed.is_err() && change.n_partitions().is_some() {
-            self.remove_deleted();
+            self.remove_deleted(&[]);
         }
         committed.and_then(|()| self.finish(&plan))
     }
@@ -112,7 +112,7 @@ impl Slots {
             }
         }
         if changes.iter().any(|change| matches!(change, Change::Delete { .. })) {
-            self.remove_deleted();
+            self.remove_deleted(changes);
         }
         result
     }
@@ -133,8 +133,8 @@ impl Slots {
         }
     }
 
-    fn remove_deleted(&self) {
-        if let Err(error) = self.directory.remove_deleted() {
+    fn remove_deleted(&self, committed: &[Change]) {
+        if let Err(error) = self.directory.remove_deleted(committed) {
             tracing::warn!(%error, "the files of a deleted log stay until the next start");
         }
     }

@@ -20,7 +20,8 @@ use self::random::Random;
 use super::{LocalLogSet, LocalLogSetConfig};
 use crate::log::fs::FileSystem;
 use crate::log::{
-    Log, LogConfig, LogName, LogSet, LogSettings, SettingsChange, TopicAction, TopicChange,
+    CursorUpdate, Log, LogConfig, LogName, LogSet, LogSettings, Offset, SettingsChange,
+    TopicAction, TopicChange,
 };
 use crate::service::LogRegistry;
 use crate::wire::extended;
@@ -58,21 +59,24 @@ fn open(disk: &MemoryDisk) -> LogSet {
 }
 
 /// Checks that a start finds one of the `allowed` shapes, with a usable directory for each log and no other one.
-fn assert_whole(disk: &MemoryDisk, allowed: &[Shape], what: &str) {
+/// Returns that shape.
+fn assert_whole(disk: &MemoryDisk, allowed: &[Shape], what: &str) -> Shape {
     let logs = open(disk);
     let catalog = logs.list().unwrap();
     let named = Vec::from_iter(catalog.logs().filter(|log| !log.name.is_default()));
     let found = Vec::from_iter(named.iter().map(|log| (log.name.partition_number(), log.settings)));
-    let has_shape = |&(n_logs, n_bytes): &Shape| {
+    let has_shape = |&&(n_logs, n_bytes): &&Shape| {
         found == Vec::from_iter((0..n_logs as u32).map(|number| (number, retaining(n_bytes))))
     };
-    assert!(allowed.iter().any(has_shape), "HALF A TOPIC {what}: {found:?}");
+    let shape = allowed.iter().find(has_shape);
+    let shape = *shape.unwrap_or_else(|| panic!("HALF A TOPIC {what}: {found:?}"));
     for log in &named {
         logs.get(&log.name).and_then(|log| log.close()).expect(what);
     }
     let entries = disk.list(&Path::new(DIR).join("logs")).unwrap_or_default();
     let n_directories = entries.iter().filter(|entry| entry.is_dir).count();
     assert_eq!(n_directories, named.len(), "LEFT OVER {what}: {entries:?}");
+    shape
 }
 
 /// `work` makes the changes on a disk that ends after so many calls, and returns the number that were acknowledged.
@@ -83,8 +87,14 @@ fn assert_whole_after_each_call(work: impl Fn(&MemoryDisk, u64) -> usize) {
         let n_done = work(&disk, n_calls);
         let is_complete = !disk.has_ended();
         let allowed = &SHAPES[n_done..SHAPES.len().min(n_done + 2)];
-        for end in [End::Killed, End::PowerCut, End::PowerCut] {
-            assert_whole(&disk.after(end, random), allowed, &format!("{end:?} at call {n_calls}"));
+        let restarted = disk.after(End::Killed, random);
+        let shown = assert_whole(&restarted, allowed, &format!("a kill at call {n_calls}"));
+        for _ in 0..2 {
+            let what = format!("a power cut at call {n_calls}");
+            assert_whole(&disk.after(End::PowerCut, random), allowed, &what);
+            // What a start has shown is durable, even if the killed process had not synced it.
+            let what = format!("a kill at call {n_calls}, a start and a power cut");
+            assert_whole(&restarted.after(End::PowerCut, random), &[shown], &what);
         }
         if is_complete {
             return assert_eq!(n_done, changes().len());
@@ -103,10 +113,25 @@ fn a_crash_of_a_command_leaves_a_topic_whole_or_absent() {
 
 #[test]
 fn a_crash_of_a_server_leaves_a_topic_whole_or_absent() {
+    assert_whole_on_a_server(0);
+}
+
+#[test]
+fn a_crash_of_a_server_that_appends_to_its_catalog_leaves_a_topic_whole_or_absent() {
+    assert_whole_on_a_server(2);
+}
+
+/// Two of these cursors make the catalog large enough for a tail.
+fn assert_whole_on_a_server(n_long_cursors: usize) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     assert_whole_after_each_call(|disk, n_calls| {
         let log = Log::open_on(Arc::new(disk.clone()), Path::new(DIR), config()).unwrap();
         let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None).unwrap();
+        for number in 0..n_long_cursors {
+            let update = CursorUpdate::new(number.to_string(), Offset(0));
+            let update = CursorUpdate { note: Some("x".repeat(4000)), ..update };
+            runtime.block_on(logs.set_cursors(vec![(LogName::default(), None, update)])).unwrap();
+        }
         disk.end_after(n_calls);
         let service = logs.service();
         let succeeds = |change: &&TopicChange| {

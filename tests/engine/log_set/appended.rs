@@ -1,11 +1,13 @@
-//! A server appends commits to a large catalog: no acknowledged one is lost, whatever fails.
+//! A server appends its changes to a large catalog: no acknowledged one is lost, whatever fails.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use proglog::log::{CatalogReader, CursorUpdate, Expected, Log, LogError, LogName, Offset};
+use proglog::log::{
+    CatalogReader, CursorUpdate, Expected, Log, LogError, LogName, LogSettings, Offset,
+};
 use proglog::service::{LocalLogSet, LocalLogSetConfig, ServiceError};
 
 use crate::after_power_cut::DiskContent;
@@ -212,6 +214,32 @@ async fn a_start_makes_durable_what_the_last_server_left_unsynced() {
     assert!(server.shows("unsynced-0").await);
     let cursors = names("first", 17).chain(names("unsynced", CURSORS_PER_COMMIT)).collect();
     assert_leaves(&server.disk.content(), &server.dir, &[cursors], "a start");
+}
+
+#[tokio::test]
+async fn a_log_whose_creation_has_failed_is_never_listed_without_its_directory() {
+    let name = LogName::new("new").expect("a name");
+    for at in 0.. {
+        let server = Server::start().await;
+        server
+            .logs
+            .create(&LogName::new("old").expect("a name"), LogSettings::default())
+            .await
+            .expect("created");
+        server.disk.meet(at, Fault::Once(EIO));
+        let created = server.logs.create(&name, LogSettings::default()).await;
+        // This is what a start after a kill finds.
+        let reader = CatalogReader::open(&server.dir.path()).expect("a directory");
+        match reader.load().expect("a catalog").get(&name) {
+            Ok(log) => {
+                drop(reader.locate(log).unwrap_or_else(|error| panic!("call {at}: {error}")))
+            }
+            Err(_) => assert!(created.is_err(), "LOST at call {at}"),
+        }
+        if server.disk.hit().is_none() {
+            return assert!(server.has_tail());
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

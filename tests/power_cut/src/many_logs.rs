@@ -209,7 +209,7 @@ fn create_and_delete(
     Ok(())
 }
 
-/// Makes the catalog longer than 64 KiB.
+/// Makes the catalog long enough for a tail.
 fn pad_catalog(address: &str) -> Result<(), Stop> {
     let connection = &mut Connection::open(address).map_err(|_| Stop::Cut)?;
     call(connection, "PUT /v1/logs/padding", "", "", &[201])?;

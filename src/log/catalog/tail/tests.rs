@@ -1,11 +1,14 @@
 //! The bytes of a catalog with a tail, compared with a golden file, and what is left of them after a crash or damage.
 
 use super::*;
-use crate::log::catalog::LogSettings;
+use crate::log::catalog::{LogSettings, SettingsChange};
 use crate::log::types::{LogId, Offset};
 
-fn golden() -> Vec<u8> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/catalog-with-tail");
+const OF_CURSORS: &str = "catalog-with-tail";
+const OF_LOGS: &str = "catalog-with-tail-of-logs";
+
+fn golden(name: &str) -> Vec<u8> {
+    let path = format!("{}/tests/data/{name}", env!("CARGO_MANIFEST_DIR"));
     std::fs::read(path).expect("the golden file")
 }
 
@@ -47,16 +50,16 @@ fn items() -> [(Vec<u8>, Catalog); 3] {
     ];
     [
         (codec::encode(&first).expect("bytes"), first),
-        (encode(&moved).expect("bytes"), second),
-        (encode(&others).expect("bytes"), third),
+        (encode(&moved.map(TailEdit::CursorOrGroup)).expect("bytes"), second),
+        (encode(&others.map(TailEdit::CursorOrGroup)).expect("bytes"), third),
     ]
 }
 
 #[test]
 fn a_catalog_with_a_tail_is_written_and_read_as_ever() {
     let [(first, _), (second, _), (third, last)] = items();
-    assert_eq!([first, second, third].concat(), golden());
-    assert_eq!(replay(&golden()).expect("a catalog").catalog, last, "TAIL");
+    assert_eq!([first, second, third].concat(), golden(OF_CURSORS));
+    assert_eq!(replay(&golden(OF_CURSORS)).expect("a catalog").catalog, last, "TAIL");
 }
 
 #[test]
@@ -71,11 +74,12 @@ fn an_item_that_is_cut_short_or_zeroed_is_ignored() {
 
 #[test]
 fn each_flipped_bit_is_damage() {
-    let mut bytes = golden();
-    for bit in 0..8 * bytes.len() {
-        bytes[bit / 8] ^= 1 << (bit % 8);
-        assert!(matches!(replay(&bytes), Err(DecodeError::Damage(_))), "bit {bit} is missed");
-        bytes[bit / 8] ^= 1 << (bit % 8);
+    for mut bytes in [OF_CURSORS, OF_LOGS].map(golden) {
+        for bit in 0..8 * bytes.len() {
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            assert!(matches!(replay(&bytes), Err(DecodeError::Damage(_))), "bit {bit} is missed");
+            bytes[bit / 8] ^= 1 << (bit % 8);
+        }
     }
 }
 
@@ -85,5 +89,66 @@ fn a_tail_needs_its_catalog_and_its_logs() {
     let empty = codec::encode(&Catalog::default()).expect("bytes");
     for bytes in [[&empty[..], &second].concat(), second] {
         assert!(matches!(replay(&bytes), Err(DecodeError::Damage(_))));
+    }
+}
+
+fn name(text: &str) -> LogName {
+    LogName::new(text).expect("a name")
+}
+
+/// A server creates the topic `new`, configures it, and deletes `orders` with its cursor.
+fn changes_of_logs() -> [Change; 5] {
+    let retaining = |n_bytes| LogSettings { retain_bytes: Some(n_bytes), ..LogSettings::default() };
+    let id = LogId(0xB2);
+    let create = Change::Create { name: name("new"), id, settings: retaining(1000), max_logs: 9 };
+    let change = SettingsChange::to(LogSettings { compress: Some(true), ..retaining(2000) });
+    [
+        Change::All(vec![create.clone(), Change::Delete { name: name("new"), id }]),
+        Change::All(vec![create]),
+        Change::Configure { name: name("new"), id, change },
+        Change::Delete { name: orders(), id: LogId(0xA1) },
+        Change::Forget(LogId(0xA1)),
+    ]
+}
+
+#[test]
+fn changes_of_logs_are_written_as_ever_and_replayed_to_the_same_catalog() {
+    let [(mut bytes, mut catalog), ..] = items();
+    for change in changes_of_logs() {
+        let mut edits = Vec::new();
+        apply(&mut catalog.clone(), &change, &mut edits).expect("applied");
+        catalog.apply(&change).expect("applied");
+        bytes.extend(encode(&edits).expect("bytes"));
+        assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog, "TAIL {change:?}");
+    }
+    assert_eq!(bytes, golden(OF_LOGS));
+}
+
+#[test]
+fn a_change_that_is_rejected_in_part_leaves_nothing() {
+    let [(_, before), ..] = items();
+    let [_, create, ..] = changes_of_logs();
+    let mut catalog = before.clone();
+    let mut edits = Vec::new();
+    apply(&mut catalog, &Change::All(vec![create.clone(), create]), &mut edits).expect_err("twice");
+    assert!(catalog == before && edits.is_empty());
+}
+
+#[test]
+fn a_change_of_logs_that_no_server_makes_is_damage() {
+    let [(first, _), ..] = items();
+    let settings = LogSettings::default();
+    for edit in [
+        LogEdit::Create(orders(), LogId(0xB2), settings),
+        LogEdit::Create(name("new"), LogId(0xA1), settings),
+        LogEdit::Create(name("new"), LogId::default(), settings),
+        LogEdit::Configure(name("absent"), settings),
+        LogEdit::Configure(LogName::default(), settings),
+        LogEdit::Delete(name("absent")),
+        LogEdit::Delete(LogName::default()),
+    ] {
+        let item = encode(&[TailEdit::Log(edit.clone())]).expect("bytes");
+        let read = replay(&[&first[..], &item].concat());
+        assert!(matches!(read, Err(DecodeError::Damage(_))), "{edit:?}");
     }
 }
