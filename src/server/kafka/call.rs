@@ -2,15 +2,17 @@
 
 use std::fmt::{self, Display};
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use futures_util::future::join_all;
+use tokio::sync::OnceCell;
 
 use super::broker::{Broker, Endpoint};
 use super::protocol::error_code::{self as code, Failure};
 use super::protocol::reader::Topics;
-use crate::log::{Catalog, GroupChange, LogEntry, LogName};
+use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
-use crate::service::{LogHandle, Logs};
+use crate::service::{LogHandle, Logs, ServiceError};
 
 /// How many partitions of a request are looked up at a time. Above 30, `join_all` allocates for each.
 const CONCURRENT_LOOKUPS: usize = 30;
@@ -30,9 +32,18 @@ pub(super) struct Call<'a> {
     pub(super) client: &'a Client,
     pub(super) caller: &'a Caller,
     pub(super) client_id: &'a str,
+    /// Empty until [`Call::catalog`] is first called.
+    pub(super) confirmed: OnceCell<Result<Arc<Catalog>, Box<ServiceError>>>,
 }
 
 impl Call<'_> {
+    /// The catalog with all that was acknowledged before this request, but without the request's own changes. In a
+    /// cluster that takes a round trip to a quorum, so all groups, topics and partitions of a request share it.
+    pub(super) async fn catalog(&self) -> Result<Arc<Catalog>, ServiceError> {
+        let read = async || self.set.backend.read_barrier().await.map_err(Box::new);
+        self.confirmed.get_or_init(read).await.clone().map_err(|error| *error)
+    }
+
     /// Parses a topic's name, which is also the name of its first partition's log.
     pub(super) fn topic_name(&self, topic: &str) -> Result<LogName, Failure> {
         match self.broker.admission.log_name(topic) {
@@ -88,8 +99,14 @@ impl Call<'_> {
     ) -> Result<LogHandle, Failure> {
         let name = topic.as_ref().map_err(Failure::clone)?.partition(index);
         let name = name.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
-        let id =
+        let mut id =
             self.set.backend.cached_catalog().and_then(|catalog| Some(catalog.get(&name).ok()?.id));
+        if id.is_none() && self.set.backend.is_replicated() && !name.is_default() {
+            // The box keeps this rare case out of the future of every append.
+            let catalog = Box::pin(self.catalog()).await?;
+            let log = catalog.get(&name).map_err(LogError::from);
+            id = Some(log.map_err(ServiceError::from)?.id);
+        }
         Ok(self.set.handle(&name, id).await?)
     }
 

@@ -378,7 +378,14 @@ fn call<'a>(
 ) -> Result<Call<'a>, End> {
     let caller = login.caller.as_ref().ok_or_else(no_login)?;
     let set = broker.logs.set().map_err(|_| unavailable(broker, header))?;
-    Ok(Call { broker, set, client, caller, client_id: &header.client_id })
+    Ok(Call {
+        broker,
+        set,
+        client,
+        caller,
+        client_id: &header.client_id,
+        confirmed: <_>::default(),
+    })
 }
 
 fn no_login() -> End {

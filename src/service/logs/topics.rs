@@ -74,13 +74,13 @@ impl Logs {
         after_change(self.topic(&name).await)
     }
 
-    /// Fails as [`Logs::change_topic`] would now, and changes nothing.
-    pub(crate) async fn check_topic_change(
+    /// Fails as [`Logs::change_topic`] would with this catalog, and changes nothing.
+    pub(crate) fn check_topic_change(
         &self,
+        catalog: &Catalog,
         change: &TopicChange,
     ) -> Result<(), ServiceError> {
         self.validate_topic_change(change)?;
-        let catalog = self.backend.read_barrier().await?;
         catalog.plan(change, self.backend.limits().max_logs).map_err(LogError::from)?;
         Ok(())
     }

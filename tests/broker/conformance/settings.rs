@@ -167,6 +167,9 @@ pub(super) fn describe_configs(&Case { name, wire, .. }: &Case, client: &mut Con
             resource(TOPIC_RESOURCE, own, Some(&["cleanup.policy", "unknown", "retention.ms"])),
             resource(TOPIC_RESOURCE, name, None),
             resource(BROKER_RESOURCE, "1", None),
+            resource(BROKER_RESOURCE, "", None),
+            resource(BROKER_RESOURCE, "2", None),
+            resource(BROKER_RESOURCE, "01", None),
         ],
         [1..] include_synonyms: true,
         [3..] include_documentation: true,
@@ -174,6 +177,10 @@ pub(super) fn describe_configs(&Case { name, wire, .. }: &Case, client: &mut Con
     let named = |name: &str| find(&response.results, |result| result.resource_name == *name);
     assert_eq!(named("absent").error_code, code::UNKNOWN_TOPIC_OR_PARTITION);
     assert_eq!(named(own).configs.len(), 2);
+    assert_eq!(named("").error_code, 0);
+    for unknown in ["2", "01"].map(named) {
+        assert_eq!((unknown.error_code, unknown.configs.len()), (code::INVALID_REQUEST, 0));
+    }
     for (resource, key, value, source, kind, is_read_only) in [
         (&**own, "retention.ms", "86400000", SET_FOR_TOPIC, LONG, false),
         (name, "retention.ms", "-1", DEFAULT, LONG, false),

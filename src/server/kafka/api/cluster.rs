@@ -58,7 +58,7 @@ async fn measure(
     call: &Call<'_>,
     wanted: Option<Topics<i32>>,
 ) -> Result<(Sizes, Option<DiskUse>), Failure> {
-    let catalog = call.set.backend.read_barrier().await?;
+    let catalog = call.catalog().await?;
     let mut logs = Vec::new();
     match wanted {
         None => logs.extend(topics(&catalog).flat_map(|topic| partitions(&catalog, topic))),

@@ -25,8 +25,11 @@ pub(super) async fn describe(
     with_synonyms: bool,
     out: &mut Writer,
 ) {
-    let catalog = call.set.backend.read_barrier().await.map_err(of_controller);
-    let table = TopicSettings::of(call, &Nodes::of(call));
+    let catalog = call.catalog().await.map_err(of_controller);
+    let nodes = Nodes::of(call);
+    let table = TopicSettings::of(call, &nodes);
+    // Only the plain form of an id counts, or `01`, `001` and so on would each get all settings.
+    let brokers = Vec::from_iter(nodes.ids.iter().map(i32::to_string));
     let of_topic = |name: &str| {
         let catalog = catalog.as_ref().map_err(Failure::clone)?;
         let log = catalog.get(&call.visible_topic(name)?);
@@ -36,7 +39,9 @@ pub(super) async fn describe(
     out.throttle(0).array(BTreeMap::from_iter(resources), |out, ((kind, name), wanted)| {
         let configs = match kind {
             TOPIC => of_topic(&name),
-            BROKER => Ok(table.of_broker()),
+            // The empty name stands for the defaults of all brokers.
+            BROKER if name.is_empty() || brokers.contains(&name) => Ok(table.of_broker()),
+            BROKER => Err(code::INVALID_REQUEST.because("no broker has this id")),
             _ => Err(code::INVALID_REQUEST.because("only topics and brokers have settings")),
         };
         write_result(out, (kind, &name), &configs);
@@ -73,7 +78,7 @@ fn write_config<'a>(out: &'a mut Writer, config: &Config, with_synonyms: bool) -
 }
 
 async fn settings_of(call: &Call<'_>, topic: &LogName) -> Result<LogSettings, Failure> {
-    let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
+    let catalog = call.catalog().await.map_err(of_controller)?;
     Ok(catalog.get(topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings)
 }
 

@@ -75,7 +75,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
             Err(failure) if failure.code == code::NOT_COORDINATOR => return Ok(BTreeMap::new()),
             groups => groups?,
         };
-        let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
+        let catalog = call.catalog().await.map_err(of_coordinator)?;
         for name in catalog.cursor_names() {
             groups.entry(name.to_owned()).or_insert_with(|| (CONSUMER.to_owned(), EMPTY));
         }
@@ -117,7 +117,9 @@ async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
 
 /// Passes over plain cursors of the group's name in logs that the caller may not consume: they are someone else's.
 async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Failure> {
-    let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
+    let confirmed = call.catalog().await.map_err(of_coordinator)?;
+    // The group may have committed while earlier ones of the request were deleted.
+    let catalog = call.set.backend.cached_catalog().unwrap_or(confirmed);
     let (allowed, others): (Vec<_>, Vec<_>) = catalog
         .logs_with_cursor(group)
         .partition(|log| call.caller.may(&log.name, Action::Consume));

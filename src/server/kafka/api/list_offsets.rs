@@ -28,7 +28,7 @@ const STEP_BYTES: usize = 64 << 10;
 
 pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
     // A consumer starts at these offsets, so they must not come from a deposed leader.
-    let confirmed = call.set.backend.read_barrier().await.map_err(Failure::from);
+    let confirmed = call.catalog().await.map_err(Failure::from);
     let keys = topics
         .iter()
         .flat_map(|(name, partitions)| partitions.iter().map(move |(index, _)| (name, *index)));

@@ -40,7 +40,7 @@ pub(super) async fn describe(
     may_create: bool,
     out: &mut Writer,
 ) -> Option<()> {
-    let catalog = call.set.backend.read_barrier().await.ok()?;
+    let catalog = call.catalog().await.ok()?;
     let mut described = Vec::new();
     match wanted {
         Some(wanted) => {

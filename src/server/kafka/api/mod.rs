@@ -17,3 +17,6 @@ mod topic_settings;
 mod topics;
 
 pub(super) use dispatch::{respond, versions};
+
+#[cfg(test)]
+mod tests;

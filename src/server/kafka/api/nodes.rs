@@ -12,6 +12,8 @@ const STANDALONE_ID: i32 = 1;
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) cluster_id: String,
+    /// Of all members, also learners and those that are down.
+    pub(super) ids: BTreeSet<i32>,
     /// The available ones that this client can reach, as `HOST:PORT`.
     pub(super) addresses: BTreeMap<i32, String>,
     /// `None` unless the client can reach it.
@@ -26,6 +28,7 @@ impl Nodes {
         let Some((cluster_id, brokers)) = call.set.backend.brokers() else {
             return Nodes {
                 cluster_id: "proglog".to_owned(),
+                ids: [STANDALONE_ID].into(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
                 leader: Some(STANDALONE_ID),
                 voters: [STANDALONE_ID].into(),
@@ -45,6 +48,7 @@ impl Nodes {
                 nodes.addresses.insert(id, address);
                 nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
             }
+            nodes.ids.insert(id);
             nodes.voters.extend(broker.is_voter.then_some(id));
             nodes.available_voters.extend((broker.is_voter && broker.is_available).then_some(id));
         }

@@ -19,7 +19,7 @@ pub(super) const CONSUMER: &str = "consumer";
 pub(super) async fn catalog_for(call: &Call<'_>, group: &str) -> Result<Arc<Catalog>, Failure> {
     call.check_group(group)?;
     call.broker.groups.term().await?;
-    call.set.backend.read_barrier().await.map_err(of_coordinator)
+    call.catalog().await.map_err(of_coordinator)
 }
 
 /// A cursor's new state; `None` drops it.
@@ -63,7 +63,7 @@ async fn change_for(
     topics: &Topics<Commit>,
     checked: &mut Vec<Result<(), Failure>>,
 ) -> Result<Vec<OffsetUpdate>, Failure> {
-    let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
+    let catalog = call.catalog().await.map_err(of_coordinator)?;
     let mut updates = BTreeMap::new();
     for (name, commits) in topics {
         let topic = call.existing_topic(name, Action::Consume);
@@ -207,7 +207,7 @@ async fn deletions(
     topics: &Topics<i32>,
     checked: &mut Vec<Vec<Result<(), Failure>>>,
 ) -> Result<Vec<OffsetUpdate>, Failure> {
-    let catalog = call.set.backend.read_barrier().await.map_err(of_coordinator)?;
+    let catalog = call.catalog().await.map_err(of_coordinator)?;
     let stored = catalog.members(group);
     match stored.members.is_empty() {
         true if catalog.logs_with_cursor(group).next().is_none() => {

@@ -72,7 +72,7 @@ async fn create_one(
     validate_only: bool,
 ) -> Result<Created, Failure> {
     let topic = call.topic(&new.name, Action::Admin)?;
-    let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
+    let catalog = call.catalog().await.map_err(of_controller)?;
     // Checked first, as in Kafka: programs that create their topics at each start ignore only this error.
     if catalog.get(&topic).is_ok() {
         return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
@@ -122,7 +122,7 @@ pub(super) async fn grow(
 
 async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Result<(), Failure> {
     let topic = call.existing_topic(&new.name, Action::Admin)?;
-    let catalog = call.set.backend.read_barrier().await.map_err(of_controller)?;
+    let catalog = call.catalog().await.map_err(of_controller)?;
     catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
     let n_existing = partitions(&catalog, &topic).len() as u32;
     let n_partitions = Some(check_partitions(new, new.n_partitions, n_existing)?);
@@ -137,14 +137,15 @@ pub(super) async fn apply(
     validate_only: bool,
 ) -> Result<(), Failure> {
     if validate_only {
-        return call.set.check_topic_change(&change).await.map_err(of_controller);
+        let catalog = call.catalog().await.map_err(of_controller)?;
+        return call.set.check_topic_change(&catalog, &change).map_err(of_controller);
     }
     call.set.change_topic(change).await.map_err(of_controller)
 }
 
 /// The cursors of a log go with it, so a topic that is created again has no offsets.
 pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mut Writer) {
-    let catalog = call.set.backend.read_barrier().await.map_err(of_controller);
+    let catalog = call.catalog().await.map_err(of_controller);
     let ids = catalog.as_deref().map(TopicIds::new);
     out.throttle(0).count(topics.len());
     for topic in topics {
@@ -194,7 +195,7 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
 /// As in Kafka, a topic that is only compacted keeps its records: a tool's "clear messages" would wipe a table.
 async fn truncatable_topic(call: &Call<'_>, name: &str) -> Result<LogName, Failure> {
     let topic = call.led_topic(name, Action::Admin)?;
-    let catalog = call.set.backend.read_barrier().await?;
+    let catalog = call.catalog().await?;
     if catalog.get(&topic).is_ok_and(|log| !CleanupPolicy::of(&log.settings).delete) {
         return Err(code::POLICY_VIOLATION
             .because("the topic is only compacted: set cleanup.policy=compact,delete first"));

@@ -1,0 +1,145 @@
+//! However many groups, topics or partitions a request names, it takes one read index.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+
+use super::respond;
+use crate::log::{
+    Catalog, Change, CursorStatus, Log, LogConfig, LogId, LogName, LogSettings, Offset,
+    TopicAction, TopicChange,
+};
+use crate::server::ServerConfig;
+use crate::server::admission::Caller;
+use crate::server::kafka::broker::{Broker, Endpoint, TopicDefaults};
+use crate::server::kafka::call::{Call, Client};
+use crate::server::kafka::decoded::DecodedRequest;
+use crate::server::kafka::protocol::api_key::ApiKey;
+use crate::server::kafka::protocol::request::{Header, Request};
+use crate::server::kafka::protocol::writer::Writer;
+use crate::server::kafka::watched::Watched;
+use crate::service::{
+    Backend, Limits, LocalLogSet, LocalLogSetConfig, LogHandle, LogRegistry, LogTable, Logs, Reply,
+};
+use crate::telemetry::Metrics;
+
+/// Topics, and names of groups that don't exist.
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+/// A standalone server's backend that is treated like a cluster's, and counts what would be read indexes there.
+struct Counting {
+    backend: Arc<dyn Backend>,
+    n_reads: AtomicUsize,
+}
+
+impl Backend for Counting {
+    fn read_barrier(&self) -> Reply<'_, Arc<Catalog>> {
+        self.n_reads.fetch_add(1, Ordering::Relaxed);
+        self.backend.read_barrier()
+    }
+
+    fn is_replicated(&self) -> bool {
+        true
+    }
+
+    fn table(&self) -> Arc<dyn LogTable> {
+        self.backend.table()
+    }
+
+    fn limits(&self) -> Limits {
+        self.backend.limits()
+    }
+
+    fn cached_catalog(&self) -> Option<Arc<Catalog>> {
+        self.backend.cached_catalog()
+    }
+
+    fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
+        Arc::clone(&self.backend).log(name, id)
+    }
+
+    fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
+        self.backend.commit(change)
+    }
+
+    fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {
+        self.backend.change_topic(change)
+    }
+
+    fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
+        self.backend.commit_as_leader(term, change)
+    }
+
+    fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()> {
+        self.backend.sync_before(name, id, offset)
+    }
+
+    fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()> {
+        self.backend.run_blocking(work)
+    }
+}
+
+/// Requests about all [`NAMES`], with their versions. None changes anything.
+fn requests() -> Vec<(ApiKey, i16, Writer)> {
+    const TOPIC: i8 = 2;
+    const UNKNOWN_PARTITION: i32 = 7;
+    let request = |api, version, before: &[u8], rest: fn(&mut Writer) -> &mut Writer| {
+        let mut body = Writer::bare();
+        body.raw(before).array(NAMES, |out, name| {
+            let is_resource = matches!(api, ApiKey::IncrementalAlterConfigs);
+            rest(if is_resource { out.i8(TOPIC) } else { out }.string(name))
+        });
+        // A timeout, and `validate_only`, where the API has them.
+        body.raw(&[1; 5]);
+        (api, version, body)
+    };
+    // Only flexible versions name several groups: the header's tags, and two groups with all their offsets.
+    let mut offset_fetch = Writer::bare();
+    offset_fetch.raw(b"\0\x03\x02a\0\0\x02b\0\0\0\0");
+    vec![
+        request(ApiKey::DescribeGroups, 0, &[], |out| out),
+        request(ApiKey::DeleteGroups, 0, &[], |out| out),
+        (ApiKey::OffsetFetch, 8, offset_fetch),
+        request(ApiKey::CreateTopics, 2, &[], |out| out.i32(1).i16(1).count(0).count(0)),
+        request(ApiKey::CreatePartitions, 0, &[], |out| out.i32(2).count(0)),
+        request(ApiKey::IncrementalAlterConfigs, 0, &[], |out| out.count(0)),
+        request(ApiKey::DeleteRecords, 0, &[], |out| out.count(1).i32(UNKNOWN_PARTITION).i64(0)),
+        request(ApiKey::ListOffsets, 1, &[0; 4], |out| out.count(1).i32(UNKNOWN_PARTITION).i64(-1)),
+    ]
+}
+
+#[tokio::test]
+async fn a_request_takes_one_read_index() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
+    let logs = LocalLogSet::start(log, LocalLogSetConfig::default(), None).expect("threads");
+    let registry = Arc::new(LogRegistry::default());
+    logs.offer(&registry);
+    let backend = Arc::clone(&registry.set().expect("open").backend);
+    let counting = Arc::new(Counting { backend, n_reads: AtomicUsize::new(0) });
+    let set = &Logs { backend: Arc::clone(&counting) as _ };
+    let settings = LogSettings::default();
+    for name in NAMES.map(|name| LogName::new(name).expect("a name")) {
+        let action = TopicAction::Create { n_partitions: 1, settings };
+        set.change_topic(TopicChange::new(&name, action)).await.expect("created");
+    }
+    let topics =
+        TopicDefaults { n_partitions: 1, auto_create: false, settings, syncs_appends: true };
+    let config = Arc::new(ServerConfig::for_records_of(1000));
+    let broker = &Broker::new(registry, config, topics, None, &Metrics::default());
+    let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };
+    let client = &Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
+    let caller = &Caller::default();
+
+    for (api, version, body) in requests() {
+        let mut bytes = Writer::bare();
+        bytes.i16(api.number()).i16(version).i32(1).string("test").raw(&body.bytes);
+        let mut header = Header::default();
+        let decoded = DecodedRequest::of(Bytes::from(bytes.bytes), &mut header).expect("a request");
+        let Request::Other(request) = decoded.request else { panic!("{api:?} has no handler") };
+        let call = Call { broker, set, client, caller, client_id: "", confirmed: <_>::default() };
+        respond(&call, request, &mut Watched::default(), &mut header.response()).await;
+        assert_eq!(counting.n_reads.swap(0, Ordering::Relaxed), 1, "{api:?}");
+    }
+}
