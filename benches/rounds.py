@@ -4,10 +4,11 @@ import statistics
 from collections.abc import Callable
 
 
-def compare(what: str, n_rounds: int, ours: Callable[[], float], other: Callable[[], float]) -> None:
-    """Runs both by turns, and prints the medians, and the median of the rounds' ratios."""
+def compare(what: str, n_rounds: int, ours: Callable[[], float], other: Callable[[], float]) -> float:
+    """Runs both by turns, and prints the medians, and the median of the rounds' ratios, which it returns."""
     rounds = [[run() for run in (ours, other)[:: (-1) ** n]][:: (-1) ** n] for n in range(n_rounds)]
     first, second = (statistics.median(each) for each in zip(*rounds, strict=True))
     ratios = sorted(one / two for one, two in rounds)
     spread = f"{ratios[0]:.2f} to {ratios[-1]:.2f}"
     print(f"{what:44} {first:9.1f} {second:9.1f}  {statistics.median(ratios):.2f} ({spread})", flush=True)
+    return statistics.median(ratios)
