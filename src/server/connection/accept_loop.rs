@@ -26,6 +26,10 @@ use crate::telemetry::ConnectionMetrics;
 /// How often the server checks whether the client of a waiting connection is still there.
 const HANG_UP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
+/// How long a shutdown waits for aborted connections. One whose request is being checked against a custom ACL can't be
+/// interrupted, and thousands of names may take minutes.
+const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The backoff after `accept` fails for lack of file descriptors or memory.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(500);
 
@@ -217,13 +221,27 @@ async fn drain(mut connections: JoinSet<()>, grace: Duration) {
             ?grace,
             "the grace period is over: closing the connections that are left"
         );
-        connections.shutdown().await;
+        let _ = timeout(ABORT_TIMEOUT, connections.shutdown()).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_connection_that_cannot_be_interrupted_does_not_hold_up_a_shutdown() {
+        let (started, has_started) = tokio::sync::oneshot::channel();
+        let (_release, released) = std::sync::mpsc::channel::<()>();
+        let mut connections = JoinSet::new();
+        connections.spawn(async move {
+            let _ = started.send(());
+            let _ = tokio::task::block_in_place(|| released.recv());
+        });
+        has_started.await.expect("started");
+        let drained = timeout(Duration::from_secs(30), drain(connections, Duration::ZERO));
+        drained.await.expect("the shutdown ends");
+    }
 
     #[test]
     fn only_errors_of_one_client_need_no_pause() {
