@@ -14,7 +14,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use proglog::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, Mapping, StorageFile};
+use proglog::log::fs::{
+    Access, DirEntry, DirLock, FileId, FileSystem, LockKind, Mapping, StorageFile,
+};
 
 use super::disk_call::Call;
 use super::random::Random;
@@ -57,6 +59,7 @@ struct State {
     /// What was on the disk when the program ended.
     left: Option<DiskImage>,
     prints_calls: bool,
+    has_file_ids: bool,
 }
 
 /// The numbers of files by path, `DIRECTORY` for a directory.
@@ -104,6 +107,13 @@ impl MemoryDisk {
     /// Prints all calls that change something, for a closer look at a history that fails.
     pub(super) fn printing_calls(self) -> MemoryDisk {
         self.state().prints_calls = true;
+        self
+    }
+
+    /// Tells files apart, as inode numbers do. Without that, a server never appends to its catalog.
+    #[allow(dead_code, reason = "only the tests of topics need it")]
+    pub(super) fn with_file_ids(self) -> MemoryDisk {
+        self.state().has_file_ids = true;
         self
     }
 
@@ -528,6 +538,11 @@ impl StorageFile for MemoryFile {
     fn len(&self) -> io::Result<u64> {
         self.disk.check_running()?;
         Ok(lock(&self.content).now.len as u64)
+    }
+
+    fn id(&self) -> io::Result<Option<FileId>> {
+        let address = Arc::as_ptr(&self.content).addr() as u64;
+        Ok(self.disk.state().has_file_ids.then_some((0, address)))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

@@ -83,7 +83,7 @@ fn assert_whole(disk: &MemoryDisk, allowed: &[Shape], what: &str) -> Shape {
 fn assert_whole_after_each_call(work: impl Fn(&MemoryDisk, u64) -> usize) {
     let random = &mut Random::new(1);
     for n_calls in 0.. {
-        let disk = MemoryDisk::new(true);
+        let disk = MemoryDisk::new(true).with_file_ids();
         let n_done = work(&disk, n_calls);
         let is_complete = !disk.has_ended();
         let allowed = &SHAPES[n_done..SHAPES.len().min(n_done + 2)];

@@ -38,8 +38,13 @@ const MODELS: &[(&[(&str, &str)], bool)] = &[
 
 type Request = (&'static str, &'static str, Action);
 
+/// Two names and one action are frequent, so that rules meet and contradict each other.
+fn name() -> impl Strategy<Value = &'static str> {
+    prop_oneof![2 => select(&["a", "*"][..]), 1 => select(NAMES)]
+}
+
 fn request() -> impl Strategy<Value = Request> {
-    (select(NAMES), select(NAMES), select(&Action::ALL[..]))
+    (name(), name(), prop_oneof![Just(Action::Produce), select(&Action::ALL[..])])
 }
 
 fn enforcer(model: &str, lines: &[Vec<&str>]) -> Enforcer {
@@ -112,7 +117,7 @@ proptest! {
     fn decisions_are_those_of_casbin(
         (changes, has_index) in select(MODELS),
         policy in prop::collection::vec((request(), any::<bool>()), 0..20),
-        roles in prop::collection::vec((select(NAMES), select(NAMES)), 0..5),
+        roles in prop::collection::vec((name(), name()), 0..5),
         others in prop::collection::vec(request(), 20),
     ) {
         let text = changes.iter().fold(DEFAULT_MODEL.to_owned(), |text, (from, to)| text.replace(from, to));
@@ -124,7 +129,7 @@ proptest! {
         let rules = Rules::new(model, None, parsed).expect("rules");
         prop_assert_eq!(matches!(rules.source, Source::Index(_)), has_index);
 
-        // Random requests seldom match, so each rule is also asked about: as it is, and for another log.
+        // Each rule is asked about, too: as it is, and for another log.
         let matching = policy.iter().flat_map(|&(rule, _)| [rule, (rule.0, "other", rule.2)]);
         for (subject, log, action) in matching.chain(others) {
             let decision = rules.decide(subject, log, action);
