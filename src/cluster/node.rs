@@ -106,6 +106,16 @@ impl Node {
         Ok(Node { log, logs: ClusterLogSet(frontend), _tasks: tasks })
     }
 
+    /// Begins a shutdown: this node is no longer ready, and transfers leadership, now and whenever it is elected again.
+    /// It still serves its clients. Returns whether it was the leader, and has ceased to be.
+    pub(crate) async fn hand_over(&self) -> bool {
+        let Frontend { state, member, .. } = &*self.logs.0;
+        let was_leader = self.log.is_leader();
+        state.is_stopping.send_replace(true);
+        member.transfer_leadership().await;
+        was_leader && !self.log.is_leader()
+    }
+
     /// The named logs and the cursors of the cluster.
     #[must_use]
     pub fn logs(&self) -> ClusterLogSet {

@@ -20,6 +20,7 @@ mod reload;
 mod retention_args;
 mod security_args;
 mod service_manager;
+mod serving;
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -27,7 +28,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use tokio::runtime::Runtime;
-use tokio::task::{JoinError, JoinHandle};
 
 use self::bound_addresses::BoundAddresses;
 use self::cluster_args::{ClusterArgs, ClusterNode};
@@ -43,6 +43,7 @@ use self::probe_port::ProbePort;
 use self::retention_args::RetentionArgs;
 use self::security_args::SecurityArgs;
 use self::service_manager::Notifier;
+use self::serving::Serving;
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::settings::Settings;
 use crate::cli::reporting::context::Context;
@@ -53,14 +54,11 @@ use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
-use crate::server::{self, Protection, Server, ServerConfig, Shutdown};
+use crate::server::{self, Protection, Server, ServerConfig};
 use crate::service::LocalLogSetConfig;
 use crate::service::{self, DiskWatch, LocalLog, LogRegistry, ProgressNote, ServiceError};
 use crate::telemetry::Metrics;
 use crate::text::time::parse_duration;
-
-/// The time to sync and close the log after the grace period, which the service manager is asked to allow.
-const CLOSING: Duration = Duration::from_secs(60);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -80,9 +78,9 @@ Examples:
   proglog read --server localhost:8400 --follow
 
 The server listens at once, and prints its addresses when the log is open. After a crash that may take a
-while; /startupz shows the progress. SIGTERM or SIGINT stops it: requests in flight are finished within
---grace, and the log is synced and closed. A second signal ends it at once; what was acknowledged is safe
-in any case.";
+while; /startupz shows the progress. SIGTERM or SIGINT stops it: a cluster's leader transfers its
+leadership, requests in flight are finished within --grace, and the log is synced and closed. A second
+signal ends it at once; what was acknowledged is safe in any case.";
 
 /// Serve the logs over HTTP, gRPC and Kafka's protocol, until a signal asks to stop
 #[derive(Args, Clone, Debug)]
@@ -253,8 +251,9 @@ async fn serve(
     });
     let syncs_appends = args.log.fsync == SyncPolicy::Always;
     let kafka = args.kafka.to_config(ports.kafka, default_settings(args), syncs_appends);
+    let has_kafka = kafka.is_some();
     let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);
-    let serving = tokio::spawn(server.run(ports.clients, shutdown.clone()));
+    let serving = Serving::start(server, ports.clients, has_kafka);
     tokio::spawn(notifier.clone().watchdog());
     tracing::info!("listening, {addresses}; opening the log");
     let mut open = None;
@@ -272,7 +271,7 @@ async fn serve(
     if started.is_err() {
         trigger.request();
     }
-    let served = ended(serving, shutdown, notifier, args.grace).await;
+    let served = serving.stop(shutdown, open.as_ref(), notifier, args.grace).await;
     let closed = close(open.as_ref()).await;
     if let Some(probes) = probes {
         probes.close().await;
@@ -305,26 +304,6 @@ async fn close(log: Option<&Opened>) -> Result<(), Failure> {
     log.close().await.map_err(|error| not_closed(&error))?;
     tracing::info!("stopped; the log is closed");
     Ok(())
-}
-
-/// Waits until the last request is finished, and notifies the service manager when the server begins to stop.
-async fn ended(
-    mut serving: JoinHandle<()>,
-    mut shutdown: Shutdown,
-    notifier: &Notifier,
-    grace: Duration,
-) -> Result<(), JoinError> {
-    let early = tokio::select! {
-        biased;
-        () = shutdown.requested() => None,
-        ended = &mut serving => Some(ended),
-    };
-    notifier.stopping();
-    notifier.extend_timeout(grace.saturating_add(CLOSING));
-    match early {
-        Some(ended) => ended,
-        None => serving.await,
-    }
 }
 
 /// Turns core dumps off if the process has keys in its memory.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::disk_monitor;
 use crate::cluster::member::local_member::Member;
@@ -24,6 +24,7 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
     let mut calls_in_flight = JoinSet::new();
     let mut last = BTreeMap::<u64, AbortHandle>::new();
     let mut saving = None;
+    let mut stopping = state.is_stopping.subscribe();
     loop {
         let others = member.consensus.status().members.into_iter();
         for other in others.filter(|other| other.id != member.id()) {
@@ -35,7 +36,8 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
                 );
             }
         }
-        sleep(GOSSIP_INTERVAL).await;
+        // The leader has to know at once that this node is no successor.
+        let _ = timeout(GOSSIP_INTERVAL, stopping.changed()).await;
         while calls_in_flight.try_join_next().is_some() {}
 
         disk_monitor::check_quorum_disks(member);

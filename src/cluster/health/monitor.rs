@@ -57,7 +57,9 @@ pub(crate) async fn monitor(
     let mut clock = ClockCheck::default();
     let mut incidents = Incidents::default();
     let mut step_down = StepDownCheck::default();
+    let mut stopping = state.is_stopping.subscribe();
     loop {
+        let is_stopping = *stopping.borrow_and_update();
         if consensus.leader().is_some() {
             *state.led_at.lock() = Instant::now();
         }
@@ -67,6 +69,7 @@ pub(crate) async fn monitor(
             committed: consensus.committed_end(),
         };
         let unready = readiness.check(rejection.clone(), progress, Instant::now());
+        let unready = is_stopping.then_some(ServiceError::Closed).or(unready);
         let unready = unready.or_else(|| lacks_quorum(&member).then(no_leader));
         let unready = unready.or_else(|| cut_off_from_leader(&member));
         let unready = unready.or_else(|| waits_for_vote(&state, &member));
@@ -88,11 +91,16 @@ pub(crate) async fn monitor(
         incidents.check(&state);
         let has_bad_disk =
             consensus.disk_stall().is_some() || consensus.replica().failure().is_some();
-        if clock.check(&member, state.leaderless_for()) || has_bad_disk {
+        // A node that is stopping may still be elected, or be chosen by an older leader.
+        if clock.check(&member, state.leaderless_for()) || has_bad_disk || is_stopping {
             member.transfer_to_eligible().await;
         }
         step_down.check(&member).await;
-        let _ = timeout(CHECK_INTERVAL, changes.next()).await;
+        tokio::select! {
+            biased;
+            _ = timeout(CHECK_INTERVAL, changes.next()) => {}
+            _ = stopping.changed() => {}
+        }
     }
 }
 

@@ -1,9 +1,7 @@
-//! This node once it belongs to a cluster, and its operations as the leader: truncation, membership changes and
-//! leadership transfer.
+//! This node once it belongs to a cluster, and its operations as the leader: truncation, and the changes that an
+//! operator requests.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::timeout;
 use tonic::Status;
@@ -24,9 +22,6 @@ use crate::service::{ClusterChange, LogRef, ServiceError};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, change_request::Change};
-
-/// How long a leadership transfer may take.
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl From<ClusterChange> for Change {
     fn from(change: ClusterChange) -> Change {
@@ -193,19 +188,6 @@ impl Member {
         found.map(|member| member.id)
     }
 
-    fn successor(&self) -> Option<u64> {
-        let members = self.consensus.status().members.into_iter().map(|member| member.id);
-        let eligible: BTreeSet<u64> = members.filter(|id| self.is_eligible(*id)).collect();
-        self.consensus.successor(|id| eligible.contains(&id))
-    }
-
-    /// Whether a node may lead: it is available, has free space, and has no clock skew.
-    fn is_eligible(&self, id: u64) -> bool {
-        let gossip = self.links.peer_table.get(id).and_then(|peer| peer.gossip);
-        let is_available = gossip.is_none_or(|(info, _)| info.unavailable_reason.is_empty());
-        is_available && self.disk_rejection(id).is_none() && !self.has_wrong_clock(id)
-    }
-
     /// Whether the leader that this node follows, or is, has no quorum that commits its entries.
     pub(crate) fn is_leader_stalled(&self) -> bool {
         let RaftStatus { leader, term, .. } = self.consensus.status();
@@ -235,36 +217,6 @@ impl Member {
             used_percent: percent(info.disk_percent),
             low_percent: percent(info.disk_low_percent),
         })
-    }
-
-    /// Transfers leadership, if this node is the leader and another voter is eligible.
-    pub(crate) async fn transfer_to_eligible(&self) {
-        if self.successor().is_some_and(|successor| self.is_eligible(successor)) {
-            self.transfer_leadership().await;
-        }
-    }
-
-    /// Transfers leadership, if this node is the leader and another voter responds.
-    pub(crate) async fn transfer_leadership(&self) {
-        if self.consensus.leader() != Some(self.id()) {
-            return;
-        }
-        let Some(successor) = self.successor() else { return };
-        if let Err(error) = self.consensus.transfer_leadership(successor).await {
-            tracing::warn!(%error, "the leadership transfer failed");
-            return;
-        }
-        let mut changes = self.consensus.changes();
-        let transferred = async {
-            while self.consensus.leader().is_none_or(|leader| leader == self.id()) {
-                changes.next().await;
-            }
-        };
-        if timeout(TRANSFER_TIMEOUT, transferred).await.is_err() {
-            tracing::warn!(
-                "the leadership transfer timed out; the other nodes will elect a leader"
-            );
-        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! This node as a member of its cluster: its state, and what it does as the leader.
 //!
 //! - `config`, `node_state`: the configuration, and the state that exists before there is a cluster
-//! - `local_member`, `membership_guard`: membership changes, leadership transfer, truncation
+//! - `local_member`, `membership_guard`, `transfer`: truncation, membership changes, leadership transfer
 //! - `request`, `sequencer`, `decider`, `outcome`: the write path, which turns requests into Raft entries
 //! - `checkpoints`, `snapshot_copy`, `snapshot_fetch`, `receiving`: compacting the WAL, and catching up without it
 //! - `producer_scans`: completes producer tables in the background
@@ -25,3 +25,4 @@ pub(super) mod request;
 pub(super) mod sequencer;
 mod snapshot_copy;
 mod snapshot_fetch;
+mod transfer;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::{Mutex, OnceCell, watch};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
@@ -47,6 +47,8 @@ pub(crate) struct NodeState {
     /// Held while this node adopts a cluster ID.
     deciding: Mutex<()>,
     removed: AtomicBool,
+    /// Whether the server is shutting down, so that this node shouldn't lead.
+    pub(crate) is_stopping: watch::Sender<bool>,
     /// The retention that this node applies as the leader, once known.
     pub(crate) retention: OnceLock<peers::Retention>,
     /// Where Kafka's clients reach this node.
@@ -74,6 +76,7 @@ impl NodeState {
             member: OnceCell::new(),
             deciding: Mutex::default(),
             removed: AtomicBool::new(false),
+            is_stopping: watch::Sender::new(false),
             retention: OnceLock::new(),
             kafka,
             led_at: locks::Mutex::new(Instant::now()),
@@ -202,6 +205,7 @@ impl NodeState {
             time_us: now_us(),
             lowest_protocol: *PROTOCOLS.start(),
             highest_protocol: *PROTOCOLS.end(),
+            is_stopping: *self.is_stopping.borrow(),
             ..NodeInfo::default()
         };
         let Some(member) = self.member() else { return info };

@@ -56,6 +56,8 @@ pub(crate) struct Consensus {
     reads: PendingReads,
     /// Held during a membership change.
     pub(crate) changing: Arc<Mutex<()>>,
+    /// Held during a leadership transfer that this node has begun by itself.
+    pub(crate) transferring: Arc<Mutex<()>>,
 }
 
 impl Consensus {
@@ -89,6 +91,7 @@ impl Consensus {
             quorum,
             reads,
             changing: Arc::default(),
+            transferring: Arc::default(),
         };
         // Once openraft responds, its metrics have the membership.
         consensus.raft.is_initialized().await.map_err(stopped)?;

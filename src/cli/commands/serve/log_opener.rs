@@ -46,6 +46,14 @@ impl Opened {
         }
     }
 
+    /// Transfers leadership to another node. Returns whether this server was a leader, and has ceased to be.
+    pub(super) async fn hand_over(&self) -> bool {
+        match self {
+            Opened::Local(_) => false,
+            Opened::Cluster(node) => node.hand_over().await,
+        }
+    }
+
     /// Finishes the appends that were accepted, and closes the logs.
     pub(super) async fn close(&self) -> Result<(), ServiceError> {
         match self {
