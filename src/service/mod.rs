@@ -37,6 +37,7 @@ pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
 pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
 pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedLog};
+pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};
 pub use logs::commit_log::CommitLog;
 pub(crate) use logs::groups::GroupAccess;
 pub(crate) use logs::handle::LogHandle;

@@ -14,7 +14,8 @@ use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
 use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, TopicChange};
 use crate::service::{
-    Backend, BrokerInfo, KafkaAddresses, Limits, LogHandle, LogTable, Reply, ServiceError,
+    Backend, BrokerInfo, BrokerWatch, KafkaAddresses, Limits, LogHandle, LogTable, Reply,
+    ServiceError,
 };
 use crate::wire::peers;
 
@@ -105,8 +106,11 @@ impl Backend for Frontend {
     }
 
     fn leading_term(&self) -> Option<u64> {
-        let consensus = &self.member.consensus;
-        consensus.settled_term().filter(|_| consensus.leader() == Some(consensus.id()))
+        self.member.consensus.leading_term()
+    }
+
+    fn watch_state(&self) -> BrokerWatch {
+        BrokerWatch::new(&self.broker_state)
     }
 
     fn brokers(&self) -> Option<(u64, Vec<BrokerInfo>)> {

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::log_table::NodeLogs;
 use crate::cluster::health::monitor::{self, Health};
-use crate::cluster::health::{metrics, rejection};
+use crate::cluster::health::{broker_monitor, metrics, rejection};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
@@ -19,8 +19,8 @@ use crate::cluster::requests::router::{LEADER_WAIT, Router, Submission};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::LogError;
 use crate::service::{
-    Background, LocalLogConfig, Meter, Packing, Queue, Retention, ServiceError, export_logs,
-    start_packer, start_retention,
+    Background, BrokerState, BrokerWatch, LocalLogConfig, Meter, Packing, Queue, Retention,
+    ServiceError, export_logs, start_packer, start_retention,
 };
 use crate::telemetry::Metrics;
 use crate::wire::peers;
@@ -30,11 +30,12 @@ pub(in crate::cluster) struct Frontend {
     pub(in crate::cluster) member: Member,
     pub(in crate::cluster) queue: Queue<Submission>,
     pub(in crate::cluster) health: watch::Sender<Health>,
+    pub(super) broker_state: watch::Sender<BrokerState>,
     pub(super) table: Arc<NodeLogs>,
     read_index: ReadIndex,
     /// Ends when the last request has its outcome.
     router: Mutex<Option<JoinHandle<()>>>,
-    tasks: [JoinHandle<()>; 2],
+    tasks: [JoinHandle<()>; 3],
     /// The thread for retention.
     threads: Background,
 }
@@ -49,7 +50,13 @@ impl Frontend {
         let router =
             Mutex::new(Some(member.consensus.spawn(Router::new(member.clone()).run(waiting))));
         let health = watch::Sender::new(Health::unavailable(no_leader()));
+        let broker_state = watch::Sender::new(broker_monitor::current(&state, &member));
         let tasks = [
+            tokio::spawn(broker_monitor::run(
+                Arc::clone(&state),
+                member.clone(),
+                broker_state.clone(),
+            )),
             tokio::spawn(monitor::monitor(Arc::clone(&state), member.clone(), health.clone())),
             tokio::spawn(rejection::probe_free_space(member.consensus.clone())),
         ];
@@ -61,7 +68,18 @@ impl Frontend {
         }
         let read_index = ReadIndex::new(member.clone());
         let threads = Background::default();
-        Frontend { state, member, queue, health, table, read_index, router, tasks, threads }
+        Frontend {
+            state,
+            member,
+            queue,
+            health,
+            broker_state,
+            table,
+            read_index,
+            router,
+            tasks,
+            threads,
+        }
     }
 
     pub(in crate::cluster) fn retain(&self, retention: Retention) -> io::Result<()> {
@@ -102,8 +120,18 @@ impl Frontend {
             {
                 Err(rejection)
             }
-            _ => self.read_index.wait().await,
+            _ => tokio::select! {
+                biased;
+                waited = self.read_index.wait() => waited,
+                reason = self.newly_cut_off() => Err(reason),
+            },
         }
+    }
+
+    /// Returns when this node loses its quorum as the leader, or is removed. Its clients should then look elsewhere.
+    async fn newly_cut_off(&self) -> ServiceError {
+        BrokerWatch::new(&self.broker_state).newly_cut_off().await;
+        if self.state.is_removed() { ServiceError::Failed(LogError::Removed) } else { no_leader() }
     }
 
     /// Returns once this node gets no more records, with the reason. A tailing reader here would wait forever.

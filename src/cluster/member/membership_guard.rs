@@ -102,6 +102,11 @@ impl Member {
             }
             sleep(CHECK_INTERVAL).await;
         }
+        // Nobody replicates to a leader that has removed itself, so it would never learn what became of its requests.
+        // The caller retries at the successor.
+        if removed == Some(self.id()) {
+            self.transfer_leadership().await;
+        }
         // A leader that has lost its quorum meanwhile would append a change that may never finish.
         match self.consensus.leader() {
             Some(leader) if leader == self.id() => {

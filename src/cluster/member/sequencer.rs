@@ -36,6 +36,9 @@ const MAX_IN_FLIGHT: usize = 2;
 /// this node still accepts proposals.
 const MAX_WAIT: Duration = Duration::from_millis(250);
 
+/// How long rounds may wait for the next leader to commit them. A leadership transfer takes much less.
+const SUCCESSOR_WAIT: Duration = Duration::from_secs(1);
+
 /// The size limit of a round that requests share. A larger one would delay those behind it.
 const SHARED_BYTES: u64 = 1 << 20;
 
@@ -239,8 +242,20 @@ impl Rounds {
                     }
                 }
                 () = ready(()), if is_due => self.propose().await,
-                _ = checks.tick(), if waits => {}
+                _ = checks.tick(), if waits || !self.in_flight.is_empty() => self.abandon_if_deposed(),
             }
+        }
+    }
+
+    /// Ends the rounds in flight with an unknown outcome, if this node no longer leads and knows no other leader.
+    /// openraft would keep them until it hears from one, and their clients wouldn't look for it meanwhile.
+    fn abandon_if_deposed(&mut self) {
+        let is_late = self.progress.elapsed() >= SUCCESSOR_WAIT;
+        if self.consensus.quorum_lost_at().is_some() || is_late && self.consensus.leader().is_none()
+        {
+            self.in_flight.clear();
+            // It has counted on those rounds. If they are committed after all, the next decider's first rounds fail.
+            self.decider = None;
         }
     }
 

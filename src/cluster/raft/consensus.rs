@@ -152,6 +152,11 @@ impl Consensus {
         (self.replica().applied()?.term == term).then_some(term)
     }
 
+    /// Like [`Consensus::settled_term`], but only while a quorum responds.
+    pub(crate) fn leading_term(&self) -> Option<u64> {
+        self.settled_term().filter(|_| self.leader() == Some(self.id()))
+    }
+
     /// Proposes a round, and returns a future that resolves once it is executed here. Entries are appended in call
     /// order.
     pub(crate) async fn propose(

@@ -8,7 +8,7 @@ use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::{RaftMetrics, RaftServerMetrics};
 use openraft::type_config::alias::WatchReceiverOf;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::Consensus;
 use super::types::{Data, Types, cause_of};
@@ -177,6 +177,14 @@ impl Consensus {
             _ => self.peer_table.has_led(*leader, self.leader_timeout),
         });
         leader.filter(|_| !self.has_panicked())
+    }
+
+    /// When this node stopped leading because no quorum responded. `None` once one does, or it hears of a newer term.
+    pub(crate) fn quorum_lost_at(&self) -> Option<Instant> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let overdue = metrics.state.is_leader().then(|| self.quorum.overdue(&metrics))??;
+        Instant::now().checked_sub(overdue)
     }
 
     /// Whether this node was elected, but has no quorum that commits its entries.

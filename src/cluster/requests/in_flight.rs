@@ -75,8 +75,8 @@ impl<T> InFlight<T> {
         first.map_or(Poll::Pending, |first| Poll::Ready((first.client, result)))
     }
 
-    /// Times out the results that may never come: openraft holds a proposal for as long as its leader has no quorum,
-    /// and a leader with a stalled disk is silent. [`InFlight::next`] then returns them as unknown.
+    /// Times out the results that may never come, such as those of a leader that hangs or has a stalled disk.
+    /// [`InFlight::next`] then returns them as unknown.
     pub(crate) fn time_out_late(&mut self, consensus: &Consensus) {
         let now = consensus.leader();
         let stalled = consensus.disk_stall().is_some();

@@ -186,14 +186,17 @@ impl Router {
     }
 
     /// Fails the requests that await a retry past their deadline. While this node's disk is stalled it may never learn
-    /// of a leader, so they fail at once.
+    /// of a leader, so they fail at once. So do those that it accepted as the leader before it lost its quorum: the
+    /// other nodes may have a new leader, which their clients should look for.
     fn reject_expired(&mut self) {
         if self.to_retry.is_empty() {
             return;
         }
         let stalled = self.member.consensus.disk_stall().is_some();
+        let lost_at = self.member.consensus.quorum_lost_at();
+        let last_deadline = lost_at.map(|at| at + LEADER_WAIT).max(Some(Instant::now()));
         while let Some(first) = self.to_retry.first_entry()
-            && (stalled || first.get().submission.deadline <= Instant::now())
+            && (stalled || Some(first.get().submission.deadline) <= last_deadline)
         {
             first.remove().submission.respond(Outcome::NotLeader);
         }

@@ -334,10 +334,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             request,
             Other::Fetch(_) | Other::ListOffsets(_) | Other::JoinGroup(..) | Other::SyncGroup(..)
         );
+        // These would wait for a leader that this node can't find. Without the connection, the client asks another one.
+        let needs_leader =
+            matches!(request, Other::Metadata { .. } | Other::Fetch(_) | Other::ListOffsets(_));
         let call = call(self.broker, self.client, &self.login, &self.header)?;
+        let mut node = call.set.backend.watch_state();
         tokio::select! {
             biased;
             responded = api::respond(&call, request, &mut self.watched, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
+            () = node.cut_off(), if needs_leader => Err(unavailable(self.broker, &self.header)),
             () = self.frames.closed(&mut self.stream), if may_wait => Err(End::Quiet),
             () = self.shutdown.requested(), if may_wait => Err(End::Quiet),
             () = sleep_until(self.login.deadline), if may_wait && self.broker.admission.is_guarded() => Err(End::Quiet),

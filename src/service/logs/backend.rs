@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
+use super::broker_state::BrokerWatch;
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
@@ -61,6 +62,11 @@ pub(crate) trait Backend: Send + Sync {
     /// The term in which this server leads, as far as it knows. Never waits.
     fn leading_term(&self) -> Option<u64> {
         Some(0)
+    }
+
+    /// Notifies of later changes, such as the end of that term.
+    fn watch_state(&self) -> BrokerWatch {
+        BrokerWatch::default()
     }
 
     /// The id and the nodes of the cluster.

@@ -5,10 +5,12 @@
 //! - `topics`: the calls about all logs of a topic
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `backend`: what these need of a standalone server or of a node
+//! - `broker_state`: notifies when a node begins or ceases to lead
 //! - `commit_log`, `handle`, `search`: one log
 //! - `registry`, `starting`: the logs while they are still being opened
 
 pub(super) mod backend;
+pub(super) mod broker_state;
 mod catalog_space;
 pub(super) mod commit_log;
 pub(super) mod groups;

@@ -60,6 +60,7 @@ pub(super) async fn fetch(
     }
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
+    let mut node = call.set.backend.watch_state();
     let mut logs = watched.resolve(call, &request.topics).await.into_iter();
     let mut topics = Vec::with_capacity(request.topics.len());
     for (name, requests) in &request.topics {
@@ -83,7 +84,12 @@ pub(super) async fn fetch(
         // Only a response without records is kept meanwhile, since others may need the memory.
         let unchanged = (n_bytes == 0).then_some(response);
         drop(memory);
-        let waited = timeout_at(deadline, wait_for_any(watched, &awaited, n_bytes > 0)).await;
+        let waited = tokio::select! {
+            biased;
+            waited = timeout_at(deadline, wait_for_any(watched, &awaited, n_bytes > 0)) => waited,
+            // The next attempt tells the client if this node no longer leads.
+            _ = node.changed() => Ok(Ok(())),
+        };
         if let (Err(_), Some(response)) = (&waited, unchanged) {
             *out = response;
             return Some(ResponseReservation::default());
@@ -132,9 +138,10 @@ async fn read_all(
         .throttle(0)
         .since(7, |session| session.error(code::NONE).i32(0))
         .count(topics.len());
+    // While the request waited, leadership may have moved, or the permission may have been revoked.
+    let is_leader = call.set.backend.leading_term().is_some();
     for (name, partitions) in topics {
         attempt.out.string(name).count(partitions.len());
-        // The permission may have been revoked while the request waited.
         let is_allowed =
             call.topic_name(name).is_ok_and(|topic| call.caller.may(&topic, Action::Consume));
         for Partition { request, log } in partitions {
@@ -142,6 +149,7 @@ async fn read_all(
                 Ok(_) if !is_allowed => {
                     Err(code::TOPIC_AUTHORIZATION_FAILED.because("the permission was revoked"))
                 }
+                Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
                 log => log.as_ref().map_err(Failure::clone),
             };
             let read = async {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{Notify, RwLock, oneshot};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
 use super::state::{Group, Reply, Room};
 use crate::locks::{Mutex, MutexGuard};
@@ -118,10 +118,11 @@ impl Coordinator {
     /// Loads the groups without a request, so that members which died with the last leader expire.
     async fn follow_leadership(self: &Arc<Self>) -> Infallible {
         loop {
+            let mut node = self.logs.set().map(|set| set.backend.watch_state()).unwrap_or_default();
             // The next request or the next round tries again.
             let _ = self.term().await;
             let _ = self.retry_vacating().await;
-            sleep(LEADERSHIP_INTERVAL).await;
+            let _ = timeout(LEADERSHIP_INTERVAL, node.changed()).await;
         }
     }
 

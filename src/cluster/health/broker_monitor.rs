@@ -1,0 +1,37 @@
+//! Publishes whether this node leads, so that requests which wait for it end as soon as it doesn't.
+//!
+//! The health monitor can't do that: it looks only once a second, and waits for leadership transfers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::cluster::member::local_member::Member;
+use crate::cluster::member::node_state::NodeState;
+use crate::service::BrokerState;
+
+/// Raft doesn't notify of a lost quorum, so this also polls.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Runs forever.
+pub(crate) async fn run(
+    node: Arc<NodeState>,
+    member: Member,
+    published: watch::Sender<BrokerState>,
+) {
+    let mut changes = member.consensus.changes();
+    loop {
+        let _ = timeout(CHECK_INTERVAL, changes.next()).await;
+        let now = current(&node, &member);
+        published.send_if_modified(|before| std::mem::replace(before, now) != now);
+    }
+}
+
+pub(crate) fn current(node: &NodeState, member: &Member) -> BrokerState {
+    BrokerState {
+        leading_term: member.consensus.leading_term(),
+        is_cut_off: member.consensus.quorum_lost_at().is_some() || node.is_removed(),
+    }
+}
