@@ -43,6 +43,7 @@ pub(crate) use logs::groups::GroupAccess;
 pub(crate) use logs::handle::LogHandle;
 pub use logs::packer::Packing;
 pub(crate) use logs::packer::start_packer;
+pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
 pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;
 pub(crate) use logs::retention::{kept_for_hold, start_retention};

@@ -15,7 +15,8 @@ use crate::log::{CommittedLog, Durability, Frames, Log, LogError, LogId, LogName
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
-    Packing, PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
+    Packing, PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError, allow_peer_copy,
+    wait_for_barrier,
 };
 
 /// A replicated log, as one node offers it. Appends are forwarded to the leader. Reads are linearizable: they return
@@ -100,7 +101,8 @@ impl ClusterLog {
     }
 
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
-        self.frontend.wait_for_read_index().await?;
+        let frontend = Arc::clone(&self.frontend);
+        wait_for_barrier(async move { frontend.wait_for_read_index().await }).await?;
         Ok(self.log.check_exists()?)
     }
 
@@ -169,6 +171,7 @@ impl LocalCopy for ClusterLog {
         error: &ServiceError,
     ) -> Option<Chunk> {
         self.note_damage(error).then_some(())?;
+        allow_peer_copy().await;
         let member = &self.frontend.member;
         let own = self.with_records(|log| Ok(log.pack_status())).await.ok();
         let is_compacted = member.consensus.replica().settings(&self.log.name).compact

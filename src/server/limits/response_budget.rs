@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use super::byte_budget::{ByteBudget, Reservation, attach};
-use crate::service::ServiceError;
+use crate::service::{ReadPermits, ServiceError};
 
 /// A response up to this size is sent even if there is no memory for it.
 pub(crate) const MAX_SMALL_BYTES: usize = 64 << 10;
@@ -34,7 +34,7 @@ pub(crate) struct ResponseBudget {
     shared: ByteBudget,
     overflow: ByteBudget,
     /// Limits concurrent reads: the size of a response is known only after it was read into memory.
-    readers: Semaphore,
+    readers: ReadPermits,
     /// How long a response may wait for memory.
     max_wait: Duration,
 }
@@ -77,7 +77,7 @@ impl ResponseBudget {
         ResponseBudget {
             shared: ByteBudget::new(SHARED_BYTES),
             overflow: ByteBudget::new(overflow_bytes),
-            readers: Semaphore::new(n_readers),
+            readers: ReadPermits::new(n_readers),
             max_wait,
         }
     }
@@ -102,9 +102,8 @@ impl ResponseBudget {
         let mut awaited = ResponseReservation::default();
         loop {
             let missing_bytes = {
-                // Nobody closes the semaphore.
-                let _reader = self.readers.acquire().await;
-                let found = read().await?;
+                let (found, _permit) = self.readers.run(&read).await;
+                let found = found?;
                 let n_bytes = n_bytes(&found);
                 match self.reserve_with(limit, n_bytes, awaited) {
                     Ok(reservation) => return Ok((found, reservation)),

@@ -1,6 +1,7 @@
 //! The logs of a server, as its protocols see them: one service over two ways to commit.
 //!
 //! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
+//! - `read_permits`: limits concurrent reads, except while they wait for another machine
 //! - `packer`: compression and compaction
 //! - `topics`: the calls about all logs of a topic
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
@@ -16,6 +17,7 @@ pub(super) mod commit_log;
 pub(super) mod groups;
 pub(super) mod handle;
 pub(super) mod packer;
+pub(crate) mod read_permits;
 pub(crate) mod reads;
 pub(super) mod registry;
 pub(super) mod retention;
