@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::member::{Lag, MemberLog};
+use crate::log::member::{EntryId, Lag, MemberLog};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -25,7 +25,12 @@ struct Position {
     /// The same position in this node's WAL, if the WAL still had the entry.
     in_wal: Option<WalPosition>,
     is_purged: bool,
+    /// The lag in the WAL, and the ends of the WAL when that was measured.
+    measured: (Lag, WalEnds),
 }
+
+/// The last entry that was purged, and the newest one.
+type WalEnds = [Option<EntryId>; 2];
 
 #[derive(Clone, Copy)]
 struct WalPosition {
@@ -80,6 +85,13 @@ fn locate(
     n_appended: u64,
     before: Option<&Position>,
 ) -> Option<(Lag, Position)> {
+    let ends = [wal.boundary().last, wal.last()];
+    // Finding an old entry reads records, which an idle node shouldn't do each second.
+    if let Some(then) = before.filter(|then| then.end == end && then.measured.1 == ends)
+        && then.measured.0.oldest_us.is_some()
+    {
+        return Some((then.measured.0, Position { n_appended, ..*then }));
+    }
     let written_bytes = wal.written_bytes();
     let mut lag = wal.start_of(end).and_then(|start| wal.lag_from(start)).ok()?;
     let is_purged = wal.boundary().last.is_some_and(|purged| purged.index >= end);
@@ -97,5 +109,5 @@ fn locate(
             timestamp_us: lag.oldest_us.unwrap_or_else(now_us),
         })
     };
-    Some((lag, Position { end, n_appended, in_wal, is_purged }))
+    Some((lag, Position { end, n_appended, in_wal, is_purged, measured: (lag, ends) }))
 }

@@ -32,10 +32,15 @@ impl MemberLog {
         let oldest_us = self.time_of(from)?;
         let mut lag = Lag { n_records: next.0.saturating_sub(from.0), store_bytes: 0, oldest_us };
         for segment in view.segments().iter().filter(|segment| segment.next() > from) {
-            let start = match segment.base < from {
-                true => segment.cursor_at(&*segment.files()?, from)?.position(),
-                false => 0,
-            };
+            let mut start = 0;
+            if segment.base < from {
+                let files = segment.files()?;
+                // A cursor reads the whole record, and an idle node asks for its lag each second.
+                start = match segment.frame_range(&files, from) {
+                    Some(frame) => frame.start,
+                    None => segment.cursor_at(&files, from)?.position(),
+                };
+            }
             lag.store_bytes += segment.extent().end.saturating_sub(start);
         }
         Ok(lag)

@@ -266,7 +266,11 @@ impl Segment {
     }
 
     /// Where the frame of a record starts and ends, as far as the index can tell.
-    pub(super) fn frame_range(&self, files: &OpenFiles, offset: Offset) -> Option<Range<u64>> {
+    pub(in crate::log) fn frame_range(
+        &self,
+        files: &OpenFiles,
+        offset: Offset,
+    ) -> Option<Range<u64>> {
         let extent = self.extent();
         let relative = offset.since(self.base);
         let start = files.index.exact(relative)?.0;

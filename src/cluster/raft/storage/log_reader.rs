@@ -1,5 +1,6 @@
 //! openraft's log reader, for replicating entries and for applying them.
 
+use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
@@ -16,10 +17,35 @@ use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
 use crate::log::LogError;
 use crate::log::member::{EntryId, MemberLog};
 
+/// openraft reads the next message before it learns that the first one has failed.
+const N_KEPT_MESSAGES: usize = 2;
+
+/// A leader has one reader for each peer, which ends with its term. So the entries that it has read never change.
 #[derive(Clone)]
 pub(crate) struct LogReader {
-    pub(crate) log: SharedLog,
-    pub(crate) links: Option<Links>,
+    log: SharedLog,
+    links: Option<Links>,
+    /// The last messages that weren't cached. For a peer that is down, openraft reads them again at each retry.
+    kept: VecDeque<Vec<EntryOf<Types>>>,
+}
+
+impl LogReader {
+    pub(crate) const fn new(log: SharedLog, links: Option<Links>) -> LogReader {
+        LogReader { log, links, kept: VecDeque::new() }
+    }
+
+    /// Reads a message from the disk, or from a peer if it is damaged here.
+    async fn read_message(&self, range: Range<u64>) -> io::Result<Vec<EntryOf<Types>>> {
+        let start = range.start;
+        match (self.log.read(range.clone()).await, &self.links) {
+            (Err(error), Some(links)) if is_local_failure(&error) => {
+                links.damage.note(&error);
+                let id = blocking(&self.log.wal, move |member| member.id_at(start)).await;
+                Ok(links.fetch_entries(range, id.ok().flatten().map(|id| id.term)).await)
+            }
+            (read, _) => read.map_err(io::Error::other),
+        }
+    }
 }
 
 impl RaftLogReader<Types> for LogReader {
@@ -48,14 +74,18 @@ impl RaftLogReader<Types> for LogReader {
         start: u64,
         end: u64,
     ) -> io::Result<Vec<EntryOf<Types>>> {
-        match (self.log.read(start..end).await, &self.links) {
-            (Err(error), Some(links)) if is_local_failure(&error) => {
-                links.damage.note(&error);
-                let id = blocking(&self.log.wal, move |member| member.id_at(start)).await;
-                Ok(links.fetch_entries(start..end, id.ok().flatten().map(|id| id.term)).await)
-            }
-            (read, _) => read.map_err(io::Error::other),
+        if let Some(cached) = self.log.cached(&(start..end)) {
+            self.kept.clear();
+            return Ok(cached);
         }
+        let index = |entry: &EntryOf<Types>| entry.log_id.index;
+        if let Some(kept) = self.kept.iter().find(|kept| kept.first().map(index) == Some(start)) {
+            return Ok(kept.iter().take_while(|entry| index(entry) < end).cloned().collect());
+        }
+        let message = self.read_message(start..end).await?;
+        self.kept.push_front(message.clone());
+        self.kept.truncate(N_KEPT_MESSAGES);
+        Ok(message)
     }
 
     /// Reads entries to apply them, some at a time. A damaged one stops the node.

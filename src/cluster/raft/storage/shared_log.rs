@@ -181,9 +181,14 @@ impl SharedLog {
         }
     }
 
+    /// Like [`SharedLog::read`], if that needs no disk read.
+    pub(crate) fn cached(&self, range: &Range<u64>) -> Option<Vec<EntryOf<Types>>> {
+        self.cache.get(range, MESSAGE_BYTES)
+    }
+
     /// Reads what fits into one replication request, at least one entry.
     pub(crate) async fn read(&self, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
-        if let Some(cache) = self.cache.get(&range, MESSAGE_BYTES) {
+        if let Some(cache) = self.cached(&range) {
             return Ok(cache);
         }
         let wal = Arc::clone(&self.wal);
