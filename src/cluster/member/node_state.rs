@@ -169,7 +169,7 @@ impl NodeState {
         Ok(self.member.get_or_init(|| async { member }).await)
     }
 
-    /// The file with the peers' fencing state.
+    /// The file with the peers' fencing states and releases.
     pub(crate) fn peer_table_file(&self) -> PathBuf {
         self.config.dir.join("raft").join("neighbours.json")
     }

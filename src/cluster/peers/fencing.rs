@@ -3,14 +3,8 @@
 //! Such a node has forgotten votes and entries that it had acknowledged, so it must not count towards a quorum. The
 //! evidence (incarnations and acknowledged indexes) is persisted, since this node may restart, too.
 
-use std::collections::BTreeMap;
-use std::io;
-use std::path::Path;
-
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::runtime::machine::files;
-use crate::log::fs::Access;
 use crate::wire::peers::{self, Fence};
 
 /// The persisted fencing state of a peer. The serialized names are part of the format.
@@ -90,6 +84,10 @@ impl FencingState {
         self.incarnation == incarnation
     }
 
+    pub(crate) const fn incarnation(&self) -> Incarnation {
+        self.incarnation
+    }
+
     pub(crate) fn is_last(&self, incarnation: Incarnation) -> bool {
         self.incarnation == incarnation
     }
@@ -134,50 +132,4 @@ impl FencingState {
             self.fence_reason = Some(fence_reason);
         }
     }
-}
-
-/// Reads the persisted state, by node ID.
-pub(crate) fn read(file: &Path) -> BTreeMap<u64, FencingState> {
-    let fencing = match read_all(file) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
-        Err(error) => Err(error),
-    };
-    fencing.unwrap_or_else(|error| {
-        let file = file.display();
-        tracing::warn!(%error, "{file} can't be read: restored disks of other nodes may go unnoticed");
-        BTreeMap::new()
-    })
-}
-
-/// Replaces the file by a rename. There is no fsync, which would stall appends each second: after a power loss the file
-/// may be stale or empty, and a restored disk may then go unnoticed.
-pub(crate) fn replace(file: &Path, facts: &BTreeMap<u64, FencingState>) -> io::Result<()> {
-    let files = files();
-    let new = file.with_extension("new");
-    match files.remove_file(&new) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let written = files.open(&new, Access::CreateNew)?;
-    let facts = serde_json::to_vec(facts)?;
-    let mut n_written = 0;
-    while n_written < facts.len() {
-        n_written += written.write_at(&facts[n_written..], n_written as u64)?;
-    }
-    files.rename(&new, file)
-}
-
-fn read_all(file: &Path) -> io::Result<Vec<u8>> {
-    let file = files().open(file, Access::Read)?;
-    let mut bytes = vec![0; file.len()? as usize];
-    let mut n_read = 0;
-    while n_read < bytes.len() {
-        match file.read_at(&mut bytes[n_read..], n_read as u64)? {
-            0 => break,
-            n => n_read += n,
-        }
-    }
-    bytes.truncate(n_read);
-    Ok(bytes)
 }

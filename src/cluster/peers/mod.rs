@@ -3,7 +3,8 @@
 //! - `peer`: a node's name and address
 //! - `channels`, `keepalive`, `inbound`, `protocol`: connections, their progress, and protocol versions
 //! - `peer_table`: each peer's last gossip and liveness; decides to fence it
-//! - `fencing`: incarnations, fence reasons, and the file that persists them
+//! - `fencing`: incarnations and fence reasons
+//! - `peer_file`: persists those, and each peer's release
 //! - `local_damage`: local damage, for which peers supply copies
 
 pub(super) mod channels;
@@ -12,5 +13,6 @@ pub(super) mod inbound;
 pub(super) mod keepalive;
 pub(super) mod local_damage;
 pub(super) mod peer;
+mod peer_file;
 pub(super) mod peer_table;
 pub(super) mod protocol;

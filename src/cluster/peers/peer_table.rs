@@ -1,4 +1,4 @@
-//! The peer table: each peer's last gossip, its liveness, and whether it is fenced.
+//! The peer table: each peer's last gossip, its release, its liveness, and whether it is fenced.
 
 mod divergence;
 
@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::fencing::{self, FenceReason, FencingState, Incarnation};
+use super::fencing::{FenceReason, FencingState, Incarnation};
+use super::peer_file::{self, Release, Remembered};
 use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible};
 use crate::locks::Mutex;
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
@@ -40,7 +41,7 @@ pub(crate) struct PeerTable {
 /// The content of the peer table's file, and whether the file can be written.
 #[derive(Debug, Default)]
 struct Saved {
-    facts: BTreeMap<u64, FencingState>,
+    facts: BTreeMap<u64, Remembered>,
     /// Whether it was logged that the last attempt failed.
     has_warned: bool,
 }
@@ -54,8 +55,7 @@ pub(crate) struct PeerState {
     last_contact: Option<Instant>,
     /// When it last sent entries or a heartbeat.
     led: Option<Instant>,
-    /// The highest protocol that it has named as the leader.
-    protocol: u32,
+    pub(crate) release: Release,
     /// When its current incarnation was first seen.
     restarted_at: Option<Instant>,
     /// The last failure of this node's calls to it, and when they began to fail. Its own calls may still arrive.
@@ -97,6 +97,12 @@ impl PeerState {
             self.restarted_at = Some(Instant::now());
         }
         is_accepted
+    }
+
+    /// Notes the highest protocol of its current incarnation. A peer that names none speaks the first.
+    fn note_protocol(&mut self, protocol: u32) {
+        self.release.protocol = protocol.max(1);
+        self.release.incarnation = self.fencing.incarnation();
     }
 
     /// Why it is fenced, if it is.
@@ -147,6 +153,8 @@ impl PeerTable {
         // A peer that doesn't know of a fence could make a quorum with the fenced node.
         let is_fenced = peer.fence_reason().is_some();
         let reports = if is_fenced { Vec::new() } else { info.reports.clone() };
+        peer.note_protocol(info.highest_protocol);
+        peer.release.version.clone_from(&info.version);
         peer.gossip = Some((info, Instant::now()));
         peer.last_contact = Some(Instant::now());
         for report in reports {
@@ -198,20 +206,25 @@ impl PeerTable {
         let peer = all.entry(id).or_default();
         peer.last_contact = Some(Instant::now());
         peer.led = Some(Instant::now());
-        peer.protocol = protocol;
+        peer.note_protocol(protocol);
     }
 
-    /// Whether a peer is known to speak protocol 2.
+    /// The highest protocol that a peer has last named, perhaps before it was restarted; 0 if it never has.
+    pub(crate) fn last_protocol(&self, id: u64) -> u32 {
+        self.all.lock().get(&id).map_or(0, |peer| peer.release.protocol)
+    }
+
+    /// Whether a peer is known to speak protocol 2. There is no way back from that, since its directory was migrated.
     pub(crate) fn is_upgraded(&self, id: u64) -> bool {
-        self.speaks(id, WAL_PROTOCOL)
+        self.last_protocol(id) >= WAL_PROTOCOL
     }
 
-    /// Whether a peer is known to speak this protocol. Every peer speaks the first, and there is no downgrade.
+    /// Whether a peer is known to speak this protocol. What it has said counts while it is down, but not once it has
+    /// started again: it may have been rolled back.
     pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
         protocol == 1
-            || self.all.lock().get(&id).is_some_and(|peer| {
-                let gossiped = peer.gossip.as_ref().map_or(0, |(info, _)| info.highest_protocol);
-                peer.protocol.max(gossiped) >= protocol
+            || self.all.lock().get(&id).is_some_and(|PeerState { release, fencing, .. }| {
+                release.protocol >= protocol && fencing.is_last(release.incarnation)
             })
     }
 
@@ -325,26 +338,27 @@ impl PeerTable {
         self.all.lock().get(&id).cloned()
     }
 
-    /// Loads the persisted fencing state.
+    /// Loads the persisted fencing states and releases.
     pub(crate) fn load(&self, file: &Path) {
-        let fencing = fencing::read(file);
-        let peer = |(id, fencing): (&u64, &FencingState)| {
-            (*id, PeerState { fencing: *fencing, ..PeerState::default() })
+        let facts = peer_file::read(file);
+        let peer = |(id, Remembered { fencing, release })| {
+            (id, PeerState { fencing, release, ..PeerState::default() })
         };
-        *self.all.lock() = fencing.iter().map(peer).collect();
-        self.saved.lock().facts = fencing;
+        *self.all.lock() = facts.clone().into_iter().map(peer).collect();
+        self.saved.lock().facts = facts;
     }
 
-    /// Persists the fencing state if it has changed. After a failure, the next call retries. Blocks on the disk.
+    /// Persists them if they have changed. After a failure, the next call retries. Blocks on the disk.
     pub(crate) fn save(&self, file: &Path) {
         let all = self.all.lock().clone();
-        let facts: BTreeMap<u64, FencingState> =
-            all.into_iter().map(|(id, peer)| (id, peer.fencing)).collect();
+        let remembered =
+            |(id, PeerState { fencing, release, .. })| (id, Remembered { fencing, release });
+        let facts: BTreeMap<u64, Remembered> = all.into_iter().map(remembered).collect();
         let mut saved = self.saved.lock();
         if saved.facts == facts {
             return;
         }
-        match fencing::replace(file, &facts) {
+        match peer_file::replace(file, &facts) {
             Ok(()) => *saved = Saved { facts, has_warned: false },
             Err(_) if saved.has_warned => {}
             Err(error) => {

@@ -217,3 +217,43 @@ fn a_follower_must_keep_the_uncommitted_entries_of_its_leader() {
     assert!(!peer_table.note_missing(7, 3, 10));
     assert!(peer_table.note_missing(7, 3, 9) && peer_table.is_fenced(7));
 }
+
+#[test]
+fn a_protocol_is_forgotten_when_its_node_starts_again() {
+    let peer_table = PeerTable::default();
+    peer_table.note_gossip(NodeInfo { highest_protocol: 3, ..said_at(1, 0) });
+    peer_table.follow(7, 3);
+    assert!(peer_table.speaks(7, 3));
+    assert!(peer_table.accept_incarnation(7, incarnation(2, 2)));
+    assert!(!peer_table.speaks(7, 3), "it may have been rolled back");
+    peer_table.note_gossip(NodeInfo { highest_protocol: 2, ..said_at(2, 1) });
+    assert!(peer_table.speaks(7, 2) && !peer_table.speaks(7, 3));
+}
+
+#[test]
+fn the_release_of_a_node_that_is_down_outlasts_a_restart() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("neighbours.json");
+    let peer_table = PeerTable::default();
+    let version = "0.1.2".to_owned();
+    peer_table.note_gossip(NodeInfo { highest_protocol: 3, version, ..said_at(1, 0) });
+    peer_table.save(&file);
+
+    let peer_table = PeerTable::default();
+    peer_table.load(&file);
+    assert!(peer_table.speaks(7, 3) && !peer_table.speaks(7, 4));
+    assert_eq!(peer_table.get(7).expect("the peer").release.version, "0.1.2");
+    assert!(peer_table.accept_incarnation(7, incarnation(2, 2)));
+    assert!(!peer_table.speaks(7, 3), "it may have been rolled back");
+}
+
+#[test]
+fn the_file_of_version_0_1_2_has_no_releases() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("neighbours.json");
+    let old = r#"{"7":{"start":{"number":1,"id":18446744073709551615},"acknowledged":5,"distrust":null}}"#;
+    std::fs::write(&file, old).expect("a file");
+    let peer_table = PeerTable::default();
+    peer_table.load(&file);
+    assert!(peer_table.note_missing(7, 1, 4) && !peer_table.speaks(7, 2));
+}
