@@ -1,4 +1,5 @@
-//! Publishes whether this node leads, so that requests which wait for it end as soon as it doesn't.
+//! Publishes whether this node leads, so that requests which wait for it end as soon as it doesn't, and whether
+//! other nodes are older, so that Kafka's clients are offered only what all of them serve.
 //!
 //! The health monitor can't do that: it looks only once a second, and waits for leadership transfers.
 
@@ -10,6 +11,7 @@ use tokio::time::timeout;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
+use crate::cluster::peers::protocol::{PROTOCOLS, WAL_PROTOCOL};
 use crate::service::BrokerState;
 
 /// Raft doesn't notify of a lost quorum, so this also polls.
@@ -33,5 +35,14 @@ pub(crate) fn current(node: &NodeState, member: &Member) -> BrokerState {
     BrokerState {
         leading_term: member.consensus.leading_term(),
         is_cut_off: member.consensus.quorum_lost_at().is_some() || node.is_removed(),
+        older_protocol: older_protocol(member),
     }
+}
+
+/// Nodes of the first protocol have no Kafka listener. A node that has never responded doesn't count either: it would
+/// lock out the clients that need newer versions for as long as it is down.
+fn older_protocol(member: &Member) -> Option<u32> {
+    let members = member.consensus.status().members.into_iter();
+    let protocols = members.map(|other| member.links.peer_table.last_protocol(other.id));
+    protocols.filter(|protocol| (WAL_PROTOCOL..*PROTOCOLS.end()).contains(protocol)).min()
 }

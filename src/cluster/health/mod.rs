@@ -2,7 +2,7 @@
 //!
 //! - `gossip`: exchanges state with the peers
 //! - `monitor`: the task that publishes this node's health, from `rejection` (appends) and `readiness` (`/readyz`)
-//! - `broker_monitor`: notifies waiting requests when this node ceases to lead
+//! - `broker_monitor`: tells waiting requests when this node ceases to lead, and Kafka's listener of older nodes
 //! - `step_down`: makes a leader give way that commits nothing, or can't be reached
 //! - `status`, `diagnosis`, `voters`: `proglog cluster status`, with problems and advice
 //! - `events`, `leader_changes`: log lines for the operator

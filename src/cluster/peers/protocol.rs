@@ -2,7 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-/// A change of the messages or entries that an older node wouldn't understand needs a new version.
+/// A change of the messages or entries that an older node wouldn't understand needs a new version. So does a new
+/// version of one of Kafka's APIs, which is offered only once all nodes have it.
 pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=TOPICS_PROTOCOL;
 
 /// The first version with rounds, checkpoints and named logs.

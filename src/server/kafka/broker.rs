@@ -121,6 +121,13 @@ impl Broker {
         &self.metrics[api.map_or(ApiKey::ALL.len(), |api| api as usize)]
     }
 
+    /// The protocol of the cluster whose versions of Kafka's APIs are offered. A client that moves from a newer node to
+    /// an older one would otherwise fail the requests that it has already encoded.
+    pub(super) fn offered_protocol(&self) -> u32 {
+        let state = self.logs.set().map(|set| set.backend.watch_state().current());
+        state.unwrap_or_default().older_protocol.unwrap_or(u32::MAX)
+    }
+
     /// Has to run as long as the server does.
     pub(in crate::server) async fn coordinate(&self) -> Infallible {
         self.groups.run().await

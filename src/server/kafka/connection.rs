@@ -97,6 +97,8 @@ struct Connection<'a, S> {
     header: Header,
     /// Whether the client will retry a batch. Those that it has sent since would overtake it, so no more are read.
     is_ending: bool,
+    /// The protocol of the cluster whose versions were offered to this client, if it has asked.
+    offered_protocol: Option<u32>,
 }
 
 /// Serves until the client closes the connection, a timeout expires, or the server stops. Appends in flight are
@@ -121,6 +123,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         ),
         header: Header::default(),
         is_ending: false,
+        offered_protocol: None,
         broker,
         client,
         slots,
@@ -248,6 +251,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if self.shutdown.is_requested() || started >= self.login.deadline {
             return Err(End::Quiet);
         }
+        // An older node has appeared since, so the client has to connect again and ask for the versions.
+        if self.offered_protocol.is_some_and(|offered| offered > self.broker.offered_protocol()) {
+            return Err(End::Quiet);
+        }
         if self.login.expects_bare_token {
             return self.authenticate_bare(&bytes).await;
         }
@@ -271,7 +278,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
         let mut is_last = false;
         match request {
-            Request::ApiVersions => api::versions(self.header.version, &mut out),
+            Request::ApiVersions => {
+                let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
+                api::versions(self.header.version, protocol, &mut out);
+            }
             Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
             Request::SaslAuthenticate(message) => {
                 is_last = !self.authenticate(&message, &mut out).await

@@ -11,6 +11,8 @@ pub(crate) struct BrokerState {
     pub(crate) leading_term: Option<u64>,
     /// Whether it has lost its quorum as the leader, or was removed. Only other nodes can name the leader then.
     pub(crate) is_cut_off: bool,
+    /// The protocol of the oldest other node that Kafka's clients may move to, if that is older than this one.
+    pub(crate) older_protocol: Option<u32>,
 }
 
 /// Watches a node's state. The default is for a standalone server, where nothing changes.
@@ -20,6 +22,10 @@ pub(crate) struct BrokerWatch(Option<watch::Receiver<BrokerState>>);
 impl BrokerWatch {
     pub(crate) fn new(state: &watch::Sender<BrokerState>) -> BrokerWatch {
         BrokerWatch(Some(state.subscribe()))
+    }
+
+    pub(crate) fn current(&self) -> BrokerState {
+        self.0.as_ref().map(|state| *state.borrow()).unwrap_or_default()
     }
 
     /// Waits for a change that this watch hasn't seen, and returns the new state.
@@ -34,7 +40,7 @@ impl BrokerWatch {
 
     /// Returns once the node is cut off, which it may be already.
     pub(crate) async fn cut_off(&mut self) {
-        if !self.0.as_ref().is_some_and(|state| state.borrow().is_cut_off) {
+        if !self.current().is_cut_off {
             self.newly_cut_off().await;
         }
     }

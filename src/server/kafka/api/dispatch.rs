@@ -12,11 +12,12 @@ use crate::server::kafka::protocol::writer::Writer;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
 
-/// Responds to ApiVersions of this version.
-pub(in crate::server::kafka) fn versions(version: i16, out: &mut Writer) {
+/// Responds to ApiVersions of this version, with the versions that all nodes of this `protocol` serve.
+pub(in crate::server::kafka) fn versions(version: i16, protocol: u32, out: &mut Writer) {
     out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
-    out.array(ApiKey::ALL, |out, api| {
-        out.i16(api.number()).i16(*api.versions().start()).i16(*api.versions().end())
+    let offered = ApiKey::ALL.iter().filter_map(|api| Some((api, api.versions_in(protocol)?)));
+    out.array(Vec::from_iter(offered), |out, (api, versions)| {
+        out.i16(api.number()).i16(*versions.start()).i16(*versions.end())
     });
     out.throttle(1);
 }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 macro_rules! apis {
-    ($($name:ident = $key:literal, $versions:expr, $flexible:expr;)*) => {
+    ($($name:ident = $key:literal, $flexible:expr, [$($protocol:literal: $versions:expr),+];)*) => {
         /// An API that is offered.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum ApiKey {
@@ -33,9 +33,10 @@ macro_rules! apis {
                 }
             }
 
-            pub(crate) const fn versions(self) -> RangeInclusive<i16> {
+            /// Each protocol of the cluster that has added versions, in order, with all versions that it has.
+            const fn history(self) -> &'static [(u32, RangeInclusive<i16>)] {
                 match self {
-                    $(ApiKey::$name => $versions,)*
+                    $(ApiKey::$name => &[$(($protocol, $versions)),+],)*
                 }
             }
 
@@ -48,39 +49,68 @@ macro_rules! apis {
     };
 }
 
+impl ApiKey {
+    /// The versions that this server serves.
+    pub(crate) fn versions(self) -> RangeInclusive<i16> {
+        self.versions_in(u32::MAX).expect("each API has versions")
+    }
+
+    /// The versions that nodes with this protocol of the cluster serve. `None` if they don't have the API.
+    pub(crate) fn versions_in(self, protocol: u32) -> Option<RangeInclusive<i16>> {
+        let mut history = self.history().iter();
+        history.rfind(|(since, _)| *since <= protocol).map(|(_, versions)| versions.clone())
+    }
+}
+
 /// The first flexible version of an API that has none.
 const NEVER: i16 = 1000;
 
-// The key, the versions, and the first flexible one. The last versions are those of Kafka 3.9, except that Fetch ends
-// before topic ids replace names.
+// The key, the first flexible version, and the versions by the protocol of the cluster: proglog 0.1.1 has protocol 2,
+// and 0.1.2 has protocol 3. A version is offered only once all nodes have it, so a new one needs a new protocol, and a
+// new item in its list. The last versions are those of Kafka 3.9, except that Fetch ends before topic ids replace
+// names.
 apis! {
     // Versions 0 to 2 only have records that are rejected. But without them, librdkafka silently doesn't compress.
-    Produce = 0, 0..=11, 9;
-    Fetch = 1, 4..=12, 12;
-    ListOffsets = 2, 1..=9, 6;
-    Metadata = 3, 0..=12, 9;
-    OffsetCommit = 8, 1..=9, 8;
-    OffsetFetch = 9, 1..=9, 6;
-    FindCoordinator = 10, 0..=6, 3;
-    JoinGroup = 11, 0..=9, 6;
-    Heartbeat = 12, 0..=4, 4;
-    LeaveGroup = 13, 0..=5, 4;
-    SyncGroup = 14, 0..=5, 4;
-    DescribeGroups = 15, 0..=5, 5;
-    ListGroups = 16, 0..=5, 3;
-    SaslHandshake = 17, 0..=1, NEVER;
-    ApiVersions = 18, 0..=4, 3;
-    CreateTopics = 19, 1..=7, 5;
-    DeleteTopics = 20, 1..=6, 4;
-    DeleteRecords = 21, 0..=2, 2;
-    InitProducerId = 22, 0..=5, 2;
-    DescribeConfigs = 32, 0..=4, 4;
-    AlterConfigs = 33, 0..=2, 2;
-    DescribeLogDirs = 35, 0..=4, 2;
-    SaslAuthenticate = 36, 0..=2, 2;
-    CreatePartitions = 37, 0..=3, 2;
-    DeleteGroups = 42, 0..=2, 2;
-    IncrementalAlterConfigs = 44, 0..=1, 1;
-    OffsetDelete = 47, 0..=0, NEVER;
-    DescribeCluster = 60, 0..=1, 0;
+    Produce = 0, 9, [2: 0..=8, 3: 0..=11];
+    Fetch = 1, 12, [2: 4..=11, 3: 4..=12];
+    ListOffsets = 2, 6, [2: 1..=5, 3: 1..=9];
+    Metadata = 3, 9, [2: 0..=8, 3: 0..=12];
+    OffsetCommit = 8, 8, [2: 1..=7, 3: 1..=9];
+    OffsetFetch = 9, 6, [2: 1..=5, 3: 1..=9];
+    FindCoordinator = 10, 3, [2: 0..=2, 3: 0..=6];
+    JoinGroup = 11, 6, [2: 0..=5, 3: 0..=9];
+    Heartbeat = 12, 4, [2: 0..=3, 3: 0..=4];
+    LeaveGroup = 13, 4, [2: 0..=3, 3: 0..=5];
+    SyncGroup = 14, 4, [2: 0..=3, 3: 0..=5];
+    DescribeGroups = 15, 5, [2: 0..=4, 3: 0..=5];
+    ListGroups = 16, 3, [2: 0..=2, 3: 0..=5];
+    SaslHandshake = 17, NEVER, [2: 0..=1];
+    ApiVersions = 18, 3, [2: 0..=3, 3: 0..=4];
+    CreateTopics = 19, 5, [2: 2..=4, 3: 1..=7];
+    DeleteTopics = 20, 4, [2: 1..=3, 3: 1..=6];
+    DeleteRecords = 21, 2, [2: 0..=1, 3: 0..=2];
+    InitProducerId = 22, 2, [2: 0..=1, 3: 0..=5];
+    DescribeConfigs = 32, 4, [2: 0..=2, 3: 0..=4];
+    AlterConfigs = 33, 2, [3: 0..=2];
+    DescribeLogDirs = 35, 2, [3: 0..=4];
+    SaslAuthenticate = 36, 2, [2: 0..=1, 3: 0..=2];
+    CreatePartitions = 37, 2, [2: 0..=1, 3: 0..=3];
+    DeleteGroups = 42, 2, [2: 0..=1, 3: 0..=2];
+    IncrementalAlterConfigs = 44, 1, [3: 0..=1];
+    OffsetDelete = 47, NEVER, [3: 0..=0];
+    DescribeCluster = 60, 0, [3: 0..=1];
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The numbers of APIs and of their versions, counted in the releases themselves.
+    #[test]
+    fn the_versions_of_a_released_protocol_never_change() {
+        for (protocol, released) in [(2, (23, 97)), (3, (28, 164))] {
+            let apis = || ApiKey::ALL.iter().filter_map(|api| api.versions_in(protocol));
+            assert_eq!((apis().count(), apis().flatten().count()), released, "protocol {protocol}");
+        }
+    }
 }
