@@ -5,6 +5,7 @@ pub(super) mod hints;
 mod init;
 mod recover;
 mod salvage;
+mod versions;
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -179,6 +180,7 @@ fn to_json(cluster: &ClusterInfo) -> Value {
         "seen_by": cluster.seen_by,
         "servers": cluster.servers.iter().map(server).collect::<Vec<_>>(),
         "problems": cluster.problems,
+        "nodes_to_upgrade": versions::older_nodes(cluster),
     })
 }
 
@@ -187,15 +189,16 @@ fn print(cluster: &ClusterInfo, out: &mut impl Write) -> io::Result<()> {
     writeln!(out, "cluster {:016x}, as {} sees it", cluster.id, cluster.seen_by)?;
     let width = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or_default();
     let name = width(&mut cluster.servers.iter().map(|server| server.name.len())).max(4);
+    let version = width(&mut cluster.servers.iter().map(|server| server.version.len())).max(7);
     writeln!(
         out,
-        "\n{:name$}  ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     CLIENTS AT",
-        "NAME"
+        "\n{:name$}  ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     {:version$}  CLIENTS AT",
+        "NAME", "VERSION"
     )?;
     for server in &cluster.servers {
         writeln!(
             out,
-            "{:name$}  {:8}  {:>11}  {:>9}  {:>6}  {:>4}  {:>8}  {:8}  {}",
+            "{:name$}  {:8}  {:>11}  {:>9}  {:>6}  {:>4}  {:>8}  {:8}  {:version$}  {}",
             server.name,
             server.role.as_str(),
             server.next_offset.0,
@@ -204,13 +207,15 @@ fn print(cluster: &ClusterInfo, out: &mut impl Write) -> io::Result<()> {
             or_dash(server.disk_percent.map(|percent| format!("{percent} %"))),
             or_dash(server.clock_ms.map(clock)),
             heard(server.silence),
+            if server.version.is_empty() { "-" } else { &server.version },
             or_dash(server.grpc_address.clone()),
         )?;
     }
     let of_servers = cluster.servers.iter().filter_map(|server| {
         server.problem.as_ref().map(|problem| format!("{}: {problem}", server.name))
     });
-    let problems: Vec<String> = cluster.problems.iter().cloned().chain(of_servers).collect();
+    let problems = cluster.problems.iter().cloned().chain(of_servers);
+    let problems: Vec<String> = problems.chain(versions::advice(cluster)).collect();
     if !problems.is_empty() {
         writeln!(out)?;
     }
@@ -271,6 +276,9 @@ mod tests {
                 disk_percent: silence.map(|_| 7),
                 clock_ms: silence.map(|silence| -1250 * silence.as_secs() as i64),
                 silence,
+                version: silence
+                    .map(|silence| format!("0.1.{}", 10 - silence.as_secs()))
+                    .unwrap_or_default(),
                 grpc_address: Some(format!("{name}:8400")),
                 problem: problem.map(str::to_owned),
                 ..ServerInfo::default()
@@ -290,13 +298,14 @@ mod tests {
         let expected = "\
 cluster 000000000000000a, as log-a sees it
 
-NAME   ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     CLIENTS AT
-log-a  leader           1200          0     0 s   7 %       0 s  now       log-a:8400
-log-b  follower         1200      9,000     9 s   7 %   -11.2 s  9 s ago   log-b:8400
-c      learner          1200          -       -     -         -  never     c:8400
+NAME   ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     VERSION  CLIENTS AT
+log-a  leader           1200          0     0 s   7 %       0 s  now       0.1.10   log-a:8400
+log-b  follower         1200      9,000     9 s   7 %   -11.2 s  9 s ago   0.1.1    log-b:8400
+c      learner          1200          -       -     -         -  never     -        c:8400
 
 one more
 log-b: slow
+the nodes run different versions: upgrade log-b to 0.1.10
 ";
         assert_eq!(String::from_utf8(out).expect("text"), expected);
     }

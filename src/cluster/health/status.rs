@@ -29,7 +29,11 @@ pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
         let (info, silence) = diagnosis.last_report(other.id);
         let clock_ms = silence.map(|silence| clock_ms(&info, silence, &me));
         let problem = diagnosis.of_node(other, clock_ms);
-        let info = server_info(other, role, &info);
+        let mut info = server_info(other, role, &info);
+        // A node that has been down since this one started has sent no gossip.
+        if let Some(peer) = state.peer_table.get(other.id).filter(|_| info.version.is_empty()) {
+            info.version = peer.release.version;
+        }
         cluster.servers.push(ServerInfo {
             silence,
             lag_records,
