@@ -5,6 +5,8 @@
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
 //! - `restarts`: groups and offsets after a kill, a failover, and the return of a deposed coordinator
+//! - `leaders`: what clients are told when their leader stops, or loses its quorum
+//! - `upgrades`: what is offered and accepted while a node is older, or down
 //! - `conformance`: every version of every API against the crate kafka-protocol
 //! - `settings`: changing the settings of topics, and those that are rejected
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
@@ -26,6 +28,7 @@ mod full_groups;
 #[path = "../support/kafka/mod.rs"]
 mod kafka;
 mod layouts;
+mod leaders;
 #[allow(dead_code, reason = "tests/cluster uses the rest")]
 #[path = "../support/nodes.rs"]
 mod nodes;
@@ -38,4 +41,5 @@ mod servers;
 mod settings;
 mod support;
 mod unsupported;
+mod upgrades;
 mod wire;

@@ -16,7 +16,7 @@ fn assert_continue(address: &str, members: [&mut Consumer; 2]) {
 }
 
 /// Starts three nodes that have [`TOPIC`], and returns the number of the coordinator.
-fn start_cluster(flags: &[&str]) -> (Servers, usize) {
+pub(crate) fn start_cluster(flags: &[&str]) -> (Servers, usize) {
     let servers = block_on(Servers::with_kafka(NAMES.len(), flags));
     let coordinator = find_coordinator(&servers, None);
     Connection::to(&servers.kafka[coordinator]).create_topic(TOPIC, 1, &[]).expect("created");
@@ -24,7 +24,7 @@ fn start_cluster(flags: &[&str]) -> (Servers, usize) {
 }
 
 /// Waits until all nodes but an absent one name the same coordinator, and that serves the group.
-fn find_coordinator(servers: &Servers, absent: Option<usize>) -> usize {
+pub(crate) fn find_coordinator(servers: &Servers, absent: Option<usize>) -> usize {
     let present = Vec::from_iter((0..NAMES.len()).filter(|number| Some(*number) != absent));
     let connect = |number: usize| Connection::to(&servers.kafka[number]);
     until("a coordinator", || {
@@ -142,11 +142,13 @@ fn a_deposed_coordinator_overwrites_neither_offsets_nor_members() {
 }
 
 #[test]
-fn the_first_mark_waits_for_a_node_that_is_down_and_says_so() {
+fn the_first_mark_waits_for_a_node_of_unknown_version_and_says_so() {
     let (mut servers, _) = start_cluster(&[]);
     let down = 2;
     for number in [down, 0, 1] {
         servers.end(number, Signal::KILL);
+        // The file may not have been written yet.
+        let _ = std::fs::remove_file(servers.log_dir(number).join("raft/neighbours.json"));
     }
     servers.start_one(0);
     servers.start_one(1);

@@ -5,6 +5,7 @@
 //! - `directories`: nodes that have lost files, and idle ones
 //! - `divergence`: nodes that have executed different commands
 //! - `failures`: what happens to appends when a node is gone
+//! - `leaders`: requests that wait while a leader loses its quorum, is removed, or is missing
 //! - `logs`, `retries`: named logs, cursors and idempotent appends, through any node
 //! - `members`: who may get or lose a vote
 //! - `metrics`: what each node shows of the others
@@ -27,6 +28,7 @@ mod damage;
 mod directories;
 mod divergence;
 mod failures;
+mod leaders;
 mod logs;
 mod members;
 mod metrics;

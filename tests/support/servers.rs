@@ -154,9 +154,12 @@ impl Servers {
         .await
     }
 
+    pub(crate) fn process_id(&self, number: usize) -> u32 {
+        self.running[number].as_ref().expect("a node that runs").id()
+    }
+
     pub(crate) fn signal(&self, number: usize, signal: Signal) {
-        let child = self.running[number].as_ref().expect("a node that runs");
-        let id = Pid::from_raw(child.id().cast_signed()).expect("a process");
+        let id = Pid::from_raw(self.process_id(number).cast_signed()).expect("a process");
         kill_process(id, signal).expect("a signal");
     }
 

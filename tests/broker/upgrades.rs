@@ -1,0 +1,76 @@
+//! A cluster with a node that is down, and was last seen with this version or an older one. `tests/harness/upgrade`
+//! runs the older programs themselves.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::kafka::{Connection, Fields, api};
+use crate::restarts::start_cluster;
+use crate::servers::Servers;
+use crate::support::{block_on, until};
+
+const DOWN: usize = 2;
+const DESCRIBE_CLUSTER: i16 = 60;
+
+/// The newest version of OffsetCommit that a node offers, and whether it offers an API that 0.1.1 lacks.
+fn offered(servers: &Servers, number: usize) -> (i16, bool) {
+    let mut connection = Connection::to(&servers.kafka[number]);
+    let mut response = connection.call(api::API_VERSIONS, 0, &Fields::default());
+    assert_eq!(response.outcome(), Ok(()));
+    let apis = BTreeMap::from_iter(response.array(|api| (api.i16(), api.skip(2).i16())));
+    (apis[&api::OFFSET_COMMIT], apis.contains_key(&DESCRIBE_CLUSTER))
+}
+
+/// Kills all nodes once the others have saved the release of [`DOWN`], changes that, and starts the others again.
+fn restart_without_one(servers: &mut Servers, change: impl Fn(&mut Value)) {
+    let status = block_on(servers.run(0, "cluster status --output json")).expect("a status");
+    let status: Value = serde_json::from_str(&status).expect("JSON");
+    let id = status["servers"][DOWN]["id"].as_str().expect("an id");
+    let id = u64::from_str_radix(id, 16).expect("a number").to_string();
+    let files = [0, 1].map(|number| servers.log_dir(number).join("raft/neighbours.json"));
+    let saved = files.clone().map(|file| {
+        until("the release is saved", || {
+            let peers: Value = serde_json::from_slice(&fs::read(&file).ok()?).ok()?;
+            (peers[&id]["release"]["version"] == env!("CARGO_PKG_VERSION")).then_some(peers)
+        })
+    });
+    for number in [DOWN, 0, 1] {
+        servers.end(number, Signal::KILL);
+    }
+    for (number, mut peers) in saved.into_iter().enumerate() {
+        change(&mut peers[&id]["release"]);
+        fs::write(&files[number], peers.to_string()).expect("a file");
+        servers.start_one(number);
+    }
+    for number in 0..DOWN {
+        block_on(servers.wait_for_status(number, "/readyz", 200));
+    }
+}
+
+#[test]
+fn a_node_that_is_down_counts_with_the_version_that_it_had() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |_| {});
+    assert_eq!(offered(&servers, 0), (9, true));
+    block_on(servers.run(0, "logs create table --compact")).expect("no node is too old");
+}
+
+#[test]
+fn newer_versions_are_offered_once_the_last_node_is_upgraded() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |release| {
+        release["version"] = "0.1.1".into();
+        release["protocol"] = 2.into();
+    });
+    assert_eq!([0, 1].map(|number| offered(&servers, number)), [(7, false); 2]);
+    let status = block_on(servers.run(0, "cluster status")).expect("a status");
+    assert!(status.contains(concat!("upgrade c to ", env!("CARGO_PKG_VERSION"))), "{status}");
+
+    servers.start_one(DOWN);
+    until("all versions are offered", || (offered(&servers, 0) == (9, true)).then_some(()));
+    let status = block_on(servers.run(0, "cluster status")).expect("a status");
+    assert!(!status.contains("different versions"), "{status}");
+}
