@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use crate::kafka::{Batch, Connection, Fields, Record, api, code};
 use crate::restarts::{find_coordinator, start_cluster};
 use crate::servers::NAMES;
-use crate::support::{Consumer, TOPIC, block_on, until};
+use crate::support::{Consumer, GROUP, TOPIC, block_on, until};
 
 /// The longest wait that a fetch gets.
 const MAX_WAIT_MS: i32 = 30_000;
@@ -91,6 +91,9 @@ fn a_leader_without_a_quorum_ends_all_that_its_clients_wait_for() {
     let retriable = [Err(code::NOT_COORDINATOR), Err(code::COORDINATOR_NOT_AVAILABLE)];
     assert!(retriable.contains(&joining.connection.joined().outcome));
     assert!(send_metadata(&mut consumer).try_receive().is_none(), "it knows no leader");
+    let mut asking = Connection::to(address);
+    assert_eq!(asking.find_coordinator(GROUP), Err(code::COORDINATOR_NOT_AVAILABLE));
+    assert!(asking.try_receive().is_none(), "the client would ask it again");
     assert!(begun.elapsed() < SOON, "{:?}", begun.elapsed());
 
     (1..3).for_each(|step| servers.signal((leader + step) % 3, Signal::CONT));

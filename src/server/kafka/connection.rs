@@ -349,6 +349,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             matches!(request, Other::Metadata { .. } | Other::Fetch(_) | Other::ListOffsets(_));
         let call = call(self.broker, self.client, &self.login, &self.header)?;
         let mut node = call.set.backend.watch_state();
+        // A client would keep asking here, whatever the error.
+        self.is_ending |=
+            matches!(request, Other::FindCoordinator { .. }) && node.current().is_cut_off;
         tokio::select! {
             biased;
             responded = api::respond(&call, request, &mut self.watched, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
