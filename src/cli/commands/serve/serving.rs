@@ -17,7 +17,7 @@ const CLOSING: Duration = Duration::from_secs(60);
 
 /// How long a server goes on serving after it has transferred its leadership. Kafka's clients use only the leader: they
 /// get an error, and then ask which node leads now.
-const REDIRECT_TIME: Duration = Duration::from_millis(500);
+const REDIRECT_TIME: Duration = Duration::from_secs(1);
 
 /// A server that accepts clients.
 pub(super) struct Serving {
