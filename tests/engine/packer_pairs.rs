@@ -189,13 +189,15 @@ impl Server {
 async fn the_seal_of_the_packer_gives_retention_nothing_to_remove() {
     let mut settings = compacted();
     settings.retain_bytes = Some(1000);
+    settings.compact_max_lag = Some(Duration::from_millis(1));
     let server = Server::start(settings, (0..20).map(|n| n % 4), Duration::ZERO).await;
-    assert!(server.gate.wait_for(1));
-    server.append(TABLE, 9..10).await.expect("appended");
-    server.wait_for_retention().await;
-    assert_eq!(server.offsets(TABLE).await.len(), 21, "LOST");
     server.gate.open();
-    server.wait_for_offsets(&[16, 17, 18, 19, 20]).await;
+    server.wait_for_offsets(&[16, 17, 18, 19]).await;
+    // With this record the pack is no longer the newest segment.
+    server.append(TABLE, 0..1).await.expect("appended");
+    until("a second pass", async || !server.offsets(TABLE).await.contains(&16)).await;
+    server.wait_for_retention().await;
+    assert_eq!(server.offsets(TABLE).await, [17, 18, 19, 20], "LOST");
 }
 
 #[tokio::test]
