@@ -107,13 +107,13 @@ impl Node {
     }
 
     /// Begins a shutdown: this node is no longer ready, and transfers leadership, now and whenever it is elected again.
-    /// It still serves its clients. Returns whether it was the leader, and has ceased to be.
+    /// It still serves its clients. Returns whether it was the leader, and another node is now.
     pub(crate) async fn hand_over(&self) -> bool {
         let Frontend { state, member, .. } = &*self.logs.0;
         let was_leader = self.log.is_leader();
         state.is_stopping.send_replace(true);
         member.transfer_leadership().await;
-        was_leader && !self.log.is_leader()
+        was_leader && member.consensus.leader().is_some_and(|leader| leader != member.id())
     }
 
     /// The named logs and the cursors of the cluster.

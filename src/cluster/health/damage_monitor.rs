@@ -66,8 +66,7 @@ fn successor(member: &Member, is_wanted: impl Fn(u64, &NodeInfo) -> bool) -> Opt
         let gossip = member.links.peer_table.get(id).and_then(|peer| peer.gossip);
         gossip.is_some_and(|(info, _)| is_wanted(id, &info))
             && is_available(member, id)
-            && member.disk_rejection(id).is_none()
-            && !member.has_wrong_clock(id)
+            && member.is_eligible(id)
     };
     let members = member.consensus.status().members.into_iter().map(|other| other.id);
     let candidates = BTreeSet::from_iter(members.filter(can_lead));

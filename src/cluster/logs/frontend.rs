@@ -143,6 +143,7 @@ impl Frontend {
                 rejected.ok().and_then(|health| health.rejection.clone()).unwrap_or(ServiceError::Closed)
             }
             () = self.partitioned() => no_leader(),
+            reason = self.newly_cut_off() => reason,
         }
     }
 

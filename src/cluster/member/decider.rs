@@ -267,7 +267,7 @@ impl Decider {
         if !awaited.is_empty() && awaited != self.awaited {
             tracing::warn!(
                 nodes = awaited.join(","),
-                "groups can't be reset, their offsets aren't marked, and logs can't be compacted or compressed, until these nodes are upgraded and reachable"
+                "groups can't be reset, their offsets aren't marked, and logs can't be compacted or compressed, until these nodes have reported that they are upgraded"
             );
         }
         self.awaited = awaited;

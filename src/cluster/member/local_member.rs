@@ -175,6 +175,9 @@ impl Member {
                 if !self.consensus.is_responsive(next) {
                     return Err(format!("{name} doesn't respond: start it first").into());
                 }
+                if self.any_peer(|info| info.id == next && info.is_stopping) {
+                    return Err(format!("{name} is stopping: choose another node").into());
+                }
                 self.wait_until_caught_up(next, &name).await?;
                 self.consensus.transfer_leadership(next).await
             }

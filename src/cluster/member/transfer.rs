@@ -27,7 +27,8 @@ impl Member {
 
     /// The best successor among the voters that have responded lately.
     pub(super) fn successor(&self) -> Option<u64> {
-        let eligible = self.eligible_voters();
+        let mut eligible = self.eligible_voters();
+        eligible.retain(|id| !self.is_unreachable(*id));
         self.consensus.successor(|id| eligible.contains(&id))
     }
 
@@ -38,6 +39,8 @@ impl Member {
         if self.consensus.leader() != Some(self.id()) {
             return;
         }
+        // A voter may only be slow to respond. If calls to it fail, waiting for its election would be in vain.
+        let fallback = || fallback().filter(|id| !self.is_unreachable(*id));
         let Some(successor) = self.responding_successor().await.or_else(fallback) else { return };
         if let Err(error) = self.consensus.transfer_leadership(successor).await {
             tracing::warn!(%error, "the leadership transfer failed");
@@ -73,6 +76,10 @@ impl Member {
         None
     }
 
+    fn is_unreachable(&self, id: u64) -> bool {
+        self.links.peer_table.get(id).is_some_and(|peer| peer.outage().is_some())
+    }
+
     fn eligible_voters(&self) -> BTreeSet<u64> {
         let voters = self.consensus.status().members.into_iter().filter(|other| other.is_voter);
         let others = voters.map(|voter| voter.id).filter(|id| *id != self.id());
@@ -80,7 +87,7 @@ impl Member {
     }
 
     /// Whether a node may lead: it is available, isn't stopping, has free space, and has no clock skew.
-    fn is_eligible(&self, id: u64) -> bool {
+    pub(crate) fn is_eligible(&self, id: u64) -> bool {
         let gossip = self.links.peer_table.get(id).and_then(|peer| peer.gossip);
         let is_available =
             gossip.is_none_or(|(info, _)| info.unavailable_reason.is_empty() && !info.is_stopping);

@@ -191,6 +191,7 @@ impl PeerTable {
             name: member.name.clone(),
             fence: fence.into(),
             has_diverged: peer.has_diverged,
+            highest_protocol: peer.release.protocol,
             error: outage.map(|(failure, _)| failure.error.clone()).unwrap_or_default(),
         })
     }
@@ -222,10 +223,23 @@ impl PeerTable {
     /// Whether a peer is known to speak this protocol. What it has said counts while it is down, but not once it has
     /// started again: it may have been rolled back.
     pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
-        protocol == 1
-            || self.all.lock().get(&id).is_some_and(|PeerState { release, fencing, .. }| {
-                release.protocol >= protocol && fencing.is_last(release.incarnation)
-            })
+        if protocol == 1 {
+            return true;
+        }
+        let all = self.all.lock();
+        let Some(PeerState { release, fencing, last_contact, .. }) = all.get(&id) else {
+            return false;
+        };
+        // It may have been rolled back while this node was down. Then only the other nodes know.
+        let is_confirmed_by_others = || {
+            let mut gossip = all.values().filter_map(|peer| peer.gossip.as_ref()).peekable();
+            let is_older =
+                |it: &PeerReport| it.id == id && (1..protocol).contains(&it.highest_protocol);
+            gossip.peek().is_some() && !gossip.any(|(info, _)| info.reports.iter().any(is_older))
+        };
+        release.protocol >= protocol
+            && fencing.is_last(release.incarnation)
+            && (last_contact.is_some() || is_confirmed_by_others())
     }
 
     /// Whether a peer has acted as the leader within this time. One that has restarted may no longer be the leader.

@@ -241,6 +241,14 @@ fn the_release_of_a_node_that_is_down_outlasts_a_restart() {
 
     let peer_table = PeerTable::default();
     peer_table.load(&file);
+    assert!(!peer_table.speaks(7, 3), "no other node has had a chance to object");
+    let other_says = |highest_protocol| {
+        let report = PeerReport { id: 7, highest_protocol, ..PeerReport::default() };
+        peer_table.note_gossip(NodeInfo { id: 8, reports: vec![report], ..said_at(1, 0) });
+    };
+    other_says(2);
+    assert!(!peer_table.speaks(7, 3), "it was rolled back while this node was down");
+    other_says(3);
     assert!(peer_table.speaks(7, 3) && !peer_table.speaks(7, 4));
     assert_eq!(peer_table.get(7).expect("the peer").release.version, "0.1.2");
     assert!(peer_table.accept_incarnation(7, incarnation(2, 2)));
