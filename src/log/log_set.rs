@@ -245,8 +245,7 @@ impl LogSet {
         // Under the lock, since a process that is creating a topic has marked its new logs, too.
         let deleted = BTreeSet::from_iter(self.file().begin()?.catalog().deleted());
         // First the marks have to be durable, whoever has written them. Then an earlier removal, too.
-        self.file().settle()?;
-        folder.dir.sync()?;
+        self.file().make_durable()?;
         let named = Vec::from_iter(committed.iter().filter_map(|change| match change {
             Change::Delete { name, id } => Some((*id, folder.log_dir(name, *id).path)),
             _ => None,

@@ -1,7 +1,8 @@
 //! The file `logs/catalog`. Any process may change it, under a lock on its folder: read, compare, replace. A server may
 //! append instead.
 //!
-//! Invariant: this process never sees a change of its own before that is durable, and lookups never wait for a sync.
+//! Invariant: lookups never wait for a sync. They show a change of this process only once it is durable, or if it has
+//! failed and stays in the file all the same, because the next start would find it there.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -202,8 +203,7 @@ impl CatalogFile {
         self.fold_if(Version::has_tail)
     }
 
-    /// Folds a tail that may differ on the disk: a killed server has left it, or an append has failed. This has to
-    /// succeed before a log's directory is removed, or a later start could find the log listed.
+    /// Folds a tail that may differ on the disk: a killed server has left it, or an append has failed.
     pub(in crate::log) fn settle(&self) -> Result<(), LogError> {
         self.fold_if(Version::has_doubtful_tail)
     }
@@ -284,7 +284,7 @@ impl Transaction<'_> {
         let path = self.file.path();
         match (&mut self.version, item) {
             (Some(version), Some(item)) if version.may_append(&item) => {
-                return version.append(&path, &item, catalog);
+                return version.append(&path, &item, catalog).inspect_err(|_| self.take_back());
             }
             (Some(version), _) if version.is_torn => tracing::warn!(
                 path = %path.display(),
@@ -296,6 +296,16 @@ impl Transaction<'_> {
         }
         self.version = Some(Version::write(&folder.dir, &path, catalog)?);
         Ok(())
+    }
+
+    /// Replaces the file by one without the item whose append has failed. Otherwise a failed deletion would take effect
+    /// at the next start, and destroy the records that were acknowledged meanwhile.
+    ///
+    /// If this fails too, the next lookup notices that the file has changed, and goes by its content.
+    fn take_back(&mut self) {
+        if let Err(error) = self.write(self.catalog(), None) {
+            tracing::warn!(%error, "a change of the catalog that has failed may take effect all the same");
+        }
     }
 }
 

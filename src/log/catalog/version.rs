@@ -102,19 +102,14 @@ impl Version {
 
     /// Appends the item that leads to `catalog`, and syncs it.
     ///
-    /// After a failure this version keeps its old content, and the next change replaces the file. If lookups showed
-    /// the item, the retry of a commit would seem to change nothing, and be acknowledged without being durable.
+    /// After a failure this version is unchanged, but the file may have the item or a part of it.
     pub(super) fn append(
         &mut self,
         path: &Path,
         item: &[u8],
         catalog: Catalog,
     ) -> Result<(), LogError> {
-        if let Err(error) = self.write_item(path, item) {
-            self.is_own = false;
-            self.n_bytes = self.file.len().unwrap_or(self.n_bytes);
-            return Err(error);
-        }
+        self.write_item(path, item)?;
         self.n_bytes += item.len() as u64;
         self.catalog = Arc::new(catalog);
         Ok(())

@@ -125,7 +125,7 @@ fn write(file: &CatalogFile, is_durable: &AtomicBool, changes: &[Change]) -> Vec
     }
     written.unwrap_or_else(|error| {
         is_durable.store(false, Ordering::Release);
-        // The file may have been replaced all the same.
+        // The file may have the changes all the same.
         let _ = file.load();
         vec![Err(error); changes.len()]
     })

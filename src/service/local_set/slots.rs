@@ -81,7 +81,7 @@ impl Slots {
 
     /// Configures or deletes one log durably.
     pub(super) fn alter_log(&self, change: Change) -> Result<(), LogError> {
-        self.directory.commit(change.clone())?;
+        self.commit(change.clone())?;
         if let Change::Delete { name, id } = &change {
             tracing::info!(log = name.as_str(), %id, "a log was deleted");
         }
@@ -92,11 +92,36 @@ impl Slots {
     pub(super) fn alter_topic(&self, change: &TopicChange) -> Result<(), LogError> {
         let directory = &self.directory;
         let plan = directory.logs.plan(change)?;
-        let committed = directory.logs.execute(&plan, |change| directory.commit(change));
+        let committed = directory.logs.execute(&plan, |change| self.commit(change));
         if committed.is_err() && change.n_partitions().is_some() {
             self.remove_deleted(&[]);
         }
         committed.and_then(|()| self.finish(&plan))
+    }
+
+    /// Applies a change durably. One that fails may be in the catalog all the same, and then open logs have to follow.
+    fn commit(&self, change: Change) -> Result<(), LogError> {
+        let committed = self.directory.commit(change.clone());
+        // A change that the catalog's rules have rejected was never written.
+        if committed.as_ref().is_err_and(|error| !matches!(error, LogError::Catalog(_))) {
+            self.follow_catalog(&change);
+        }
+        committed
+    }
+
+    fn follow_catalog(&self, failed: &Change) {
+        match failed {
+            Change::All(changes) => changes.iter().for_each(|change| self.follow_catalog(change)),
+            // The caller reports the first error.
+            Change::Configure { name, id, .. } => drop(self.reconfigure(name, *id)),
+            Change::Delete { name, id } => {
+                let catalog = self.directory.catalog();
+                if catalog.is_ok_and(|catalog| catalog.find(name, Some(*id)).is_err()) {
+                    self.close_deleted(name, *id);
+                }
+            }
+            _ => {}
+        }
     }
 
     /// Makes slots and directories agree with committed changes, and returns the first error.

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use proglog::log::{
-    CatalogReader, CursorUpdate, Expected, Log, LogError, LogName, LogSettings, Offset,
+    CatalogReader, CursorUpdate, Expected, Log, LogError, LogName, LogSet, LogSettings, Offset,
 };
-use proglog::service::{LocalLogSet, LocalLogSetConfig, ServiceError};
+use proglog::service::{Batch, CommitLog, LocalLogSet, LocalLogSetConfig, NewRecord, ServiceError};
 
 use crate::after_power_cut::DiskContent;
 use crate::disk::{Call, Disk, Fault};
@@ -207,6 +207,8 @@ async fn a_failed_commit_is_not_shown_and_nothing_is_appended_after_it() {
 async fn a_start_makes_durable_what_the_last_server_left_unsynced() {
     let server = Server::start().await;
     server.disk.fail_next(Call::Sync, EIO);
+    // The server can't take the commit back either.
+    server.disk.fail_next(Call::Rename, EIO);
     server.commit("unsynced").await.expect_err("the disk has failed");
     let Server { logs, disk, dir } = server;
     drop(logs);
@@ -240,6 +242,46 @@ async fn a_log_whose_creation_has_failed_is_never_listed_without_its_directory()
             return assert!(server.has_tail());
         }
     }
+}
+
+#[tokio::test]
+async fn a_log_whose_deletion_has_failed_takes_appends_only_if_the_next_start_finds_it() {
+    let name = LogName::new("orders").expect("a name");
+    for can_take_back in [true, false] {
+        let server = Server::start().await;
+        server.logs.create(&name, LogSettings::default()).await.expect("created");
+        let log = server.logs.get(&name, None).await.expect("a log");
+        let append = || log.append(Batch::of(NewRecord::new(vec![1])));
+        append().await.expect("appended");
+        server.disk.fail_next(Call::Sync, EIO);
+        if !can_take_back {
+            server.disk.fail_next(Call::Rename, EIO);
+        }
+        server.logs.delete(&name, None).await.expect_err("the disk has failed");
+        let reader = CatalogReader::open(&server.dir.path()).expect("a directory");
+        let is_listed = reader.load().expect("a catalog").get(&name).is_ok();
+        assert_eq!((is_listed, append().await.is_ok()), (can_take_back, can_take_back));
+    }
+}
+
+#[tokio::test]
+async fn a_start_on_a_full_disk_removes_the_files_of_a_deleted_log() {
+    let name = LogName::new("orders").expect("a name");
+    let Server { logs, disk, dir } = Server::start().await;
+    logs.create(&name, LogSettings::default()).await.expect("created");
+    let reader = CatalogReader::open(&dir.path()).expect("a directory");
+    let entries = || fs::read_dir(dir.path().join("logs")).expect("a folder").flatten();
+    let has_files =
+        || entries().any(|entry| entry.file_name().to_string_lossy().starts_with("orders@"));
+    disk.fail_next(Call::Remove, EIO);
+    logs.delete(&name, None).await.expect("deleted");
+    drop(logs);
+    assert!(has_files() && reader.load().expect("a catalog").get(&name).is_err());
+
+    let log = Log::open_on(Arc::new(disk.clone()), &dir.path(), small_segments()).expect("a log");
+    disk.meet(0, Fault::Full);
+    let _logs = LogSet::beside(&Arc::new(log)).expect("the named logs");
+    assert!(!has_files());
 }
 
 #[tokio::test(flavor = "multi_thread")]
