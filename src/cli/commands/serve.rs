@@ -18,6 +18,7 @@ mod packer_args;
 mod probe_port;
 mod reload;
 mod retention_args;
+mod runtime;
 mod security_args;
 mod service_manager;
 mod serving;
@@ -27,7 +28,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use tokio::runtime::Runtime;
 
 use self::bound_addresses::BoundAddresses;
 use self::cluster_args::{ClusterArgs, ClusterNode};
@@ -150,9 +150,8 @@ pub(crate) fn run(
     };
     let interfaces = args.listen.look_up(exposure)?;
     let kafka = args.kafka.look_up(exposure)?;
-    let mut config = args
-        .limits
-        .to_config(args.log.max_record_bytes, interfaces.n_for_clients() + kafka.count())?;
+    let n_interfaces = interfaces.n_for_clients() + kafka.count();
+    let mut config = args.limits.to_config(args.log.max_record_bytes, n_interfaces)?;
     config.grace = args.grace;
     config.protection = args.security.load()?;
     config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
@@ -172,7 +171,9 @@ pub(crate) fn run(
     }
     log_dir::check_complete(&context.dir)?;
     let notifier = Notifier::from_env();
-    let runtime = Runtime::new().map_err(|error| failed("start the runtime", &error))?;
+    let n_waiting =
+        if args.security.has_custom_model() { config.max_connections * n_interfaces } else { 0 };
+    let runtime = runtime::start(n_waiting).map_err(|error| failed("start the runtime", &error))?;
     let served = runtime.block_on(async {
         // Listen first, so that the log isn't touched if a port is taken.
         let mut ports = interfaces.bind()?;

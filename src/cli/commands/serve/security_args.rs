@@ -133,6 +133,10 @@ impl SecurityArgs {
         Verifier::new(config).map(Some).map_err(|error| unusable("key", &error))
     }
 
+    pub(super) const fn has_custom_model(&self) -> bool {
+        self.acl_model_file.is_some()
+    }
+
     fn access_list(&self) -> Result<Option<AccessList>, Failure> {
         let Some(policy_file) = self.acl_policy_file.clone() else { return Ok(None) };
         let config = AccessListConfig { policy_file, model_file: self.acl_model_file.clone() };
