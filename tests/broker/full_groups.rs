@@ -74,3 +74,31 @@ fn a_newcomer_that_the_catalog_has_no_room_for_disturbs_nobody() {
     assert_eq!(leader.heartbeat(), Ok(()));
     assert_eq!(try_join(&mut newcomer, MIB), Err(code::MEMBER_ID_REQUIRED));
 }
+
+#[test]
+fn groups_that_grow_at_once_share_the_room_in_the_catalog() {
+    let broker = Broker::start();
+    let consumer = |group: usize, instance| {
+        let mut consumer = Consumer::with_instance(broker.address(), instance);
+        consumer.member.group = format!("g{group}");
+        consumer
+    };
+    let mut leaders = Vec::from_iter((0..4).map(|group| consumer(group, "leader")));
+    leaders.iter_mut().for_each(Consumer::settle_alone);
+    // These take 24 of the catalog's 32 MiB, but aren't stored until their leaders have joined again.
+    let mut newcomers = Vec::from_iter((0..3).map(|group| consumer(group, "newcomer")));
+    for (newcomer, leader) in newcomers.iter_mut().zip(&mut leaders) {
+        newcomer.settings.subscription = subscription(8 * MIB - 8192);
+        newcomer.send_join();
+        leader.wait_for_rebalance();
+    }
+    let mut dynamic = Consumer::new(broker.address());
+    dynamic.member = Member::outside("g3");
+    let rejected = try_join(&mut dynamic, 7 * MIB);
+    assert_eq!(rejected, Err(code::GROUP_MAX_SIZE_REACHED));
+    assert_eq!(leaders[3].heartbeat(), Ok(()));
+
+    // A stored newcomer counts only once.
+    assert_eq!(leaders[0].join().members.len(), 2);
+    assert_eq!(try_join(&mut dynamic, 5 * MIB), Err(code::MEMBER_ID_REQUIRED));
+}

@@ -63,14 +63,24 @@ struct State {
     unvacated: BTreeSet<String>,
     /// No group that has been forgotten has had a higher generation.
     floor: i32,
+    size: Size,
+}
+
+/// The size of one group, or of all.
+#[derive(Clone, Copy, Debug, Default)]
+struct Size {
     n_bytes: usize,
+    /// The growth of stored groups that the catalog doesn't have yet, and has to keep room for.
+    unstored_bytes: usize,
 }
 
 #[derive(Debug)]
 struct Entry {
     group: Group<Waiter>,
-    /// The group's share of [`State::n_bytes`].
-    n_bytes: usize,
+    /// The group's share of [`State::size`].
+    size: Size,
+    /// The memory of the members as they were last stored.
+    stored_bytes: usize,
     /// Whether the coordinator has last stored the group with members.
     is_stored: bool,
     signals: Arc<Signals>,
@@ -172,7 +182,9 @@ impl Coordinator {
     fn start(self: &Arc<Self>, name: &str, group: Group<Waiter>, term: u64) -> Entry {
         let signals = Arc::<Signals>::default();
         tokio::spawn(Arc::clone(self).run_group(name.to_owned(), Arc::clone(&signals), term));
-        Entry { is_stored: !group.members.is_empty(), group, n_bytes: 0, signals }
+        let size = Size::default();
+        let stored_bytes = group.memory_bytes();
+        Entry { is_stored: !group.members.is_empty(), group, size, stored_bytes, signals }
     }
 
     fn state_in(&self, term: u64) -> Result<MutexGuard<'_, State>, Failure> {
@@ -187,7 +199,7 @@ impl Coordinator {
         if state.groups.get(name).is_some_and(|entry| self.was_forced_out(name, entry))
             && let Some(entry) = state.groups.remove(name)
         {
-            state.n_bytes -= entry.n_bytes;
+            state.size.replace(entry.size, Size::default());
             state.floor = state.floor.max(entry.group.generation);
         }
         Ok(state)
@@ -215,17 +227,19 @@ impl Coordinator {
     /// The bytes by which a group may grow.
     fn room(&self, state: &State, name: &str) -> Room {
         let entry = state.groups.get(name);
-        let own_bytes = entry.map_or(0, |entry| entry.n_bytes);
+        let own = entry.map(|entry| entry.size).unwrap_or_default();
         let within = |factor: usize| {
-            let in_group = (factor * MAX_GROUP_BYTES).saturating_sub(own_bytes);
-            in_group.min((factor * MAX_BYTES).saturating_sub(state.n_bytes))
+            let in_group = (factor * MAX_GROUP_BYTES).saturating_sub(own.n_bytes);
+            in_group.min((factor * MAX_BYTES).saturating_sub(state.size.n_bytes))
         };
         // A group that outgrows the catalog gets no further generation, so one newcomer would stop all its members.
         // A fifth is left for their assignments.
         let has_members = entry.is_some_and(|entry| !entry.group.members.is_empty());
         let catalog = self.logs.set().ok().and_then(|set| set.backend.cached_catalog());
         let in_catalog = catalog.filter(|_| has_members).map_or(usize::MAX, |catalog| {
-            (catalog.room_for_members(name) as usize / 5 * 4).saturating_sub(own_bytes)
+            let of_others = state.size.unstored_bytes - own.unstored_bytes;
+            let room = (catalog.room_for_members(name) as usize).saturating_sub(of_others);
+            (room / 5 * 4).saturating_sub(own.n_bytes)
         });
         Room { for_newcomers: within(1).min(in_catalog), for_members: within(FACTOR_FOR_MEMBERS) }
     }
@@ -244,7 +258,7 @@ impl Coordinator {
             .entry(name.to_owned())
             .or_insert_with(|| self.start(name, Group::after(state.floor), term));
         let result = change(&mut entry.group, room);
-        entry.measure(&mut state.n_bytes);
+        entry.measure(&mut state.size);
         entry.signals.changed.notify_one();
         Ok(result)
     }
@@ -299,9 +313,21 @@ impl Coordinator {
 }
 
 impl Entry {
-    fn measure(&mut self, all_bytes: &mut usize) {
-        *all_bytes -= self.n_bytes;
-        self.n_bytes = BYTES_PER_GROUP + self.group.memory_bytes();
-        *all_bytes += self.n_bytes;
+    fn measure(&mut self, all: &mut Size) {
+        let n_bytes = self.group.memory_bytes();
+        // A new group may never be stored, and must not use up the room that the catalog reserves for known ones.
+        let unstored_bytes =
+            if self.is_stored { n_bytes.saturating_sub(self.stored_bytes) } else { 0 };
+        let size = Size { n_bytes: BYTES_PER_GROUP + n_bytes, unstored_bytes };
+        all.replace(self.size, size);
+        self.size = size;
+    }
+}
+
+impl Size {
+    /// Replaces one group's share of this sum.
+    const fn replace(&mut self, old: Size, new: Size) {
+        self.n_bytes = self.n_bytes - old.n_bytes + new.n_bytes;
+        self.unstored_bytes = self.unstored_bytes - old.unstored_bytes + new.unstored_bytes;
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::{Instant, timeout_at};
 
-use super::{Coordinator, Entry, Signals, State, Waiter};
+use super::{Coordinator, Entry, Signals, Size, State, Waiter};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange};
 use crate::server::kafka::groups::state::Group;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
@@ -59,13 +59,13 @@ impl Coordinator {
     /// Ends with the group, or with the term.
     pub(super) async fn run_group(self: Arc<Self>, name: String, signals: Arc<Signals>, term: u64) {
         let with_own = |work: &mut dyn FnMut(&mut Entry) -> bool| {
-            let State { groups, n_bytes, .. } = &mut *self.state();
+            let State { groups, size, .. } = &mut *self.state();
             let entry =
                 groups.get_mut(&name).filter(|entry| Arc::ptr_eq(&entry.signals, &signals))?;
             let is_kept = work(entry);
-            entry.measure(n_bytes);
+            entry.measure(size);
             if !is_kept {
-                *n_bytes -= groups.remove(&name)?.n_bytes;
+                size.replace(groups.remove(&name)?.size, Size::default());
             }
             is_kept.then_some(())
         };
@@ -74,11 +74,13 @@ impl Coordinator {
             let mut replies = Vec::new();
             let mut deadline = None;
             let mut generation = 0;
+            let mut n_bytes = 0;
             let stepped = with_own(&mut |Entry { group, is_stored, .. }| {
                 group.expire(Instant::now());
                 generation = group.generation;
                 (unstored, replies) = group.take_output();
                 *is_stored &= !unstored.as_ref().is_some_and(Vec::is_empty);
+                n_bytes = unstored.as_ref().map_or(0, |_| group.memory_bytes());
                 deadline = group.next_deadline();
                 unstored.is_some() || !replies.is_empty() || deadline.is_some()
             });
@@ -103,6 +105,7 @@ impl Coordinator {
                 }
                 with_own(&mut |entry| {
                     entry.is_stored = has_members;
+                    entry.stored_bytes = n_bytes;
                     true
                 });
             }
