@@ -33,6 +33,12 @@ impl Described {
     }
 }
 
+/// A topic that a request has named.
+enum Found {
+    Existing(Described),
+    Created(LogName),
+}
+
 /// `None` if this node can't reach a quorum. A client would keep asking it, whatever the error.
 pub(super) async fn describe(
     call: &Call<'_>,
@@ -41,25 +47,13 @@ pub(super) async fn describe(
     out: &mut Writer,
 ) -> Option<()> {
     let catalog = call.catalog().await.ok()?;
-    let mut described = Vec::new();
-    match wanted {
-        Some(wanted) => {
-            let ids = TopicIds::new(&catalog);
-            for topic in wanted {
-                let found = match topic.id {
-                    0 => find_or_create(call, &catalog, &topic.name, may_create).await,
-                    _ => ids.find(call, &topic).and_then(|log| existing(&catalog, &log.name)),
-                };
-                let TopicRef { name, id } = topic;
-                let failed = |failure| Described { name, id, n_partitions: Err(failure) };
-                described.push(found.unwrap_or_else(failed));
-            }
-        }
+    let described = match wanted {
+        Some(wanted) => describe_named(call, &catalog, wanted, may_create).await,
         None => {
             let visible = topics(&catalog).filter(|name| call.caller.may_see(name));
-            described.extend(visible.filter_map(|name| Described::of(&catalog, name)));
+            visible.filter_map(|name| Described::of(&catalog, name)).collect()
         }
-    }
+    };
     let nodes = Nodes::of(call);
     let leader = nodes.leader.unwrap_or(-1);
     let partition_error =
@@ -90,6 +84,39 @@ pub(super) async fn describe(
     Some(())
 }
 
+async fn describe_named(
+    call: &Call<'_>,
+    catalog: &Catalog,
+    wanted: BTreeSet<TopicRef>,
+    may_create: bool,
+) -> Vec<Described> {
+    let ids = TopicIds::new(catalog);
+    let mut results = Vec::new();
+    for topic in wanted {
+        let found = match topic.id {
+            0 => find_or_create(call, catalog, &topic.name, may_create).await,
+            _ => ids
+                .find(call, &topic)
+                .and_then(|log| existing(catalog, &log.name))
+                .map(Found::Existing),
+        };
+        results.push((topic, found));
+    }
+    let has_created = results.iter().any(|(_, found)| matches!(found, Ok(Found::Created(_))));
+    let after = if has_created { call.set.backend.read_barrier().await.ok() } else { None };
+    let describe = |(TopicRef { name, id }, found): (_, Result<Found, Failure>)| {
+        let described = found.and_then(|found| match found {
+            Found::Existing(described) => Ok(described),
+            Found::Created(topic) => {
+                let described = after.as_ref().and_then(|after| Described::of(after, &topic));
+                described.ok_or_else(|| code::LEADER_NOT_AVAILABLE.into())
+            }
+        });
+        described.unwrap_or_else(|failure| Described { name, id, n_partitions: Err(failure) })
+    };
+    results.into_iter().map(describe).collect()
+}
+
 fn existing(catalog: &Catalog, topic: &LogName) -> Result<Described, Failure> {
     Described::of(catalog, topic).ok_or_else(|| code::UNKNOWN_TOPIC_OR_PARTITION.unlogged())
 }
@@ -99,11 +126,11 @@ async fn find_or_create(
     catalog: &Catalog,
     name: &str,
     may_create: bool,
-) -> Result<Described, Failure> {
+) -> Result<Found, Failure> {
     let topic = call.visible_topic(name)?;
     let unknown = code::UNKNOWN_TOPIC_OR_PARTITION;
     match existing(catalog, &topic) {
-        found if found.is_ok() || !may_create => found,
+        found if found.is_ok() || !may_create => found.map(Found::Existing),
         _ if !call.broker.topics.auto_create => {
             Err(unknown.because("it isn't created, because of --no-kafka-auto-create"))
         }
@@ -111,7 +138,7 @@ async fn find_or_create(
             Err(unknown.because("creating it needs the permission `produce`"))
         }
         // After `LEADER_NOT_AVAILABLE` the client asks again: another one may have created the topic.
-        _ => create(call, &topic).await.map_err(|failure| match failure.code {
+        _ => create(call, topic).await.map_err(|failure| match failure.code {
             code::POLICY_VIOLATION => failure,
             code::INVALID_TOPIC_EXCEPTION => Failure { code: unknown, ..failure },
             code::TOPIC_ALREADY_EXISTS => code::LEADER_NOT_AVAILABLE.unlogged(),
@@ -120,11 +147,11 @@ async fn find_or_create(
     }
 }
 
-async fn create(call: &Call<'_>, topic: &LogName) -> Result<Described, Failure> {
+async fn create(call: &Call<'_>, topic: LogName) -> Result<Found, Failure> {
     let n_partitions = call.broker.topics.n_partitions.cast_unsigned();
     let action = TopicAction::Create { n_partitions, settings: LogSettings::default() };
-    apply(call, TopicChange::new(topic, action), false).await?;
-    existing(&*call.set.backend.read_barrier().await?, topic)
+    apply(call, TopicChange::new(&topic, action), false).await?;
+    Ok(Found::Created(topic))
 }
 
 pub(super) fn find_coordinator(

@@ -1,4 +1,5 @@
-//! However many groups, topics or partitions a request names, it takes one read index.
+//! However many groups, topics or partitions a request names, it takes one read index, and one more after it has
+//! created topics.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -109,6 +110,16 @@ fn requests() -> Vec<(ApiKey, i16, Writer)> {
     ]
 }
 
+/// Requests that create three topics each.
+fn creations() -> [(ApiKey, i16, Writer); 2] {
+    let mut create = Writer::bare();
+    create.array(["d", "e", "f"], |out, name| out.string(name).i32(1).i16(1).count(0).count(0));
+    create.i32(1000).bool(false);
+    let mut metadata = Writer::bare();
+    metadata.array(["g", "h", "i"], |out, name| out.string(name)).bool(true);
+    [(ApiKey::CreateTopics, 2, create), (ApiKey::Metadata, 4, metadata)]
+}
+
 #[tokio::test]
 async fn a_request_takes_one_read_index() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -125,14 +136,15 @@ async fn a_request_takes_one_read_index() {
         set.change_topic(TopicChange::new(&name, action)).await.expect("created");
     }
     let topics =
-        TopicDefaults { n_partitions: 1, auto_create: false, settings, syncs_appends: true };
+        TopicDefaults { n_partitions: 1, auto_create: true, settings, syncs_appends: true };
     let config = Arc::new(ServerConfig::for_records_of(1000));
     let broker = &Broker::new(registry, config, topics, None, &Metrics::default());
     let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };
     let client = &Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
     let caller = &Caller::default();
 
-    for (api, version, body) in requests() {
+    let reading = requests().into_iter().map(|request| (request, 1));
+    for ((api, version, body), n_reads) in reading.chain(creations().map(|request| (request, 2))) {
         let mut bytes = Writer::bare();
         bytes.i16(api.number()).i16(version).i32(1).string("test").raw(&body.bytes);
         let mut header = Header::default();
@@ -140,6 +152,6 @@ async fn a_request_takes_one_read_index() {
         let Request::Other(request) = decoded.request else { panic!("{api:?} has no handler") };
         let call = Call { broker, set, client, caller, client_id: "", confirmed: <_>::default() };
         respond(&call, request, &mut Watched::default(), &mut header.response()).await;
-        assert_eq!(counting.n_reads.swap(0, Ordering::Relaxed), 1, "{api:?}");
+        assert_eq!(counting.n_reads.swap(0, Ordering::Relaxed), n_reads, "{api:?}");
     }
 }

@@ -19,8 +19,7 @@ use crate::server::kafka::protocol::writer::Writer;
 
 /// A topic that was created, or could be.
 struct Created {
-    /// 0 if it isn't known.
-    id: u128,
+    topic: LogName,
     n_partitions: u32,
     settings: LogSettings,
 }
@@ -32,11 +31,15 @@ pub(super) async fn create(
     out: &mut Writer,
 ) {
     let results = handle_each(&topics, |new| create_one(call, new, validate_only)).await;
+    let has_created = !validate_only && results.iter().any(|(_, result)| result.is_ok());
+    // The topics exist now, so a failure here only leaves their ids out.
+    let catalog = if has_created { call.set.backend.read_barrier().await.ok() } else { None };
+    let id_of = |created: &Created| catalog.as_ref()?.get(&created.topic).ok().map(topic_id);
     let nodes = Nodes::of(call);
     let table = TopicSettings::of(call, &nodes);
     out.throttle(2).array(results, |out, (name, result)| {
         let created = result.as_ref().ok();
-        out.string(name).since(7, |out| out.uuid(created.map_or(0, |created| created.id)));
+        out.string(name).since(7, |out| out.uuid(created.and_then(id_of).unwrap_or(0)));
         out.outcome(Resource::Topic(name), &result).message(&result);
         out.since(5, |out| {
             let Some(created) = created else { return out.i32(-1).i16(-1).count(0) };
@@ -89,10 +92,7 @@ async fn create_one(
     let settings = TopicSettings::of(call, &nodes).change_for(&new.configs, None)?.settings();
     let action = TopicAction::Create { n_partitions, settings };
     apply(call, TopicChange::new(&topic, action), validate_only).await?;
-    // The topic exists now, so a failure here only leaves its id out.
-    let catalog = if validate_only { None } else { call.set.backend.read_barrier().await.ok() };
-    let id = catalog.and_then(|catalog| catalog.get(&topic).ok().map(topic_id));
-    Ok(Created { id: id.unwrap_or(0), n_partitions, settings })
+    Ok(Created { topic, n_partitions, settings })
 }
 
 fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: u32) -> Result<u32, Failure> {
