@@ -38,7 +38,8 @@ mod tests {
         let turns = Arc::new(Semaphore::new(0));
         let (started, has_started) = mpsc::channel();
         for _ in 0..n_waiting {
-            let (turns, started) = (Arc::clone(&turns), started.clone());
+            let turns = Arc::clone(&turns);
+            let started = started.clone();
             runtime.spawn(async move {
                 let _ = started.send(());
                 block_in_place(|| drop(Handle::current().block_on(turns.acquire())));
