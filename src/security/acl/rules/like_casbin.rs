@@ -51,7 +51,11 @@ fn enforcer(model: &str, lines: &[Vec<&str>]) -> Enforcer {
     let model = DefaultModel::from_str(model).now_or_never().expect("ready").expect("a model");
     let enforcer = Enforcer::new(model, NullAdapter).now_or_never().expect("ready");
     let mut enforcer = enforcer.expect("an enforcer");
-    for line in lines {
+    for (number, line) in lines.iter().enumerate() {
+        // A rule keeps the place of its first line in a policy. Adding it again would move it to the end.
+        if lines[..number].contains(line) {
+            continue;
+        }
         let fields = line[1..].iter().map(|field| (*field).to_owned()).collect();
         enforcer.get_mut_model().add_policy(line[0], line[0], fields);
     }
