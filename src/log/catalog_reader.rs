@@ -11,7 +11,9 @@ use crate::log::raft::RaftDir;
 use crate::log::reader::LogReader;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
-use crate::log::types::{CatalogError, LogError, LogId, Offset};
+#[cfg(feature = "directory")]
+use crate::log::types::Offset;
+use crate::log::types::{CatalogError, LogError, LogId};
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
 ///
