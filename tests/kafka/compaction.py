@@ -73,9 +73,11 @@ def check_clients_read_a_compacted_topic() -> None:
 
 def check_a_cluster_takes_the_setting_and_demands_keys() -> None:
     with cluster("proglog", *NODE_FLAGS) as nodes:
-        # After a restart nobody knows the version of a node that is down.
+        # Without the file in which they remember their peers, nobody knows the version of a node that is down.
         for name in "cba":
             nodes.stop(name)
+        for remembered in nodes.folder.rglob("neighbours.json"):
+            remembered.unlink()
         for name in "ab":
             nodes.start(name, "proglog", *NODE_FLAGS)
         nodes.wait_ready("ab")
