@@ -107,7 +107,7 @@ impl Node {
     }
 
     /// Begins a shutdown: this node is no longer ready, and transfers leadership, now and whenever it is elected again.
-    /// It still serves its clients. Returns whether it was the leader, and another node is now.
+    /// The node still serves its clients. Returns whether it was the leader, and another node has taken over.
     pub(crate) async fn hand_over(&self) -> bool {
         let Frontend { state, member, .. } = &*self.logs.0;
         let was_leader = self.log.is_leader();

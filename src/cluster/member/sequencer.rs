@@ -254,7 +254,8 @@ impl Rounds {
         if self.consensus.quorum_lost_at().is_some() || is_late && self.consensus.leader().is_none()
         {
             self.in_flight.clear();
-            // It has counted on those rounds. If they are committed after all, the next decider's first rounds fail.
+            // The decider's state includes the abandoned rounds, so it is dropped, too. If those rounds are committed
+            // after all, the first rounds of the next decider fail.
             self.decider = None;
         }
     }

@@ -230,7 +230,7 @@ impl PeerTable {
         let Some(PeerState { release, fencing, last_contact, .. }) = all.get(&id) else {
             return false;
         };
-        // It may have been rolled back while this node was down. Then only the other nodes know.
+        // The peer may have been rolled back while this node was down. Then only the other nodes know that.
         let is_confirmed_by_others = || {
             let mut gossip = all.values().filter_map(|peer| peer.gossip.as_ref()).peekable();
             let is_older =

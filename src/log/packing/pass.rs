@@ -47,7 +47,7 @@ pub(in crate::log) struct Pass<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Output {
     Write,
-    /// They are only counted, to see whether the pack would fit on the disk.
+    /// The blocks are only counted, to see whether the pack would fit on the disk.
     DryRun,
 }
 

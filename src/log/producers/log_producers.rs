@@ -138,7 +138,8 @@ impl LogProducers {
         self.save_if(log, |loaded| loaded.saved_end.unwrap_or_default() < offset);
     }
 
-    /// Completes the table, and makes it durable up to the log's end. Unlike the other saves, this one must not fail.
+    /// Completes the table, and makes it durable up to the log's end. Unlike the other saves, this one returns its
+    /// error, so that the pass doesn't run.
     pub(crate) fn save_before_compaction(&self, log: &Log) -> Result<(), LogError> {
         if !may_have_file(log)? {
             return Ok(());

@@ -10,7 +10,7 @@
 //! - Whoever writes a log keeps its table, and the table outlives the log's open files.
 //! - A saved table is never ahead of the records that a start keeps.
 //! - A saved table counts only if the log still has the record that it ends with, and all records after it.
-//! - Records are compacted only once a durable table covers them, since their frames are gone afterwards.
+//! - Records are compacted only once a saved table covers them, since their frames are gone afterwards.
 
 mod batch;
 mod budget;

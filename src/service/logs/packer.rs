@@ -7,7 +7,7 @@
 //!
 //! | pair | rules |
 //! | --- | --- |
-//! | packer, retention | The packer's seal gives a size limit nothing more to remove: a packed log keeps at least `segment_bytes`. |
+//! | packer, retention | The packer's seal gives a size limit nothing more to remove: the limit leaves a packed log at least `segment_bytes`. |
 //! | | Retention may remove the inputs of a running pass. The pass then starts again with what is left. |
 //! | | A pass leaves out the records that a cluster has truncated, and merges no more than a quarter of a limit. |
 //! | packer, watermarks | The temporary file of a pass doesn't count towards the watermarks. |
