@@ -20,7 +20,7 @@ use super::Pass;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::log::backup::LogCopy;
-use crate::log::{Frames, LogEntry, Offset, RecordRef};
+use crate::log::{Frames, LogEntry, LogError, Offset, RecordRef};
 
 /// Step 2 reads at most this much of the backup's end, so that the time of a run doesn't grow with the backup.
 const MAX_TAIL_BYTES: usize = 64 << 20;
@@ -94,7 +94,7 @@ impl Pass<'_> {
             }
         }
         let start = newest.map_or(common.start, Offset::next);
-        if let Some(tail) = read_tail(copy, start..common.end) {
+        if let Some(tail) = self.own(read_tail(copy, start..common.end))? {
             self.match_tail(log, copy, tail)?;
         }
         Ok(newest.is_some())
@@ -154,7 +154,7 @@ impl Pass<'_> {
                     return unmatched(record.offset);
                 }
             }
-            if let Some(offset) = contradicts_purge(copy, &frames) {
+            if let Some(offset) = self.own(contradicts_purge(copy, &frames))? {
                 return Err(mismatch::other_record(&log.name, &copied, offset));
             }
             purged_to = purged_to.max(frames.purged_to);
@@ -175,29 +175,37 @@ impl Pass<'_> {
 }
 
 /// The offset of the last delete marker that the source of these frames has purged, if the backup has a value there.
-fn contradicts_purge(copy: &LogCopy, frames: &Frames) -> Option<Offset> {
-    let offset = Offset(frames.purged_to.0.checked_sub(1)?);
-    let own = copy.frames(offset..frames.purged_to).ok()?;
-    let record = own.records().next()??;
-    (!record.is_delete_marker()).then_some(offset)
+fn contradicts_purge(copy: &LogCopy, frames: &Frames) -> Result<Option<Offset>, LogError> {
+    let Some(offset) = frames.purged_to.0.checked_sub(1).map(Offset) else { return Ok(None) };
+    let own = intact_frames(copy, offset..frames.purged_to)?.unwrap_or_default();
+    let has_value = own.records().flatten().any(|record| !record.is_delete_marker());
+    Ok(has_value.then_some(offset))
+}
+
+/// The first frames of a range of the backup. `None` if they are damaged, or outside of the backup.
+fn intact_frames(copy: &LogCopy, range: Range<Offset>) -> Result<Option<Frames>, LogError> {
+    match copy.frames(range) {
+        Err(LogError::Corrupt(_) | LogError::OutOfRange { .. }) => Ok(None),
+        read => read.map(Some),
+    }
 }
 
 /// Reads the keys of the newest records in a range of the backup. `None` if one of them is lost or damaged.
-fn read_tail(copy: &LogCopy, range: Range<Offset>) -> Option<Tail> {
+fn read_tail(copy: &LogCopy, range: Range<Offset>) -> Result<Option<Tail>, LogError> {
     let mut tail = Tail { start: range.end, ..Tail::default() };
     let mut n_bytes = 0;
     'windows: for window in windows(range) {
         let mut keys = HashMap::new();
         let mut from = window.start;
         while from < window.end {
-            let frames = copy.frames(from..window.end).ok()?;
+            let Some(frames) = intact_frames(copy, from..window.end)? else { return Ok(None) };
             n_bytes += frames.bytes.len();
             if n_bytes > MAX_TAIL_BYTES {
                 // A part of a window may have a value without the delete marker that follows it.
                 break 'windows;
             }
             for record in frames.records() {
-                let record = record?;
+                let Some(record) = record else { return Ok(None) };
                 let is_delete_marker = record.is_delete_marker();
                 let newest = Newest { offset: record.offset, is_delete_marker, is_matched: false };
                 keys.insert(tail.hash(&record), newest);
@@ -210,5 +218,5 @@ fn read_tail(copy: &LogCopy, range: Range<Offset>) -> Option<Tail> {
         tail.start = window.start;
     }
     tail.n_unmatched = tail.keys.len();
-    Some(tail)
+    Ok(Some(tail))
 }
