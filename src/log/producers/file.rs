@@ -97,10 +97,10 @@ impl SavedTable {
         Ok(saved)
     }
 
-    pub(super) fn write(&self, dir: &LogDir, is_compacted: bool) -> Result<(), LogError> {
+    pub(super) fn write(&self, dir: &LogDir, must_sync: bool) -> Result<(), LogError> {
         let path = dir.producers_path();
         let bytes = self.encode()?;
-        if is_compacted && !self.batches.is_empty() {
+        if must_sync && !self.batches.is_empty() {
             dir.replace_file(&path, |file| fs::write_full(&**file, &bytes, 0)).map(drop)
         } else {
             dir.replace_unsynced(&path, &bytes)

@@ -69,9 +69,9 @@ impl TableCopy {
         tag_before(log.view(), self.saved.end).map(|tag| self.saved.tag = tag)
     }
 
-    fn write(&mut self, dir: &LogDir, is_compacted: bool) -> Result<(), LogError> {
+    fn write(&mut self, dir: &LogDir, must_sync: bool) -> Result<(), LogError> {
         self.saved.batches.sort_unstable_by_key(|batch| batch.first_offset);
-        self.saved.write(dir, is_compacted)
+        self.saved.write(dir, must_sync)
     }
 
     fn mark_saved(&self, loaded: &mut LoadedTable) {
@@ -196,7 +196,7 @@ fn may_have_file(log: &Log) -> Result<bool, LogError> {
     Ok(log.dir().as_named().is_some() || LogsFolder::of(log.dir()).exists()?)
 }
 
-fn sync_and_save(loaded: &mut LoadedTable, log: &Log, is_compacted: bool) -> Result<(), LogError> {
+fn sync_and_save(loaded: &mut LoadedTable, log: &Log, must_sync: bool) -> Result<(), LogError> {
     if !may_have_file(log)? || log.permanent_rejection().is_some() {
         return Ok(());
     }
@@ -204,7 +204,7 @@ fn sync_and_save(loaded: &mut LoadedTable, log: &Log, is_compacted: bool) -> Res
     log.sync()?;
     let Some(mut copy) = TableCopy::of(loaded) else { return Ok(()) };
     copy.read_tag(log)?;
-    copy.write(log.dir(), is_compacted).map(|()| copy.mark_saved(loaded))
+    copy.write(log.dir(), must_sync).map(|()| copy.mark_saved(loaded))
 }
 
 /// No append depends on a save, so a failure is only logged. A full disk has its own warning.
@@ -282,9 +282,9 @@ impl LogProducers {
         &self,
         dir: &LogDir,
         mut copy: TableCopy,
-        is_compacted: bool,
+        must_sync: bool,
     ) -> Option<TableCopy> {
-        let saved = copy.write(dir, is_compacted).map(|()| {
+        let saved = copy.write(dir, must_sync).map(|()| {
             if let Some(loaded) = &mut *self.cell.lock() {
                 copy.mark_saved(loaded);
             }

@@ -93,11 +93,11 @@ impl Replica {
         control: &mut dyn PassControl,
     ) -> Result<Packed, LogError> {
         self.check_working()?;
-        let is_held = || options.compact && log.is_being_copied(now_us);
-        if is_held() {
+        let is_being_copied = || options.compact && log.is_being_copied(now_us);
+        if is_being_copied() {
             return Ok(Packed { is_stopped: true, ..Packed::default() });
         }
-        let must_stop = &|| is_held() || self.failure.get().is_some();
+        let must_stop = &|| is_being_copied() || self.failure.get().is_some();
         let before = options.before.min(self.pass_limit(log));
         let options = PackOptions { before, trimmed_to: self.trimmed_to(log), ..options.clone() };
         open.run_pass(&options, &mut Stoppable { control, must_stop })

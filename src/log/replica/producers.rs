@@ -56,8 +56,8 @@ impl Replica {
             // The log's next use reports why it can't be opened.
             let has_tag = !copy.needs_tag() || self.with_log(&log, |it| copy.read_tag(it)).is_ok();
             if has_tag && log.check_exists().is_ok() {
-                let is_compacted = self.settings(&log.name).compact;
-                let kept = log.producers.save_copy(&log.dir, copy, is_compacted);
+                let must_sync = self.settings(&log.name).compact;
+                let kept = log.producers.save_copy(&log.dir, copy, must_sync);
                 unsaved.extend(kept.map(|copy| (log, copy)));
             }
         }

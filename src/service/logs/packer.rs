@@ -175,9 +175,7 @@ impl Packer {
         policy: Policy,
         LogState { schedule, keep_from }: &mut LogState,
     ) -> Result<(), LogError> {
-        let problem = log.problem();
-        let is_log_full = matches!(problem, Some(ServiceError::DiskFull(_)));
-        let lacks_space = is_log_full || self.table.lacks_space();
+        let lacks_space = run::lacks_space(&*self.table, log);
         if !schedule.may_try(lacks_space, Instant::now()) {
             return Ok(());
         }
@@ -187,13 +185,14 @@ impl Packer {
             schedule.status = log.pack_status()?;
             schedule.shape = Some(shape);
         }
-        if !run::may_pack(&*self.table) || (problem.is_some() && !is_log_full) {
+        let is_broken = log.problem().is_some_and(|it| !matches!(it, ServiceError::DiskFull(_)));
+        if !run::may_pack(&*self.table) || is_broken {
             return Ok(());
         }
         let next = log.offsets().end;
         let situation = Situation { next, lacks_space, now: Instant::now() };
-        let mut kept_from = |limit| keep_from.estimate(log, entry, limit, self.hold_bytes);
-        match schedule.next_step(policy, situation, &mut kept_from)? {
+        let mut lower_limit = |limit| keep_from.estimate(log, entry, limit, self.hold_bytes);
+        match schedule.next_step(policy, situation, &mut lower_limit)? {
             Step::Wait => {}
             Step::Seal => log.seal_to_pack()?,
             Step::SealForCompaction => {

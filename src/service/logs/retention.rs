@@ -49,13 +49,13 @@ pub(crate) fn start_retention(
 #[derive(Default)]
 struct SizeFloor {
     /// The last result, since finding it may read the files of a closed log.
-    last: Option<(LogState, Offset)>,
+    last: Option<(FloorInputs, Offset)>,
     has_warned: bool,
 }
 
 /// What the floor of a log depends on.
 #[derive(PartialEq)]
-struct LogState {
+struct FloorInputs {
     offsets: Range<Offset>,
     n_bytes: u64,
     segment_bytes: u64,
@@ -85,7 +85,7 @@ impl SizeFloor {
             return Offset(0);
         }
         let segment_bytes = table.segment_bytes(settings);
-        let state = LogState { offsets: log.offsets(), n_bytes, segment_bytes };
+        let state = FloorInputs { offsets: log.offsets(), n_bytes, segment_bytes };
         if let Some((_, keep_from)) = self.last.as_ref().filter(|(last, _)| *last == state) {
             return *keep_from;
         }

@@ -10,7 +10,7 @@ use super::keep_from;
 use crate::log::{LogEntry, LogError, Offset, PackOptions, PackProgress, Packed, PassControl};
 use crate::platform;
 use crate::service::logs::backend::{LogTable, ServedLog};
-use crate::service::{DiskUse, TemporaryBytes};
+use crate::service::{DiskUse, ServiceError, TemporaryBytes};
 
 /// Lets requests go before a pass, which still gets a tenth of a busy core.
 const PASS_NICENESS: i32 = 10;
@@ -24,6 +24,11 @@ const MAX_SPARE_BYTES: u64 = 256 << 20;
 /// from its cluster and may not know the newest holds.
 pub(super) fn may_pack(table: &dyn LogTable) -> bool {
     table.accepts_appends() || table.lacks_space()
+}
+
+/// Whether appends to a log are rejected because the disk is full or nearly full.
+pub(super) fn lacks_space(table: &dyn LogTable, log: &dyn ServedLog) -> bool {
+    table.lacks_space() || matches!(log.problem(), Some(ServiceError::DiskFull(_)))
 }
 
 /// One pass over one log.
@@ -91,7 +96,7 @@ impl PassControl for PassRun<'_> {
     fn free_bytes(&mut self) -> u64 {
         // If the disk can't be measured, only a failed write shows that it is full.
         let Ok(disk) = DiskUse::measure(&self.dir) else { return u64::MAX };
-        let spare_bytes = if self.table.lacks_space() {
+        let spare_bytes = if lacks_space(self.table, self.log) {
             MIN_SPARE_BYTES
         } else {
             self.table.min_free_bytes()

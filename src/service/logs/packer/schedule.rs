@@ -37,7 +37,7 @@ pub(super) struct Situation {
 }
 
 /// Lowers the limit of a pass to the first record that a hold or the minimum lag keeps.
-pub(super) type KeptFrom<'a> = &'a mut dyn FnMut(Offset) -> Result<Offset, LogError>;
+pub(super) type LowerLimit<'a> = &'a mut dyn FnMut(Offset) -> Result<Offset, LogError>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
@@ -86,7 +86,7 @@ impl Schedule {
         &self,
         policy: Policy,
         situation: Situation,
-        kept_from: KeptFrom<'_>,
+        lower_limit: LowerLimit<'_>,
     ) -> Result<Step, LogError> {
         if policy.compact {
             if let Some((limit, at)) = self.seal {
@@ -99,11 +99,11 @@ impl Schedule {
                 });
             }
             if let Some(limit) = self.unreached_limit
-                && kept_from(limit)? >= limit
+                && lower_limit(limit)? >= limit
             {
                 return Ok(Step::Pass { compact_before: Some(limit) });
             }
-            if self.is_compaction_due(policy, situation, kept_from)? {
+            if self.is_compaction_due(policy, situation, lower_limit)? {
                 return Ok(Step::SealForCompaction);
             }
         }
@@ -123,7 +123,7 @@ impl Schedule {
         &self,
         policy: Policy,
         Situation { next, lacks_space, now }: Situation,
-        kept_from: KeptFrom<'_>,
+        lower_limit: LowerLimit<'_>,
     ) -> Result<bool, LogError> {
         let PackStatus { clean_to, dirty_bytes, clean_bytes, .. } = self.status;
         let is_late = self.last_compaction.is_none_or(|last| now - last >= policy.max_lag);
@@ -136,7 +136,7 @@ impl Schedule {
         if clean_to >= next || !(is_late || needs_space || is_large) {
             return Ok(false);
         }
-        let n_released = kept_from(next)?.0.saturating_sub(clean_to.0);
+        let n_released = lower_limit(next)?.0.saturating_sub(clean_to.0);
         let released_bytes =
             u128::from(dirty_bytes) * u128::from(n_released) / u128::from(next.since(clean_to));
         // A pass rewrites all older records, too. That isn't worth it for the few that a hold releases each second.

@@ -14,8 +14,8 @@ fn step(schedule: &Schedule, next: u64, hold: u64, now: Instant) -> Step {
 }
 
 fn step_in(schedule: &Schedule, situation: Situation, hold: u64) -> Step {
-    let kept_from = &mut |limit: Offset| Ok(limit.min(Offset(hold)));
-    schedule.next_step(COMPACT, situation, kept_from).expect("a step")
+    let lower_limit = &mut |limit: Offset| Ok(limit.min(Offset(hold)));
+    schedule.next_step(COMPACT, situation, lower_limit).expect("a step")
 }
 
 fn pass(limit: u64) -> Step {
