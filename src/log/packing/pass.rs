@@ -13,7 +13,7 @@ use super::control::PassControl;
 use super::key_map::KeyMap;
 use super::new_pack::NewPack;
 use super::options::{PackOptions, PackProgress, Packed};
-use super::plan::{self, Compaction, Group, Input};
+use super::plan::{self, Compaction, Input, MergeGroup};
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
 use crate::log::reading::scan::Scan;
@@ -109,7 +109,8 @@ impl<'a> Pass<'a> {
         let merge_bytes = self.options.merge_bytes.min(self.free_bytes() / 2);
         let options = PackOptions { merge_bytes, ..self.options.clone() };
         let groups = plan::groups(inputs, filter.as_ref().map(|it| it.limits), &options);
-        let n_bytes: u64 = groups.iter().flat_map(Group::segments).map(|it| it.frame_bytes()).sum();
+        let n_bytes: u64 =
+            groups.iter().flat_map(MergeGroup::segments).map(|it| it.frame_bytes()).sum();
         self.progress.total_bytes = self.progress.done_bytes + n_bytes;
         let mut skipped = Ok(());
         for group in groups {
@@ -194,7 +195,7 @@ impl<'a> Pass<'a> {
 
     fn rewrite(
         &mut self,
-        group: &Group,
+        group: &MergeGroup,
         filter: Option<&Filter>,
         swap: &Swap<'_>,
     ) -> Result<(), Interruption> {
@@ -223,7 +224,7 @@ impl<'a> Pass<'a> {
     /// Copies the records of a group that stay into a new pack. Also returns the number of the others.
     fn fill_pack(
         &mut self,
-        group: &Group,
+        group: &MergeGroup,
         head: PackHead,
         filter: Option<&Filter>,
         output: Output,

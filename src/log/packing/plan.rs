@@ -33,7 +33,7 @@ pub(super) struct Compaction {
 
 /// Neighbours that become one pack.
 #[derive(Debug)]
-pub(super) struct Group {
+pub(super) struct MergeGroup {
     pub(super) inputs: Vec<Input>,
     pub(super) is_compacted: bool,
 }
@@ -82,10 +82,10 @@ pub(super) fn groups(
     inputs: Vec<Input>,
     compaction: Option<Compaction>,
     options: &PackOptions,
-) -> Vec<Group> {
+) -> Vec<MergeGroup> {
     let first_pack = inputs.iter().find(|input| input.segment.pack.is_some());
     let first_pack = first_pack.map(|input| input.segment.base);
-    let mut groups: Vec<Group> = Vec::new();
+    let mut groups: Vec<MergeGroup> = Vec::new();
     let mut group_bytes = 0;
     for input in inputs {
         let is_compacted = compaction.is_some_and(|compaction| compaction.takes(&input.segment));
@@ -95,7 +95,7 @@ pub(super) fn groups(
         match groups.last_mut().filter(|group| fits && group.continues_with(&input, options)) {
             Some(group) => group.inputs.push(input),
             None => {
-                groups.push(Group { inputs: vec![input], is_compacted });
+                groups.push(MergeGroup { inputs: vec![input], is_compacted });
                 group_bytes = n_bytes;
             }
         }
@@ -116,7 +116,7 @@ fn max_packed_bytes(segment: &Segment, options: &PackOptions) -> u64 {
     segment.extent().end.max(if options.compress { 0 } else { segment.frame_bytes() })
 }
 
-impl Group {
+impl MergeGroup {
     fn continues_with(&self, input: &Input, options: &PackOptions) -> bool {
         let (Some(first), Some(last)) = (self.inputs.first(), self.inputs.last()) else {
             return false;
