@@ -11,7 +11,7 @@ use crate::log::log::Log;
 use crate::log::packing::control::PassControl;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
-use crate::log::packing::pass::Pass;
+use crate::log::packing::pass::PackPass;
 use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::segments::pack::Pack;
@@ -69,7 +69,7 @@ impl Log {
             ..options.clone()
         };
         let now_us = options.now_us.unwrap_or_else(unix_micros);
-        let pass = Pass::new(&self.dir, &self.view, options, now_us, control);
+        let pass = PackPass::new(&self.dir, &self.view, options, now_us, control);
         pass.run(&|inputs, new, pack| self.swap(inputs, new, pack))
     }
 

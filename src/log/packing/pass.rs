@@ -31,7 +31,7 @@ pub(in crate::log) type Swap<'a> =
     dyn Fn(&[Arc<Segment>], &NewPack, &Pack) -> Result<bool, LogError> + 'a;
 
 /// A pass, with the limits of its log in `options`.
-pub(in crate::log) struct Pass<'a> {
+pub(in crate::log) struct PackPass<'a> {
     dir: &'a LogDir,
     view: &'a Arc<View>,
     options: PackOptions,
@@ -69,17 +69,17 @@ struct Filter {
     limits: Compaction,
 }
 
-impl<'a> Pass<'a> {
+impl<'a> PackPass<'a> {
     pub(in crate::log) fn new(
         dir: &'a LogDir,
         view: &'a Arc<View>,
         options: PackOptions,
         now_us: u64,
         control: &'a mut dyn PassControl,
-    ) -> Pass<'a> {
+    ) -> PackPass<'a> {
         let progress = PackProgress::default();
         let packed = Packed::default();
-        Pass { dir, view, options, now_us, control, progress, packed, temporary_bytes: 0 }
+        PackPass { dir, view, options, now_us, control, progress, packed, temporary_bytes: 0 }
     }
 
     pub(in crate::log) fn run(mut self, swap: &Swap<'_>) -> Result<Packed, LogError> {
