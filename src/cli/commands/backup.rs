@@ -15,7 +15,7 @@ use clap::Args;
 use rustix::fs::Mode;
 
 use self::outcome::{Outcome, is_of_one_log};
-use self::pass::{Options, Pass};
+use self::pass::{BackupPass, Options};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
@@ -112,7 +112,7 @@ pub(crate) fn run(
         let source =
             &args.server.lasting_target(&context.root, &LogName::default(), args.follow, stop)?;
         let backup = &open_destination(path, source, options, context)?;
-        run_passes(&Pass { source, backup, path, options, context, stop }, args.follow, out)
+        run_passes(&BackupPass { source, backup, path, options, context, stop }, args.follow, out)
     };
     let Err(error) = back_up() else { return Ok(Exit::Done) };
     match error.downcast::<Failure>()? {
@@ -143,7 +143,7 @@ pub(super) fn restore(
     let source = &Target::directory(from);
     let options = &Options { compresses, is_restore: true, ..Options::default() };
     let backup = &open_destination(path, source, options, context)?;
-    run_passes(&Pass { source, backup, path, options, context, stop }, false, out)
+    run_passes(&BackupPass { source, backup, path, options, context, stop }, false, out)
 }
 
 fn is_signal(failure: &Failure) -> bool {
@@ -184,7 +184,7 @@ fn open_destination(
 }
 
 /// Makes one pass, or with `follows` more, until a signal comes or all logs fail.
-fn run_passes(pass: &Pass<'_>, follows: bool, out: &mut impl Write) -> anyhow::Result<()> {
+fn run_passes(pass: &BackupPass<'_>, follows: bool, out: &mut impl Write) -> anyhow::Result<()> {
     let context = pass.context;
     let mut previous = Outcome::default();
     let mut is_first = true;

@@ -43,7 +43,7 @@ impl Options {
     }
 }
 
-pub(super) struct Pass<'a> {
+pub(super) struct BackupPass<'a> {
     pub(super) source: &'a Target,
     pub(super) backup: &'a BackupDir,
     pub(super) path: &'a Path,
@@ -73,7 +73,7 @@ impl Checked {
     }
 }
 
-impl Pass<'_> {
+impl BackupPass<'_> {
     /// Fails if no log can be copied any further. The failures of single logs go to `outcome`.
     pub(super) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
         let catalog = self.own(self.backup.catalog())?;

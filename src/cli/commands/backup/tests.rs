@@ -20,7 +20,7 @@ use std::sync::Arc;
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
 use super::outcome::Outcome;
-use super::pass::{Options, Pass};
+use super::pass::{BackupPass, Options};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::OutputFormat;
@@ -60,7 +60,7 @@ fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
 fn with_pass(
     dir: &Path,
     disk: &MemoryDisk,
-    work: impl FnOnce(&Pass<'_>, &mut Outcome) -> Result<(), Failure>,
+    work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), Failure>,
 ) -> Result<BackupDir, Failure> {
     let root = dir.to_owned();
     let log = LogName::default();
@@ -81,7 +81,7 @@ fn with_pass(
     let options = &Options::default();
     let mut outcome = Outcome::default();
     let stop = &Stop::default();
-    work(&Pass { source, backup: &backup, path, options, context, stop }, &mut outcome)?;
+    work(&BackupPass { source, backup: &backup, path, options, context, stop }, &mut outcome)?;
     outcome.take_worst().map_or(Ok(backup), Err)
 }
 

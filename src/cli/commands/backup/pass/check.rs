@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use super::super::{mismatch, source};
-use super::{Checked, Pass};
+use super::{BackupPass, Checked};
 use crate::cli::reporting::failure::Failure;
 use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{Catalog, Frames, LogEntry, Offset};
 
-impl Pass<'_> {
+impl BackupPass<'_> {
     /// Fails unless the backup's log with this id, if there is one, is a prefix of the source's.
     pub(in crate::cli::commands::backup) fn check(
         &self,

@@ -9,14 +9,14 @@ use indicatif::ProgressBar;
 
 use super::super::mismatch;
 use super::super::outcome::{Copied, Outcome};
-use super::{Checked, Pass};
+use super::{BackupPass, Checked};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::log::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
 
-impl Pass<'_> {
+impl BackupPass<'_> {
     /// Copies a log, and syncs it. Returns its entry for the backup's catalog, unless it has none.
     pub(in crate::cli::commands::backup) fn copy(
         &self,

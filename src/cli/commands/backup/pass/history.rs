@@ -16,7 +16,7 @@ use std::iter;
 use std::ops::Range;
 
 use super::super::mismatch;
-use super::Pass;
+use super::BackupPass;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::log::backup::LogCopy;
@@ -78,7 +78,7 @@ fn windows(range: Range<Offset>) -> impl Iterator<Item = Range<Offset>> {
     })
 }
 
-impl Pass<'_> {
+impl BackupPass<'_> {
     /// Fails if the two histories differ within the `common` offsets. Returns whether both have a record at one of them.
     pub(super) fn compare_histories(
         &self,
