@@ -48,9 +48,8 @@ impl Call<'_> {
     pub(super) fn topic_name(&self, topic: &str) -> Result<LogName, Failure> {
         match self.broker.admission.log_name(topic) {
             Ok(name) if name.topic() == topic => Ok(name),
-            Ok(_) => {
-                Err(code::INVALID_TOPIC_EXCEPTION.because("only A-Z a-z 0-9 . _ - are allowed"))
-            }
+            Ok(_) => Err(code::INVALID_TOPIC_EXCEPTION
+                .because("only A-Z a-z 0-9 . _ - are allowed in a topic's name")),
             Err(error) => Err(code::INVALID_TOPIC_EXCEPTION.because(error.to_string())),
         }
     }
@@ -61,7 +60,7 @@ impl Call<'_> {
         match self.caller.require(&name, action) {
             Ok(()) => Ok(name),
             Err(_) => Err(code::TOPIC_AUTHORIZATION_FAILED
-                .because(format!("this needs the permission `{action}`"))),
+                .because(format!("this request needs the permission `{action}` on the topic"))),
         }
     }
 

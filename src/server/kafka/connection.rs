@@ -219,7 +219,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             let Ok(memory) = self.broker.response_budget.try_reserve(None, n_bytes) else {
                 // The connection ends, and no later response may take this one's place.
                 self.in_flight.clear();
-                let reason = "unread responses leave no memory for another large one";
+                let reason = "the response is too large for the memory that is left, \
+                              because clients haven't read earlier responses";
                 return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
             };
             open.response_memory = memory;

@@ -34,8 +34,9 @@ impl DecodedRequest {
         *header = Header::decode(&mut reader)
             .map_err(|Malformed(reason)| format!("a request is malformed: {reason}"))?;
         let Header { api_key, version, .. } = *header;
-        let request = Request::decode(header, &mut reader)
-            .map_err(|Malformed(reason)| format!("API {api_key} in version {version}: {reason}"))?;
+        let request = Request::decode(header, &mut reader).map_err(|Malformed(reason)| {
+            format!("a request for API {api_key} in version {version} can't be decoded: {reason}")
+        })?;
         let element_bytes = reader.n_elements().saturating_sub(N_FREE_ELEMENTS) * ELEMENT_BYTES;
         Ok(DecodedRequest { request, element_bytes })
     }

@@ -66,7 +66,8 @@ fn code_of(error: &ServiceError) -> ErrorCode {
 /// Maps an error to the codes of group requests. Clients retry `NOT_COORDINATOR` and `COORDINATOR_NOT_AVAILABLE`.
 pub(super) fn of_coordinator(error: ServiceError) -> Failure {
     if let ServiceError::Failed(LogError::Catalog(CatalogError::NoSuchGroup { .. })) = error {
-        return code::UNKNOWN_MEMBER_ID.because("the group was reset or deleted by force");
+        return code::UNKNOWN_MEMBER_ID
+            .because("the group was reset or deleted by force, so its members have to join again");
     }
     let failure = Failure::from(error);
     let code = match failure.code {

@@ -98,7 +98,10 @@ impl<'a> FrameReader<'a> {
             [0x16, 0x03, ..] => {
                 "the client speaks TLS, but the server has no --tls-cert".to_owned()
             }
-            _ => format!("a request has more than {max_bytes} bytes, or isn't of Kafka's protocol"),
+            _ => format!(
+                "a request has more than {max_bytes} bytes, \
+                 or the client doesn't speak Kafka's protocol"
+            ),
         }
     }
 

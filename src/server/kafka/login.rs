@@ -95,10 +95,9 @@ impl<'a> Login<'a> {
     /// Checks the token, also to renew a login. Returns how long it lasts, if it expires.
     pub(super) fn authenticate(&mut self, message: &[u8]) -> Result<Option<Duration>, Failure> {
         self.expects_bare_token = false;
-        let mechanism = self
-            .mechanism
-            .take()
-            .ok_or(code::ILLEGAL_SASL_STATE.because("SaslHandshake comes first"))?;
+        let mechanism = self.mechanism.take().ok_or(
+            code::ILLEGAL_SASL_STATE.because("send SaslHandshake before SaslAuthenticate"),
+        )?;
         let token = mechanism.token(message).unwrap_or_default();
         let caller = self.admission.authenticate(self.certificate, Some(token), None).ok();
         let is_same =

@@ -47,7 +47,7 @@ impl CleanupPolicy {
         let delete = self.delete && !other.delete;
         (compact || delete)
             .then_some(CleanupPolicy { compact, delete })
-            .ok_or("no policy would be left")
+            .ok_or("the topic has to keep at least one of delete and compact")
     }
 
     pub(super) const fn text(self) -> &'static str {

@@ -101,8 +101,8 @@ pub(super) async fn alter(
                 return Err(code::INVALID_REQUEST.because("the request names the resource twice"));
             }
             if kind != TOPIC {
-                let reason =
-                    "only topics can be changed: all other settings are flags of the server";
+                let reason = "only the settings of topics can be changed: \
+                              all others are command-line flags of the server";
                 return Err(code::INVALID_REQUEST.because(reason));
             }
             let topic = call.existing_topic(name, Action::Admin)?;

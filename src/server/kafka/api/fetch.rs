@@ -146,9 +146,8 @@ async fn read_all(
             call.topic_name(name).is_ok_and(|topic| call.caller.may(&topic, Action::Consume));
         for Partition { request, log } in partitions {
             let log = match log {
-                Ok(_) if !is_allowed => {
-                    Err(code::TOPIC_AUTHORIZATION_FAILED.because("the permission was revoked"))
-                }
+                Ok(_) if !is_allowed => Err(code::TOPIC_AUTHORIZATION_FAILED
+                    .because("the permission `consume` was revoked while the fetch waited")),
                 Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
                 log => log.as_ref().map_err(Failure::clone),
             };

@@ -127,7 +127,7 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
         others.iter().filter(|log| allowed.is_empty() || catalog.is_group_offset(&log.name, group));
     if needed.any(|log| call.caller.require(&log.name, Action::Consume).is_err()) {
         return Err(code::GROUP_AUTHORIZATION_FAILED
-            .because("this needs the permission `consume` on all its topics"));
+            .because("deleting a group needs the permission `consume` on all its topics"));
     }
     if allowed.is_empty() {
         return Err(code::GROUP_ID_NOT_FOUND.into());

@@ -69,9 +69,8 @@ async fn find(log: &LogHandle, timestamp: i64, budget: &ResponseBudget) -> Resul
         LATEST_TIERED => Ok(NOT_FOUND),
         MAX_TIMESTAMP => newest(log, budget).await,
         ..0 => {
-            return Err(
-                code::UNSUPPORTED_VERSION.because("no negative timestamp below -5 is known")
-            );
+            return Err(code::UNSUPPORTED_VERSION
+                .because("a negative timestamp must be one of the special values -1 to -5"));
         }
         _ => search(log, timestamp, budget).await,
     };

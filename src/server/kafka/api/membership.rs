@@ -32,7 +32,10 @@ async fn ask(
     call.check_group(group)?;
     let sent = call.broker.groups.change(group, |group, room| send(group, room, waiter)).await?;
     sent.map_err(|error| {
-        error.because("the members of this group or of all groups take too much memory, or the catalog is full")
+        error.because(
+            "the group can't grow: its members, or those of all groups together, \
+             have reached their memory limit, or the catalog is full",
+        )
     })?;
     // The groups are dropped when this node ceases to lead.
     match reply.await.map_err(|_| code::NOT_COORDINATOR)? {
@@ -98,7 +101,7 @@ fn metadata(call: &Call<'_>, request: &mut Join) -> Result<MemberMetadata, Failu
     }
     if request.protocols.len() > MAX_PROTOCOLS {
         return Err(code::INCONSISTENT_GROUP_PROTOCOL
-            .because(format!("a member may have {MAX_PROTOCOLS} assignors")));
+            .because(format!("a member may have at most {MAX_PROTOCOLS} assignors")));
     }
     let duration = |ms: i32| Duration::from_millis(ms.max(*SESSION_TIMEOUTS_MS.start()) as u64);
     Ok(MemberMetadata {

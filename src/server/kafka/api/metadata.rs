@@ -134,9 +134,8 @@ async fn find_or_create(
         _ if !call.broker.topics.auto_create => {
             Err(unknown.because("it isn't created, because of --no-kafka-auto-create"))
         }
-        _ if !call.caller.may(&topic, Action::Produce) => {
-            Err(unknown.because("creating it needs the permission `produce`"))
-        }
+        _ if !call.caller.may(&topic, Action::Produce) => Err(unknown
+            .because("the topic doesn't exist, and creating it needs the permission `produce`")),
         // After `LEADER_NOT_AVAILABLE` the client asks again: another one may have created the topic.
         _ => create(call, topic).await.map_err(|failure| match failure.code {
             code::POLICY_VIOLATION => failure,

@@ -59,7 +59,7 @@ pub(in crate::server::kafka) struct Accepted {
 /// With any other code than this one, librdkafka keeps waiting.
 pub(super) fn no_transactions() -> Failure {
     code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-        .because("proglog has no transactions: leave out transactional.id")
+        .because("proglog has no transactions: remove transactional.id from the client's settings")
 }
 
 /// Ids are random, so no counter has to be stored.
@@ -157,7 +157,10 @@ async fn first_offset(Submitted { pending, is_pipelined }: Submitted) -> Result<
         Err(ServiceError::Failed(LogError::Producer(ProducerError::Unknown { .. })))
             if is_pipelined =>
         {
-            Err(code::OUT_OF_ORDER_SEQUENCE_NUMBER.because("the batch before it has failed"))
+            Err(code::OUT_OF_ORDER_SEQUENCE_NUMBER.because(
+                "the producer's previous batch has failed, \
+                 and this one must not be stored ahead of it",
+            ))
         }
         Err(error) => Err(error.into()),
     }
@@ -221,7 +224,8 @@ fn check_keys(records: &[NewRecord]) -> Result<(), Failure> {
     if records.is_empty() {
         return Ok(());
     }
-    let failure = code::INVALID_RECORD.because("a compacted topic takes no record without a key");
+    let failure =
+        code::INVALID_RECORD.because("the topic is compacted, so every record needs a key");
     Err(Failure { records, ..failure })
 }
 

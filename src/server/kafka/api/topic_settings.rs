@@ -219,7 +219,7 @@ impl TopicSettings {
                 Some(format!("{reason}; use {}", values[0]))
             }
             UpToQuorum if !value.parse().is_ok_and(|count: usize| count <= self.quorum) => {
-                Some(format!("an append waits for {} nodes", self.quorum))
+                Some(format!("an append always waits for a quorum, so use at most {}", self.quorum))
             }
             IfSynced if !self.defaults.syncs_appends && value != UNLIMITED => {
                 Some("this needs a server with --fsync always".to_owned())

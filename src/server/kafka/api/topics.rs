@@ -85,8 +85,11 @@ async fn create_one(
         if new.n_partitions == -1 { call.broker.topics.n_partitions } else { new.n_partitions };
     let n_partitions = check_partitions(new, n_partitions, 0)?;
     if new.n_replicas != -1 && !(1..=nodes.voters.len()).contains(&(new.n_replicas as usize)) {
-        let message =
-            format!("every partition is on all voters, of which there are {}", nodes.voters.len());
+        let message = format!(
+            "the replication factor must be from 1 to {}, the number of voters; \
+             every partition is stored on all of them",
+            nodes.voters.len()
+        );
         return Err(code::INVALID_REPLICATION_FACTOR.because(message));
     }
     let settings = TopicSettings::of(call, &nodes).change_for(&new.configs, None)?.settings();
@@ -97,13 +100,17 @@ async fn create_one(
 
 fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: u32) -> Result<u32, Failure> {
     if new.has_assignments {
-        return Err(code::INVALID_REPLICA_ASSIGNMENT
-            .because("every partition is on all nodes: leave out the assignment"));
+        return Err(code::INVALID_REPLICA_ASSIGNMENT.because(
+            "replicas can't be assigned, because every partition is stored on all nodes: \
+             leave out the assignment",
+        ));
     }
     let is_valid = |number: &u32| (n_existing + 1..=MAX_PARTITIONS).contains(number);
     u32::try_from(n_partitions).ok().filter(is_valid).ok_or_else(|| {
-        let message =
-            format!("the topic has {n_existing} partitions: ask for more, up to {MAX_PARTITIONS}");
+        let message = format!(
+            "the number of partitions must be above {n_existing}, which the topic has now, \
+             and at most {MAX_PARTITIONS}"
+        );
         code::INVALID_PARTITIONS.because(message)
     })
 }
@@ -197,8 +204,10 @@ async fn truncatable_topic(call: &Call<'_>, name: &str) -> Result<LogName, Failu
     let topic = call.led_topic(name, Action::Admin)?;
     let catalog = call.catalog().await?;
     if catalog.get(&topic).is_ok_and(|log| !CleanupPolicy::of(&log.settings).delete) {
-        return Err(code::POLICY_VIOLATION
-            .because("the topic is only compacted: set cleanup.policy=compact,delete first"));
+        return Err(code::POLICY_VIOLATION.because(
+            "records can't be deleted from a topic with cleanup.policy=compact: \
+             set cleanup.policy=compact,delete first",
+        ));
     }
     Ok(topic)
 }

@@ -171,7 +171,7 @@ impl Coordinator {
                     }
                     None => tracing::warn!(
                         group = name,
-                        "a stored group can't be read, so its members join anew"
+                        "a stored group can't be read, so its members have to join again"
                     ),
                 }
             }
@@ -294,7 +294,9 @@ impl Coordinator {
         };
         let checked = self.with(group, check).await?;
         checked.map_err(|error| match error {
-            code::REBALANCE_IN_PROGRESS => error.because("partitions are being assigned anew"),
+            code::REBALANCE_IN_PROGRESS => error.because(
+                "the group is rebalancing: commit again once the member has its new assignment",
+            ),
             _ => error.into(),
         })?;
         let updates = updates.await?;

@@ -64,14 +64,16 @@ impl RecordBatch {
             return Err(UNSUPPORTED_FOR_MESSAGE_FORMAT.because(message));
         }
         let header = bytes.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == 2);
-        let mut header = header.ok_or_else(|| invalid("the partition has no record batch"))?;
+        let mut header = header.ok_or_else(|| {
+            invalid("the request has no record batch of format 2 for this partition")
+        })?;
         let _base_offset = header.get_i64();
         let length = header.get_i32();
         let _leader_epoch = header.get_i32();
         let _magic = header.get_i8();
         let checksum = header.get_u32();
         if usize::try_from(length) != Ok(bytes.len() - 12) {
-            return Err(invalid("a partition has to have exactly one record batch"));
+            return Err(invalid("a request must have exactly one record batch for each partition"));
         }
         if extend_checksum(0, &bytes[CHECKSUMMED_AT..]) != checksum {
             return Err(CORRUPT_MESSAGE.because("the checksum of the batch is wrong"));
@@ -86,7 +88,9 @@ impl RecordBatch {
             return Err(invalid("transactions aren't supported"));
         }
         if count < 1 || last_offset_delta != count - 1 {
-            return Err(invalid("the count of the batch doesn't fit its offsets"));
+            return Err(invalid(
+                "the batch is empty, or its record count doesn't match its last offset delta",
+            ));
         }
         if count as usize > MAX_RECORDS {
             return Err(MESSAGE_TOO_LARGE.because("the batch has more than 100000 records"));

@@ -30,7 +30,7 @@ pub(super) fn decompress(codec: i16, bytes: &[u8], max_bytes: usize) -> Result<V
 
 pub(super) fn too_large(max_bytes: usize) -> Failure {
     MESSAGE_TOO_LARGE.because(format!(
-        "the batch has more than {max_bytes} bytes without compression: lower batch.size"
+        "the batch has more than {max_bytes} bytes when it is uncompressed: lower batch.size"
     ))
 }
 

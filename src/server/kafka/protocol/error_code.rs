@@ -76,15 +76,17 @@ codes! {
     NOT_COORDINATOR = 16,
     INVALID_TOPIC_EXCEPTION = 17,
     INVALID_REQUIRED_ACKS = 21,
-    ILLEGAL_GENERATION = 22: "the group has gone on to another generation",
-    INCONSISTENT_GROUP_PROTOCOL = 23: "the member shares no assignor with the others, or has another protocol type",
+    ILLEGAL_GENERATION = 22: "the group has rebalanced, so the member's generation is out of date",
+    INCONSISTENT_GROUP_PROTOCOL = 23: "the member has no assignor in common with the group's other members, \
+        or uses another protocol type",
     INVALID_GROUP_ID = 24,
-    UNKNOWN_MEMBER_ID = 25: "the client is no member: its session may have ended, or it commits to a group that is in use",
+    UNKNOWN_MEMBER_ID = 25: "the client isn't a member of the group: its session may have expired, \
+        or it commits from outside while the group has members",
     INVALID_SESSION_TIMEOUT = 26: "use a session timeout from 1 s to 30 min",
     REBALANCE_IN_PROGRESS = 27,
     INVALID_COMMIT_OFFSET_SIZE = 28,
     TOPIC_AUTHORIZATION_FAILED = 29,
-    GROUP_AUTHORIZATION_FAILED = 30: "this needs the permission `consume` on the group",
+    GROUP_AUTHORIZATION_FAILED = 30: "this request needs the permission `consume` on the group",
     INVALID_TIMESTAMP = 32,
     UNSUPPORTED_SASL_MECHANISM = 33: "use PLAIN or OAUTHBEARER",
     ILLEGAL_SASL_STATE = 34,
@@ -111,10 +113,10 @@ codes! {
     MEMBER_ID_REQUIRED = 79,
     GROUP_MAX_SIZE_REACHED = 81: "the memory for this group, or for all groups, is used up",
     FENCED_INSTANCE_ID = 82: "another member has joined with the same group.instance.id",
-    GROUP_SUBSCRIBED_TO_TOPIC = 86: "members of the group consume the topic: stop them first",
+    GROUP_SUBSCRIBED_TO_TOPIC = 86: "members of the group still subscribe to the topic: stop them first",
     INVALID_RECORD = 87,
     UNKNOWN_TOPIC_ID = 100: "no topic has this id",
-    MISMATCHED_ENDPOINT_TYPE = 114: "every node is a broker, and none is only a controller",
+    MISMATCHED_ENDPOINT_TYPE = 114: "proglog has no separate controllers: ask for the brokers instead",
 }
 
 #[cfg(test)]

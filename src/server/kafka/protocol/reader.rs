@@ -22,7 +22,7 @@ pub(crate) fn repeated<K: Copy + Ord>(keys: impl Iterator<Item = K>) -> BTreeSet
     keys.filter(|key| !seen.insert(*key)).collect()
 }
 
-const TRUNCATED: Malformed = Malformed("it ends within a field");
+const TRUNCATED: Malformed = Malformed("it ends in the middle of a field");
 const LONG_VARINT: Malformed = Malformed("a varint has more than 32 bits");
 
 /// The rest of a request. Where the protocol allows no null, null counts as empty.

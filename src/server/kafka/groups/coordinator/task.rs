@@ -41,10 +41,10 @@ impl Coordinator {
     /// Warns that a group wasn't stored. An empty one has no member to join again, so it is noted for a retry.
     fn note_failure(&self, term: u64, name: &str, has_members: bool, failure: &Failure) {
         let sequel = if has_members {
-            "its members join again"
+            "its members have to join again"
         } else if self.state_in(term).is_ok_and(|mut state| state.unvacated.insert(name.to_owned()))
         {
-            "its last members stay listed; retrying each second"
+            "the catalog still lists members that have left; the server tries again each second"
         } else {
             return;
         };
