@@ -30,11 +30,12 @@ use crate::log::fs::OsFileSystem;
 use crate::log::{LogName, Offset};
 
 const DETAILS: &str = "\
-DEST becomes an ordinary directory with all logs, or only that of --log. The next run copies what is
-new, after checking that DEST is a prefix of the source. Exit code 0 means that everything before the
-printed offsets is synced. A log that fails doesn't stop the others. `proglog restore` copies it back.
+DEST becomes an ordinary directory with all logs, or only the log that --log names. The next run
+checks that each log in DEST matches the start of the source's log, and then copies what is new. Exit
+code 0 means that everything before the printed offsets is synced. A log that fails doesn't stop the
+others. `proglog restore` copies a backup back.
 
-For --log and --exclude, the name of a topic means all its partitions, and NAME~N only that one.
+For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
 
 Examples:
   proglog backup /backup/proglog
@@ -43,12 +44,12 @@ Examples:
   proglog backup /standby --follow --prune";
 
 const OLD_SERVER: &str =
-    "back up its directory with --dir instead, which works beside a running server";
+    "back up the server's directory with --dir instead, which also works while the server runs";
 
 /// The pause between two passes of `--follow`.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Copy logs, settings and cursors into a directory, incrementally; also beside a writer
+/// Copy logs, settings and cursors into a directory, incrementally, even while they are written
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct BackupArgs {
@@ -56,7 +57,7 @@ pub(crate) struct BackupArgs {
     #[arg(value_name = "DEST")]
     destination: PathBuf,
 
-    /// Keep copying until a signal comes: a warm standby
+    /// Keep copying new records until interrupted, which makes DEST a warm standby
     #[arg(short, long)]
     follow: bool,
 
@@ -73,7 +74,7 @@ pub(crate) struct BackupArgs {
     #[arg(long)]
     compress: bool,
 
-    /// Mark records as lost that the source removed before they were copied
+    /// If the source has removed records before they were copied, mark them as lost and continue
     #[arg(long)]
     accept_loss: bool,
 

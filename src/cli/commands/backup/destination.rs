@@ -16,8 +16,8 @@ pub(super) fn check_local(path: &Path) -> Result<(), Failure> {
     }
     let message = format!("{} is a URL or a remote, not a directory", quoted(path.as_os_str()));
     Err(Failure::usage(message).hint(
-        "use a local or mounted directory, and transfer that with a tool such as rclone; \
-         begin with ./ for a directory of this name",
+        "use a local or mounted directory, and transfer that with a tool such as rclone. \
+         If you mean a local directory of this name, put ./ before it",
     ))
 }
 
@@ -59,7 +59,7 @@ pub(super) fn check_outside_servers(destination: &Path) -> Result<(), Failure> {
         quoted(destination.as_os_str()),
         quoted(dir.as_os_str())
     );
-    Err(Failure::usage(message).hint("name a directory outside of it"))
+    Err(Failure::usage(message).hint("name a DEST outside of the server's directory"))
 }
 
 /// The absolute path without links and `..`, also if its end doesn't exist yet.

@@ -12,7 +12,8 @@ use crate::log::{Catalog, LogError, LogName, Offset};
 /// The error code if the backup is no prefix of the source.
 pub(super) const CODE: &str = "backup_mismatch";
 
-const NEW_BACKUP: &str = "check that this is the right source; if it is, keep this backup and start another in a new directory";
+const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new one in \
+                          another directory";
 
 fn describe(offsets: &Range<Offset>) -> String {
     match offsets.end.since(offsets.start) {
@@ -28,14 +29,16 @@ fn about(failure: Failure, log: &LogName, offsets: &Range<Offset>) -> Failure {
 }
 
 fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
-    let message = format!("the backup of {log} is no prefix of the source: {reason}");
+    let message =
+        format!("the backup of {log} doesn't match the start of the source's log: {reason}");
     about(Failure::new(Exit::Precondition, CODE, message), log, offsets).hint(NEW_BACKUP)
 }
 
 /// The source has another record at `offset`. The backup holds `copied`.
 pub(super) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
     let reason = format!(
-        "it holds {}, and the source has another record at offset {offset}, so it is another log or a restored one",
+        "the backup holds {}, but the source has a different record at offset {offset}. The source is a different \
+         log, or was restored from an older backup",
         describe(copied)
     );
     mismatch(log, copied, &reason)
@@ -44,8 +47,9 @@ pub(super) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset
 /// Only one side has a record at `offset`, and compaction doesn't explain why the other lacks it.
 pub(super) fn unmatched_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
     let reason = format!(
-        "it holds {}, and only one of the two has a record at offset {offset}. The other has no newer record with \
-         that key either, so the source is another log or a restored one",
+        "the backup holds {}, and only one of the two logs has a record at offset {offset}. Compaction doesn't \
+         explain that, because the other log has no newer record with that key. The source is a different log, or \
+         was restored from an older backup",
         describe(copied)
     );
     mismatch(log, copied, &reason)
@@ -54,7 +58,8 @@ pub(super) fn unmatched_record(log: &LogName, copied: &Range<Offset>, offset: Of
 /// The source ends before these offsets of the backup.
 pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
     let reason = format!(
-        "the source ends before {}, so it is another log or a restored one",
+        "the source ends before {}, which the backup holds. The source is a different log, or was restored from an \
+         older backup",
         describe(beyond)
     );
     mismatch(log, beyond, &reason)
@@ -62,7 +67,7 @@ pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
 
 /// The frames from the source can't follow the backup's last record.
 pub(super) fn rejected(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
-    mismatch(log, offsets, &format!("the copy of {} was rejected: {reason}", describe(offsets)))
+    mismatch(log, offsets, &format!("the backup can't append {}: {reason}", describe(offsets)))
 }
 
 /// The source has removed these offsets, and the backup doesn't have them.
@@ -71,9 +76,11 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
         format!("the source has removed {} of {log}, which the backup lacks", describe(lost));
     let hint = match lost.end.since(lost.start) <= MAX_GAP_RECORDS {
         true => {
-            "--accept-loss marks them as lost and continues; or start another backup in a new directory"
+            "add --accept-loss to mark these records as lost and continue, or start another backup in a new directory"
         }
-        false => "these are too many to mark as lost: start another backup in a new directory",
+        false => {
+            "too many records are missing to mark them as lost: start another backup in a new directory"
+        }
     };
     about(Failure::new(Exit::NotInLog, "backup_gap", message), log, lost).hint(hint)
 }
@@ -81,14 +88,16 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
 /// The source has purged delete markers among these offsets, so the backup may keep keys that were deleted.
 pub(super) fn stale(log: &LogName, offsets: &Range<Offset>, backup: &Path) -> Failure {
     let message = format!(
-        "the source has purged delete markers among {} of {log}, which the backup lacks",
+        "the source has purged delete markers among {} of {log}, which the backup lacks. The backup may therefore \
+         still have keys that were deleted",
         describe(offsets)
     );
     let hint = match log.is_default() {
         true => "start another backup in a new directory".to_owned(),
-        false => {
-            format!("{}. Back up more often than its --retain-deletes", copy_anew(log, backup))
-        }
+        false => format!(
+            "{}. To prevent this, back up at intervals shorter than the log's --retain-deletes",
+            copy_anew(log, backup)
+        ),
     };
     about(Failure::new(Exit::NotInLog, "backup_gap", message), log, offsets).hint(hint)
 }
@@ -96,7 +105,8 @@ pub(super) fn stale(log: &LogName, offsets: &Range<Offset>, backup: &Path) -> Fa
 /// A repair has discarded the newest records of a compacted log's copy, and the source hasn't lost them.
 pub(super) fn lost_end(log: &LogName, backup: &Path) -> Failure {
     let message = format!(
-        "a repair has discarded the newest records of the backup of {log}, so it may lack keys and deletes"
+        "a repair has discarded the newest records of the backup of {log}, so the backup may lack keys, or still have \
+         keys that were deleted"
     );
     Failure::new(Exit::NotInLog, "backup_gap", message)
         .field("log", log.as_str())
@@ -105,7 +115,8 @@ pub(super) fn lost_end(log: &LogName, backup: &Path) -> Failure {
 
 fn copy_anew(log: &LogName, backup: &Path) -> String {
     format!(
-        "give up this copy with `proglog -d {} logs delete {log} --yes`, and the next run copies the log anew",
+        "delete the log from the backup with `proglog -d {} logs delete {log} --yes`. The next run then copies the \
+         whole log again",
         quoted(backup.as_os_str())
     )
 }
@@ -116,8 +127,8 @@ pub(super) fn partial(log: &LogName, backup: &Path) -> Failure {
     let message = format!("the copy of {log} in {dir} hasn't finished: some keys may be missing");
     Failure::new(Exit::Damaged, "incomplete_copy", message).field("log", log.as_str()).hint(
         format!(
-            "copy it from a source that has all of it, or accept the copy as it is with \
-             `proglog -d {dir} --log {log} repair --yes --accept-loss`, and then the same without --log"
+            "finish the copy from a source that has the whole log. To accept the copy as it is instead, run \
+             `proglog -d {dir} --log {log} repair --yes --accept-loss`, and then the same command without --log"
         ),
     )
 }
@@ -140,7 +151,7 @@ pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: 
     let dir = quoted(backup.as_os_str());
     Failure::new(Exit::Precondition, CODE, message).field("log", lacking.as_str()).hint(format!(
         "if the source has lost its data, restore it from {dir}. If the log was deleted on purpose, start another \
-         backup in a new directory, or give up its copy with `proglog -d {dir} {command} --yes`"
+         backup in a new directory, or delete the log from this backup with `proglog -d {dir} {command} --yes`"
     ))
 }
 
@@ -150,7 +161,7 @@ pub(super) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
         return failure;
     }
     failure.hint(format!(
-        "this copy was set aside earlier; to copy the log anew, move {} out of the backup",
+        "an earlier run set this copy of the log aside. To copy the whole log again, move {} out of the backup",
         quoted(dir.as_os_str())
     ))
 }
@@ -159,12 +170,13 @@ pub(super) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
 pub(super) fn unfinished(log: &LogName, backup: &Path) -> Failure {
     let dir = quoted(backup.as_os_str());
     let message = format!(
-        "the first copy into {dir} hasn't finished: it includes {log}, which this run left out"
+        "the first copy into {dir} hasn't finished: an earlier run began to copy {log}, and this run left that log \
+         out"
     );
     Failure::new(Exit::Damaged, "incomplete_copy", message).field("log", log.as_str()).hint(
         format!(
-            "run it once without --log and --exclude, or accept the copy as it is with \
-         `proglog -d {dir} repair --yes --accept-loss`"
+            "run the command once without --log and --exclude, or accept the copy as it is with \
+             `proglog -d {dir} repair --yes --accept-loss`"
         ),
     )
 }
@@ -175,9 +187,10 @@ pub(super) fn in_backup(error: &LogError, backup: &Path) -> Failure {
     let dir = quoted(backup.as_os_str());
     match error {
         _ if failure.exit == Exit::Damaged => failure.hint(format!(
-            "the backup is damaged: start another in a new directory; `proglog -d {dir} verify --all` lists the damage"
+            "the backup is damaged, so start another backup in a new directory. `proglog -d {dir} verify --all` lists \
+             the damage"
         )),
-        LogError::InUse { .. } => failure.hint("another backup or a server is writing to it"),
+        LogError::InUse { .. } => failure.hint("another backup or a server is writing to that directory"),
         LogError::ClusterMember { .. } | LogError::NotADirectory { .. } => {
             failure.hint("name another directory as DEST")
         }

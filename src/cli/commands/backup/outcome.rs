@@ -94,9 +94,9 @@ impl Copied {
         }
         let Some(offsets) = offsets else {
             let fate = if set_aside.is_some() {
-                "set aside with its old topic"
+                "set aside, because its topic was deleted and created again"
             } else {
-                "deleted, as in the source"
+                "deleted, because the source has deleted it"
             };
             return writeln!(out, "{name}: {fate}").and_then(|()| out.flush());
         };

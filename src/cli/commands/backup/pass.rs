@@ -129,7 +129,7 @@ impl BackupPass<'_> {
             Err(failure) => failure,
         };
         if !failure.fields.contains_key("log") {
-            failure.message = format!("{} isn't copied whole: {}", log.name, failure.message);
+            failure.message = format!("{} wasn't copied completely: {}", log.name, failure.message);
         }
         let context = Context { log: log.name.clone(), ..self.context.clone() };
         failure.hint = failure.hint.map(|hint| context.for_log(&hint));

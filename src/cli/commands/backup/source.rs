@@ -20,8 +20,8 @@ pub(super) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<
         return Err(Failure::usage(message).hint("back up the cluster with --server"));
     }
     context.note(
-        "this is a node of a cluster: its directory may lack the newest records, logs and cursors, \
-         which --server gets",
+        "this directory belongs to a node of a cluster, and may lack the newest records, logs and cursors. \
+         Back up the cluster with --server to get them",
     );
     Ok(())
 }
@@ -31,9 +31,9 @@ pub(super) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEnt
     check_complete(source)?;
     let logs = only.map_or_else(|| source.logs(None), |only| source.logs_covered_by(only))?;
     if logs.is_empty() {
-        let message = "the server shows no log to this caller";
+        let message = "the server lists no log that you are allowed to read";
         return Err(Failure::new(Exit::Failed, "permission_denied", message)
-            .hint("ask its administrator for the permission `consume`"));
+            .hint("ask the server's administrator for the permission `consume`"));
     }
     Ok(logs)
 }

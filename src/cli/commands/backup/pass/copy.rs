@@ -97,8 +97,8 @@ impl BackupPass<'_> {
     pub(super) fn set_aside(&self, older: &LogEntry, recreated: &str) -> Result<PathBuf, Failure> {
         let dir = self.own(self.backup.set_aside(older))?;
         tracing::warn!(
-            "{recreated} was deleted and created again, so its old copy is set aside: `proglog -d {} read` reads it \
-             until you remove it",
+            "{recreated} was deleted and created again, so its old copy is set aside. That copy stays until you \
+             remove it, and `proglog -d {} read` reads it",
             quoted(dir.as_os_str())
         );
         Ok(dir)
