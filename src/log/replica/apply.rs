@@ -63,7 +63,9 @@ impl Replica {
     pub(super) fn unreadable(&self, id: EntryId, flaw: DecodeError) -> LogError {
         match flaw {
             DecodeError::Newer => LogError::NewerFormat { path: self.wal.path().to_owned() },
-            DecodeError::Damage(reason) => self.damaged(format!("entry {id} of its WAL: {reason}")),
+            DecodeError::Damage(reason) => {
+                self.damaged(format!("entry {id} of its WAL can't be decoded: {reason}"))
+            }
         }
     }
 
@@ -97,7 +99,10 @@ impl Replica {
             }
             (Some(log), _) if !matches!(command, Command::Create(..)) => log,
             _ => {
-                let reason = format!("its command doesn't fit log {id}, which is a bug in proglog");
+                let reason = format!(
+                    "it creates log {id} although that log exists, or changes it although it doesn't exist. \
+                     This is a bug in proglog"
+                );
                 return Err(LogError::EntryRefused { index: entry.index, reason });
             }
         };

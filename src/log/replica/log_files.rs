@@ -43,7 +43,9 @@ impl Replica {
             return Err(self.damaged(refusal.to_string()));
         } else if next != extent.next || opened.lowest_offset() > extent.lowest {
             let dir = log.dir.path.display();
-            return Err(self.damaged(format!("the segments in {dir} were changed while it ran")));
+            return Err(self.damaged(format!(
+                "the segments in {dir} were changed by something else while the node was running"
+            )));
         }
         opened.commit(next);
         opened.raise_log_start(extent.lowest);

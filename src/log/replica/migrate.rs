@@ -39,7 +39,9 @@ pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog
     wal.sync()?;
     old.close()?;
     commit(root, identity, &checkpoint)?;
-    tracing::info!("the directory has a WAL now, and version 0.1.0 can no longer open it");
+    tracing::info!(
+        "migrated the node's directory to the format with a WAL, which version 0.1.0 can't open"
+    );
     Ok(wal)
 }
 

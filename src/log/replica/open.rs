@@ -152,7 +152,9 @@ impl Replica {
             return self.wal.commit(last.index);
         }
         if !checkpoint.is_installed {
-            return Err(self.damaged(format!("its WAL lacks entry {last} of raft/checkpoint")));
+            return Err(self.damaged(format!(
+                "its WAL lacks entry {last}, at which raft/checkpoint was taken"
+            )));
         }
         self.wal.install(&Boundary {
             last: Some(last),

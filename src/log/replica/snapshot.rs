@@ -257,7 +257,10 @@ impl Replica {
         if self.needs_copy(entry.id, extent) {
             let copy = self.copy(entry, snapshot.logs[&entry.id].extent)?;
             if !copy.missing().is_empty() || copy.needs_later_snapshot() {
-                return Err(self.damaged(format!("its copy of log `{}` is incomplete", entry.name)));
+                return Err(self.damaged(format!(
+                    "the copy of log `{}` that it fetched for a snapshot is incomplete",
+                    entry.name
+                )));
             }
             match own.filter(|own| own.next > copy.receiver.log.lowest_offset()) {
                 Some(_) if copy.lacks_markers() && !entry.name.is_default() => {
