@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::log::log::{CommittedLog, Log};
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::group::Group;
+use crate::log::writing::group::WriteGroup;
 use crate::log::writing::writer::{Appended, WriteBuffer};
 
 impl Log {
@@ -31,11 +31,11 @@ impl Log {
     pub(crate) fn append_with(
         &self,
         buffer: &mut WriteBuffer,
-        fill: impl FnOnce(&mut Group<'_>),
+        fill: impl FnOnce(&mut WriteGroup<'_>),
     ) -> Vec<Result<Appended, LogError>> {
         let mut writer = self.writer();
         mem::swap(writer.buffer_mut(), buffer);
-        let mut group = Group::new(&mut writer);
+        let mut group = WriteGroup::new(&mut writer);
         fill(&mut group);
         let results = group.finish();
         mem::swap(writer.buffer_mut(), buffer);

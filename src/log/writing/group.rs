@@ -10,7 +10,7 @@ use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::types::{EntryId, LogError, Offset};
 
-/// Appends one batch. Unlike a [`Group`] this needs no memory for results.
+/// Appends one batch. Unlike a [`WriteGroup`] this needs no memory for results.
 pub(in crate::log) fn append_alone(
     writer: &mut Writer,
     batch: &Append<'_>,
@@ -24,7 +24,7 @@ pub(in crate::log) fn append_alone(
 }
 
 /// Stages batches for one write, and collects their results.
-pub(crate) struct Group<'w> {
+pub(crate) struct WriteGroup<'w> {
     writer: &'w mut Writer,
     results: Vec<Result<Appended, LogError>>,
     /// The number of results that are final. The others depend on the next write.
@@ -34,9 +34,9 @@ pub(crate) struct Group<'w> {
     failure: Option<LogError>,
 }
 
-impl<'w> Group<'w> {
+impl<'w> WriteGroup<'w> {
     pub(in crate::log) fn new(writer: &'w mut Writer) -> Self {
-        Group { writer, results: Vec::new(), n_settled: 0, failure: None }
+        WriteGroup { writer, results: Vec::new(), n_settled: 0, failure: None }
     }
 
     /// Adds a batch to the group. If it doesn't fit into the active segment, the batches before it are written first.
@@ -54,7 +54,7 @@ impl<'w> Group<'w> {
         staged
     }
 
-    /// Why batches that [`Group::add`] has accepted failed, if that is known already.
+    /// Why batches that [`WriteGroup::add`] has accepted failed, if that is known already.
     #[cfg(feature = "program")]
     pub(crate) const fn failure(&self) -> Option<&LogError> {
         self.failure.as_ref()

@@ -18,7 +18,7 @@ use std::mem;
 use std::sync::Arc;
 
 use super::batch::{Append, WaitingBatch};
-use super::group::{self, Group};
+use super::group::{self, WriteGroup};
 use super::waiters::{AppendResult, Waiters, Wakeup};
 use super::writer::Writer;
 use crate::log::system::threading::{Condvar, Mutex, MutexGuard};
@@ -85,7 +85,7 @@ impl GroupCommit {
     /// apply to them.
     pub(in crate::log) fn append_group(&self, batches: &[Append<'_>]) -> Vec<AppendResult> {
         let mut writer = self.writer();
-        let mut group = Group::new(&mut writer);
+        let mut group = WriteGroup::new(&mut writer);
         for batch in batches {
             group.add(batch.records.iter(), batch.expected_offset, batch.term, None);
         }
@@ -186,7 +186,7 @@ impl Combiner<'_> {
         self.waiters = Some(Arc::clone(&waiters));
         let results = {
             let mut writer = self.of.writer();
-            let mut group = Group::new(&mut writer);
+            let mut group = WriteGroup::new(&mut writer);
             for batch in &batches {
                 group.add(batch.records(), batch.expected_offset, batch.term, None);
             }
