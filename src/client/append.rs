@@ -13,7 +13,7 @@ use super::binding::Producers;
 use super::connection::Connection;
 use super::{Client, ClientError, RecordsOptions};
 use crate::service::{Appended, Batch, NewRecord, Offset, Record, UPGRADE_NEEDED};
-use crate::wire::extended as v1;
+use crate::wire::extended;
 
 /// How often a batch starts over with another producer. Once is enough, unless the server is broken.
 const MAX_RESTARTS: u32 = 3;
@@ -36,8 +36,8 @@ impl Client {
     pub async fn append(&self, batch: Batch) -> Result<Appended, ClientError> {
         let mut send = BatchSend::new(self, &batch);
         // Cloning it for a retry is cheap, since it shares the bytes of values and keys.
-        let request = v1::ProduceBatchRequest {
-            records: batch.records.into_iter().map(v1::Record::from).collect(),
+        let request = extended::ProduceBatchRequest {
+            records: batch.records.into_iter().map(extended::Record::from).collect(),
             expected_offset: batch.expected_offset.map(|offset| offset.0),
             producer: None,
         };
@@ -45,7 +45,7 @@ impl Client {
             send.choose_producer().await?;
             let producer = &send.producer;
             let call = |connection: Connection| {
-                connection.produce_batch(v1::ProduceBatchRequest {
+                connection.produce_batch(extended::ProduceBatchRequest {
                     producer: producer.clone(),
                     ..request.clone()
                 })
@@ -91,7 +91,7 @@ struct BatchSend<'a> {
     client: &'a Client,
     records: Vec<NewRecord>,
     expected: Option<Offset>,
-    producer: Option<v1::Producer>,
+    producer: Option<extended::Producer>,
     n_restarts: u32,
     backoff: Backoff,
     /// The error of an attempt that may have appended the batch.
@@ -155,7 +155,7 @@ impl<'a> BatchSend<'a> {
 
     fn acknowledged(
         &mut self,
-        response: &v1::ProduceBatchResponse,
+        response: &extended::ProduceBatchResponse,
     ) -> Result<Appended, ClientError> {
         let first = Offset(response.first_offset);
         let last = Offset(response.last_offset);

@@ -12,7 +12,7 @@ use crate::wire::extended::log_client::LogClient;
 use crate::wire::extended::logs_client::LogsClient;
 use crate::wire::status::with_code;
 use crate::wire::v1::cluster_client::ClusterClient;
-use crate::wire::{LOG_ID, LOG_NAME, extended as v1};
+use crate::wire::{LOG_ID, LOG_NAME, extended};
 
 type CallChannel = InterceptedService<Channel, CallHeaders>;
 
@@ -67,8 +67,8 @@ impl Connection {
 
     pub(super) async fn produce_batch(
         mut self,
-        request: impl IntoRequest<v1::ProduceBatchRequest>,
-    ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
+        request: impl IntoRequest<extended::ProduceBatchRequest>,
+    ) -> Result<Response<extended::ProduceBatchResponse>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() || request.get_ref().producer.is_some() {
             true => self.logs.produce_batch(request).await.map_err(Connection::explain),
@@ -78,8 +78,8 @@ impl Connection {
 
     pub(super) async fn consume(
         mut self,
-        request: impl IntoRequest<v1::ConsumeRequest>,
-    ) -> Result<Response<v1::ConsumeResponse>, Status> {
+        request: impl IntoRequest<extended::ConsumeRequest>,
+    ) -> Result<Response<extended::ConsumeResponse>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
             true => self.logs.consume(request).await.map_err(Connection::explain),
@@ -89,8 +89,8 @@ impl Connection {
 
     pub(super) async fn consume_batch(
         mut self,
-        request: impl IntoRequest<v1::ConsumeBatchRequest>,
-    ) -> Result<Response<Streaming<v1::ConsumeBatchResponse>>, Status> {
+        request: impl IntoRequest<extended::ConsumeBatchRequest>,
+    ) -> Result<Response<Streaming<extended::ConsumeBatchResponse>>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
             true => self.logs.consume_batch(request).await.map_err(Connection::explain),
@@ -100,8 +100,8 @@ impl Connection {
 
     pub(super) async fn get_log(
         mut self,
-        request: impl IntoRequest<v1::GetLogRequest>,
-    ) -> Result<Response<v1::GetLogResponse>, Status> {
+        request: impl IntoRequest<extended::GetLogRequest>,
+    ) -> Result<Response<extended::GetLogResponse>, Status> {
         let request = self.with_log(request);
         match self.named.is_some() {
             true => self.logs.get_log(request).await.map_err(Connection::explain),

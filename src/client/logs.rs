@@ -7,7 +7,7 @@ use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, LogSummary, Offset, SettingsChange};
 use crate::service::UPGRADE_NEEDED;
-use crate::wire::extended as v1;
+use crate::wire::extended;
 use crate::wire::status::with_code;
 
 impl Client {
@@ -23,7 +23,7 @@ impl Client {
         settings: LogSettings,
     ) -> Result<LogSummary, ClientError> {
         let request =
-            v1::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
+            extended::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
         let call = |mut connection: Connection| {
             let request = request.clone();
             async move { connection.logs.create_log(request).await.map_err(Connection::explain) }
@@ -81,10 +81,10 @@ impl Client {
     ) -> Result<LogSummary, ClientError> {
         let call = |mut connection: Connection| {
             let (log, log_id) = connection.log_and_id();
-            let request = v1::ConfigureLogRequest {
+            let request = extended::ConfigureLogRequest {
                 log,
                 log_id,
-                settings: Some(v1::LogSettings::of_numbers(change.0.map(Option::flatten))),
+                settings: Some(extended::LogSettings::of_numbers(change.0.map(Option::flatten))),
                 unset: change.unset_names(),
             };
             async move { connection.logs.configure_log(request).await.map_err(Connection::explain) }
@@ -102,7 +102,7 @@ impl Client {
             let (log, log_id) = connection.log_and_id();
             connection
                 .logs
-                .delete_log(v1::DeleteLogRequest { log, log_id })
+                .delete_log(extended::DeleteLogRequest { log, log_id })
                 .await
                 .map_err(Connection::explain)
         };
@@ -123,7 +123,7 @@ impl Client {
         };
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            let request = v1::TruncateLogRequest { log, log_id, before: before.0 };
+            let request = extended::TruncateLogRequest { log, log_id, before: before.0 };
             connection.logs.truncate_log(request).await.map_err(explain)
         };
         Ok(Offset(self.call_with_retries(call).await?.lowest_offset))
@@ -139,7 +139,8 @@ impl Client {
         let mut after = String::new();
         loop {
             let call = |mut connection: Connection| {
-                let request = v1::ListLogsRequest { after: after.clone(), ..Default::default() };
+                let request =
+                    extended::ListLogsRequest { after: after.clone(), ..Default::default() };
                 async move { connection.logs.list_logs(request).await.map_err(Connection::explain) }
             };
             let page = client.call_with_retries(call).await?;
@@ -156,13 +157,14 @@ impl Client {
     /// Describes one log.
     pub(crate) async fn describe_log(&self, name: &LogName) -> Result<LogSummary, ClientError> {
         let call = |mut connection: Connection| {
-            let request = v1::ListLogsRequest { only: name.to_string(), ..Default::default() };
+            let request =
+                extended::ListLogsRequest { only: name.to_string(), ..Default::default() };
             async move { connection.logs.list_logs(request).await.map_err(Connection::explain) }
         };
         self.summary(self.unbound().call_with_retries(call).await?.logs.pop().unwrap_or_default())
     }
 
-    fn summary(&self, log: v1::LogSummary) -> Result<LogSummary, ClientError> {
+    fn summary(&self, log: extended::LogSummary) -> Result<LogSummary, ClientError> {
         log.parse().ok_or_else(|| {
             self.error(AttemptFailure::Protocol("a log has no valid name or id".to_owned()))
         })

@@ -9,7 +9,7 @@ use tonic_types::StatusExt;
 
 use super::attempt::is_node_unavailable;
 use crate::service::{Checksums, Durability, Ends, Offset, TAKES_NO_PART};
-use crate::wire::extended as v1;
+use crate::wire::extended;
 use crate::wire::status::details;
 
 /// The offsets, the size and the limits of a server's log, and whether it accepts appends.
@@ -41,13 +41,13 @@ pub struct LogStatus {
 
 impl From<crate::wire::v1::GetLogResponse> for LogStatus {
     fn from(response: crate::wire::v1::GetLogResponse) -> LogStatus {
-        let extended = v1::GetLogResponse::decode(&*response.encode_to_vec());
-        extended.expect("the same message with one more field").into()
+        let decoded = extended::GetLogResponse::decode(&*response.encode_to_vec());
+        decoded.expect("the same message with one more field").into()
     }
 }
 
-impl From<v1::GetLogResponse> for LogStatus {
-    fn from(response: v1::GetLogResponse) -> LogStatus {
+impl From<extended::GetLogResponse> for LogStatus {
+    fn from(response: extended::GetLogResponse) -> LogStatus {
         let durability = response.durability();
         LogStatus {
             lowest: Offset(response.lowest_offset),
@@ -72,8 +72,8 @@ impl From<v1::GetLogResponse> for LogStatus {
 /// Turns the status of an unavailable node into the rejection that it names. A node of version 0.1.0 sends its own
 /// offsets with that rejection, and other nodes may have more.
 pub(super) fn reject_unconfirmed(
-    response: Response<v1::GetLogResponse>,
-) -> Result<Response<v1::GetLogResponse>, Status> {
+    response: Response<extended::GetLogResponse>,
+) -> Result<Response<extended::GetLogResponse>, Status> {
     let refusal = response.get_ref().refusal.as_ref();
     let Some(refusal) = refusal.filter(|refusal| is_node_unavailable(&refusal.code)) else {
         return Ok(response);

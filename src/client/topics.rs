@@ -7,7 +7,7 @@ use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, SettingsChange, TopicSummary};
 use crate::service::UPGRADE_NEEDED;
-use crate::wire::extended as v1;
+use crate::wire::extended;
 use crate::wire::status::with_code;
 
 impl Client {
@@ -24,7 +24,7 @@ impl Client {
         settings: LogSettings,
     ) -> Result<TopicSummary, ClientError> {
         let call = |mut connection: Connection| async move {
-            let request = v1::CreateTopicRequest {
+            let request = extended::CreateTopicRequest {
                 topic: name.to_string(),
                 partitions: Some(n_partitions),
                 settings: Some(settings.into()),
@@ -65,10 +65,10 @@ impl Client {
         change: SettingsChange,
     ) -> Result<TopicSummary, ClientError> {
         let call = |mut connection: Connection| async move {
-            let request = v1::ConfigureTopicRequest {
+            let request = extended::ConfigureTopicRequest {
                 topic: name.to_string(),
                 log_id: connection.log_and_id().1,
-                settings: Some(v1::LogSettings::of_numbers(change.0.map(Option::flatten))),
+                settings: Some(extended::LogSettings::of_numbers(change.0.map(Option::flatten))),
                 unset: change.unset_names(),
                 partitions: n_partitions,
             };
@@ -85,7 +85,7 @@ impl Client {
     pub async fn delete_topic(&self, name: &LogName) -> Result<(), ClientError> {
         let call = |mut connection: Connection| async move {
             let (_, log_id) = connection.log_and_id();
-            let request = v1::DeleteTopicRequest { topic: name.to_string(), log_id };
+            let request = extended::DeleteTopicRequest { topic: name.to_string(), log_id };
             connection.logs.delete_topic(request).await.map_err(explain)
         };
         let is_gone =
@@ -99,7 +99,7 @@ impl Client {
     /// [`ClientError::Refused`] with `no_such_topic` or `upgrade_needed`; or no response in time.
     pub async fn describe_topic(&self, name: &LogName) -> Result<TopicSummary, ClientError> {
         let call = |mut connection: Connection| async move {
-            let request = v1::GetTopicRequest { topic: name.to_string() };
+            let request = extended::GetTopicRequest { topic: name.to_string() };
             connection.logs.get_topic(request).await.map_err(explain)
         };
         self.topic_summary(self.unbound().call_with_retries(call).await?)
@@ -115,7 +115,7 @@ impl Client {
         let mut after = String::new();
         loop {
             let call = |mut connection: Connection| {
-                let request = v1::ListTopicsRequest { after: after.clone(), limit: 0 };
+                let request = extended::ListTopicsRequest { after: after.clone(), limit: 0 };
                 async move { connection.logs.list_topics(request).await.map_err(explain) }
             };
             let page = client.call_with_retries(call).await?;
@@ -135,7 +135,7 @@ impl Client {
         Ok(self.log_with_id(&first.name, first.id))
     }
 
-    fn topic_summary(&self, topic: v1::Topic) -> Result<TopicSummary, ClientError> {
+    fn topic_summary(&self, topic: extended::Topic) -> Result<TopicSummary, ClientError> {
         topic.parse().ok_or_else(|| {
             self.error(AttemptFailure::Protocol("a topic has no valid name or logs".to_owned()))
         })

@@ -27,7 +27,7 @@ use crate::service::{
     Batch, BatchSize, LogHandle, LogRegistry, Offset, Producer, Receipt, Record, ServerInfo,
     ServerRole, ServiceError,
 };
-use crate::wire::{ALLOW_UNCONFIRMED, extended as v1};
+use crate::wire::{ALLOW_UNCONFIRMED, extended};
 
 /// The metadata key that marks a response whose offsets may be stale.
 const UNCONFIRMED: &str = "proglog-unconfirmed";
@@ -78,42 +78,42 @@ impl LogService {
 }
 
 #[tonic::async_trait]
-impl v1::log_server::Log for LogService {
+impl extended::log_server::Log for LogService {
     type ProduceStreamStream = Acknowledgements;
-    type ConsumeStreamStream = Records<v1::ConsumeResponse>;
-    type ConsumeBatchStream = Records<v1::ConsumeBatchResponse>;
+    type ConsumeStreamStream = Records<extended::ConsumeResponse>;
+    type ConsumeBatchStream = Records<extended::ConsumeBatchResponse>;
 
     async fn produce(
         &self,
-        request: Request<v1::ProduceRequest>,
-    ) -> Result<Response<v1::ProduceResponse>, Status> {
+        request: Request<extended::ProduceRequest>,
+    ) -> Result<Response<extended::ProduceResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let producer = target::producer(&request, None)?;
         let receipt = self.append(&log, batch::of_one(request.into_inner())?, producer).await?;
         let offset = receipt.appended.first_offset;
-        Ok(with_summary(Some(offset), v1::ProduceResponse { offset: offset.0 }))
+        Ok(with_summary(Some(offset), extended::ProduceResponse { offset: offset.0 }))
     }
 
     async fn produce_batch(
         &self,
-        request: Request<v1::ProduceBatchRequest>,
-    ) -> Result<Response<v1::ProduceBatchResponse>, Status> {
+        request: Request<extended::ProduceBatchRequest>,
+    ) -> Result<Response<extended::ProduceBatchResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let producer = target::producer(&request, request.get_ref().producer.as_ref())?;
         let batch = batch::of_many(request.into_inner())?;
         let Receipt { appended, is_duplicate } = self.append(&log, batch, producer).await?;
-        let response = v1::ProduceBatchResponse {
+        let response = extended::ProduceBatchResponse {
             duplicate: is_duplicate,
             first_offset: appended.first_offset.0,
             last_offset: appended.last_offset.0,
-            durability: v1::Durability::from(appended.durability).into(),
+            durability: extended::Durability::from(appended.durability).into(),
         };
         Ok(with_summary(Some(appended.first_offset), response))
     }
 
     async fn produce_stream(
         &self,
-        request: Request<Streaming<v1::ProduceRequest>>,
+        request: Request<Streaming<extended::ProduceRequest>>,
     ) -> Result<Response<Acknowledgements>, Status> {
         let long = LongCall::of(&request)?;
         target::expect_no_key(&request)?;
@@ -133,20 +133,20 @@ impl v1::log_server::Log for LogService {
 
     async fn consume(
         &self,
-        request: Request<v1::ConsumeRequest>,
-    ) -> Result<Response<v1::ConsumeResponse>, Status> {
+        request: Request<extended::ConsumeRequest>,
+    ) -> Result<Response<extended::ConsumeResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let memory = ResponseMemory::of(&request)?;
         let offset = Offset(request.into_inner().offset);
         let found = memory.read(|| log.read(offset), Record::memory_bytes).await;
         let record = found.map_err(|error| status(&error))?;
-        Ok(with_summary(Some(offset), v1::ConsumeResponse { record: Some(record.into()) }))
+        Ok(with_summary(Some(offset), extended::ConsumeResponse { record: Some(record.into()) }))
     }
 
     async fn consume_stream(
         &self,
-        request: Request<v1::ConsumeRequest>,
-    ) -> Result<Response<Records<v1::ConsumeResponse>>, Status> {
+        request: Request<extended::ConsumeRequest>,
+    ) -> Result<Response<Records<extended::ConsumeResponse>>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let source = self.source(log, &request)?;
         let long = LongCall::of(&request)?;
@@ -156,8 +156,8 @@ impl v1::log_server::Log for LogService {
 
     async fn consume_batch(
         &self,
-        request: Request<v1::ConsumeBatchRequest>,
-    ) -> Result<Response<Records<v1::ConsumeBatchResponse>>, Status> {
+        request: Request<extended::ConsumeBatchRequest>,
+    ) -> Result<Response<Records<extended::ConsumeBatchResponse>>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let source = self.source(log, &request)?;
         let long = request.get_ref().follow.then(|| LongCall::of(&request)).transpose()?;
@@ -174,18 +174,18 @@ impl v1::log_server::Log for LogService {
 
     async fn get_servers(
         &self,
-        _: Request<v1::GetServersRequest>,
-    ) -> Result<Response<v1::GetServersResponse>, Status> {
+        _: Request<extended::GetServersRequest>,
+    ) -> Result<Response<extended::GetServersResponse>, Status> {
         let response = match self.logs.cluster() {
             Some(cluster) => {
                 let server = |server| server_of_cluster(server, &self.endpoint);
                 let servers = cluster.servers.into_iter().filter_map(server).collect();
-                v1::GetServersResponse { servers, cluster_id: cluster.id }
+                extended::GetServersResponse { servers, cluster_id: cluster.id }
             }
             // A client that gets an empty list retries. One that is told of a single node might stay with it.
-            None if self.logs.is_replicated() => v1::GetServersResponse::default(),
-            None => v1::GetServersResponse {
-                servers: vec![v1::Server {
+            None if self.logs.is_replicated() => extended::GetServersResponse::default(),
+            None => extended::GetServersResponse {
+                servers: vec![extended::Server {
                     id: "standalone".to_owned(),
                     rpc_addr: self.endpoint.address().to_owned(),
                     is_leader: true,
@@ -198,8 +198,8 @@ impl v1::log_server::Log for LogService {
 
     async fn get_log(
         &self,
-        request: Request<v1::GetLogRequest>,
-    ) -> Result<Response<v1::GetLogResponse>, Status> {
+        request: Request<extended::GetLogRequest>,
+    ) -> Result<Response<extended::GetLogResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let allowed = request.metadata().get(ALLOW_UNCONFIRMED);
         let is_unconfirmed = allowed.is_some_and(|value| value == "true") && log.is_replicated();
@@ -222,13 +222,13 @@ impl v1::log_server::Log for LogService {
 }
 
 /// A node as `GetServers` lists it. One that clients of this endpoint can't reach is left out.
-fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<v1::Server> {
+fn server_of_cluster(server: ServerInfo, endpoint: &GrpcEndpoint) -> Option<extended::Server> {
     let address = match endpoint {
         GrpcEndpoint::Internal(_) => server.grpc_address,
         GrpcEndpoint::External(_) => server.external_grpc_address,
     };
     let is_leader = server.role == ServerRole::Leader;
-    Some(v1::Server { id: server.name, rpc_addr: address?, is_leader })
+    Some(extended::Server { id: server.name, rpc_addr: address?, is_leader })
 }
 
 /// The summary of a unary response for the request log.
@@ -253,7 +253,7 @@ fn with_summary<T: Message>(offset: Option<Offset>, message: T) -> Response<T> {
 async fn describe(
     log: &LogHandle,
     timestamps_us: &[u64],
-) -> Result<v1::GetLogResponse, ServiceError> {
+) -> Result<extended::GetLogResponse, ServiceError> {
     let mut offsets_at = Vec::with_capacity(timestamps_us.len());
     for &timestamp_us in timestamps_us {
         offsets_at.push(log.offset_at_time(timestamp_us).await?.0);
@@ -261,7 +261,7 @@ async fn describe(
     let details = log.details().await?;
     // Read last, so that none of the offsets above is past the end that it reports.
     let info = log.info();
-    Ok(v1::GetLogResponse {
+    Ok(extended::GetLogResponse {
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,
         committed_offset: info.committed.0,
@@ -269,14 +269,14 @@ async fn describe(
         last_timestamp_us: details.ends.last_timestamp_us,
         n_segments: details.n_segments,
         size_bytes: details.size_bytes,
-        durability: v1::Durability::from(info.durability).into(),
+        durability: extended::Durability::from(info.durability).into(),
         max_record_bytes: info.max_record_bytes,
-        refusal: info.refusal.map(|refusal| v1::Refusal {
+        refusal: info.refusal.map(|refusal| extended::Refusal {
             code: refusal.code().to_owned(),
             message: refusal.to_string(),
         }),
         offsets_at,
-        checksums: v1::Checksums::from(details.ends.checksums).into(),
+        checksums: extended::Checksums::from(details.ends.checksums).into(),
         n_damaged: details.n_damaged,
         log_id: log.id.to_string(),
     })

@@ -15,7 +15,7 @@ use crate::log::{
 use crate::server::admission::Action;
 use crate::service::{self, ServiceError};
 use crate::wire::extended::log_server::Log;
-use crate::wire::extended::{self as v1, cursor_update};
+use crate::wire::extended::{self, cursor_update};
 use crate::wire::status::with_code;
 
 type Responded<T> = Result<Response<T>, Status>;
@@ -41,61 +41,64 @@ impl LogService {
 }
 
 #[tonic::async_trait]
-impl v1::logs_server::Logs for LogService {
+impl extended::logs_server::Logs for LogService {
     type ProduceStreamStream = Acknowledgements;
-    type ConsumeStreamStream = Records<v1::ConsumeResponse>;
-    type ConsumeBatchStream = Records<v1::ConsumeBatchResponse>;
+    type ConsumeStreamStream = Records<extended::ConsumeResponse>;
+    type ConsumeBatchStream = Records<extended::ConsumeBatchResponse>;
 
     async fn produce(
         &self,
-        request: Request<v1::ProduceRequest>,
-    ) -> Responded<v1::ProduceResponse> {
+        request: Request<extended::ProduceRequest>,
+    ) -> Responded<extended::ProduceResponse> {
         Log::produce(self, request).await
     }
 
     async fn produce_batch(
         &self,
-        request: Request<v1::ProduceBatchRequest>,
-    ) -> Responded<v1::ProduceBatchResponse> {
+        request: Request<extended::ProduceBatchRequest>,
+    ) -> Responded<extended::ProduceBatchResponse> {
         Log::produce_batch(self, request).await
     }
 
     async fn produce_stream(
         &self,
-        request: Request<Streaming<v1::ProduceRequest>>,
+        request: Request<Streaming<extended::ProduceRequest>>,
     ) -> Responded<Acknowledgements> {
         Log::produce_stream(self, request).await
     }
 
     async fn consume(
         &self,
-        request: Request<v1::ConsumeRequest>,
-    ) -> Responded<v1::ConsumeResponse> {
+        request: Request<extended::ConsumeRequest>,
+    ) -> Responded<extended::ConsumeResponse> {
         Log::consume(self, request).await
     }
 
     async fn consume_stream(
         &self,
-        request: Request<v1::ConsumeRequest>,
-    ) -> Responded<Records<v1::ConsumeResponse>> {
+        request: Request<extended::ConsumeRequest>,
+    ) -> Responded<Records<extended::ConsumeResponse>> {
         Log::consume_stream(self, request).await
     }
 
     async fn consume_batch(
         &self,
-        request: Request<v1::ConsumeBatchRequest>,
-    ) -> Responded<Records<v1::ConsumeBatchResponse>> {
+        request: Request<extended::ConsumeBatchRequest>,
+    ) -> Responded<Records<extended::ConsumeBatchResponse>> {
         Log::consume_batch(self, request).await
     }
 
-    async fn get_log(&self, request: Request<v1::GetLogRequest>) -> Responded<v1::GetLogResponse> {
+    async fn get_log(
+        &self,
+        request: Request<extended::GetLogRequest>,
+    ) -> Responded<extended::GetLogResponse> {
         Log::get_log(self, request).await
     }
 
     async fn read_frames(
         &self,
-        request: Request<v1::ReadFramesRequest>,
-    ) -> Responded<v1::ReadFramesResponse> {
+        request: Request<extended::ReadFramesRequest>,
+    ) -> Responded<extended::ReadFramesResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
@@ -113,7 +116,7 @@ impl v1::logs_server::Logs for LogService {
             let hint = "upgrade the client; other programs set `accepts_compacted`";
             return Err(with_code(tonic::Code::FailedPrecondition, "compacted", &message, hint));
         }
-        respond(read, |(frames, table)| v1::ReadFramesResponse {
+        respond(read, |(frames, table)| extended::ReadFramesResponse {
             frames: frames.bytes.into(),
             next_offset: frames.next.0,
             starts_segment: frames.starts_segment,
@@ -127,8 +130,8 @@ impl v1::logs_server::Logs for LogService {
 
     async fn create_log(
         &self,
-        request: Request<v1::CreateLogRequest>,
-    ) -> Responded<v1::LogSummary> {
+        request: Request<extended::CreateLogRequest>,
+    ) -> Responded<extended::LogSummary> {
         let message = request.get_ref();
         let (name, _) = self.named(&request, (&message.log, ""), Action::Admin)?;
         respond(
@@ -139,8 +142,8 @@ impl v1::logs_server::Logs for LogService {
 
     async fn configure_log(
         &self,
-        request: Request<v1::ConfigureLogRequest>,
-    ) -> Responded<v1::LogSummary> {
+        request: Request<extended::ConfigureLogRequest>,
+    ) -> Responded<extended::LogSummary> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
         let change = settings_change(message.settings, &message.unset)?;
@@ -149,17 +152,17 @@ impl v1::logs_server::Logs for LogService {
 
     async fn delete_log(
         &self,
-        request: Request<v1::DeleteLogRequest>,
-    ) -> Responded<v1::DeleteLogResponse> {
+        request: Request<extended::DeleteLogRequest>,
+    ) -> Responded<extended::DeleteLogResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
-        respond(self.set()?.delete(&name, id).await, |()| v1::DeleteLogResponse {})
+        respond(self.set()?.delete(&name, id).await, |()| extended::DeleteLogResponse {})
     }
 
     async fn truncate_log(
         &self,
-        request: Request<v1::TruncateLogRequest>,
-    ) -> Responded<v1::TruncateLogResponse> {
+        request: Request<extended::TruncateLogRequest>,
+    ) -> Responded<extended::TruncateLogResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
@@ -167,16 +170,16 @@ impl v1::logs_server::Logs for LogService {
         respond(log.truncate_before(Offset(before)).await, |lowest| {
             let log = (!name.is_default()).then(|| name.as_str());
             tracing::info!(log, before, lowest = lowest.0, "old records were removed");
-            v1::TruncateLogResponse { lowest_offset: lowest.0 }
+            extended::TruncateLogResponse { lowest_offset: lowest.0 }
         })
     }
 
     async fn list_logs(
         &self,
-        request: Request<v1::ListLogsRequest>,
-    ) -> Responded<v1::ListLogsResponse> {
+        request: Request<extended::ListLogsRequest>,
+    ) -> Responded<extended::ListLogsResponse> {
         let caller = target::caller(&request);
-        let v1::ListLogsRequest { after, limit, only } = request.into_inner();
+        let extended::ListLogsRequest { after, limit, only } = request.into_inner();
         let page = if only.is_empty() {
             let after = page_start(&after)?;
             let limit = (limit > 0).then_some(limit.into());
@@ -186,13 +189,16 @@ impl v1::logs_server::Logs for LogService {
             caller.require_any(&name).map_err(|refusal| access::status(&refusal))?;
             self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
         };
-        respond(page, |(logs, next_after)| v1::ListLogsResponse {
+        respond(page, |(logs, next_after)| extended::ListLogsResponse {
             logs: logs.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
         })
     }
 
-    async fn create_topic(&self, request: Request<v1::CreateTopicRequest>) -> Responded<v1::Topic> {
+    async fn create_topic(
+        &self,
+        request: Request<extended::CreateTopicRequest>,
+    ) -> Responded<extended::Topic> {
         let message = request.get_ref();
         let (topic, id) = self.named(&request, (&message.topic, ""), Action::Admin)?;
         let n_partitions = message.partitions.unwrap_or(1);
@@ -203,8 +209,8 @@ impl v1::logs_server::Logs for LogService {
 
     async fn configure_topic(
         &self,
-        request: Request<v1::ConfigureTopicRequest>,
-    ) -> Responded<v1::Topic> {
+        request: Request<extended::ConfigureTopicRequest>,
+    ) -> Responded<extended::Topic> {
         let message = request.get_ref();
         let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
         let settings = settings_change(message.settings, &message.unset)?;
@@ -214,15 +220,18 @@ impl v1::logs_server::Logs for LogService {
 
     async fn delete_topic(
         &self,
-        request: Request<v1::DeleteTopicRequest>,
-    ) -> Responded<v1::DeleteTopicResponse> {
+        request: Request<extended::DeleteTopicRequest>,
+    ) -> Responded<extended::DeleteTopicResponse> {
         let message = request.get_ref();
         let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
         let change = TopicChange { topic, id, action: TopicAction::Delete };
-        respond(self.set()?.change_topic(change).await, |()| v1::DeleteTopicResponse {})
+        respond(self.set()?.change_topic(change).await, |()| extended::DeleteTopicResponse {})
     }
 
-    async fn get_topic(&self, request: Request<v1::GetTopicRequest>) -> Responded<v1::Topic> {
+    async fn get_topic(
+        &self,
+        request: Request<extended::GetTopicRequest>,
+    ) -> Responded<extended::Topic> {
         let name = target::log_name(&self.admission, &request.get_ref().topic)?;
         target::caller(&request).require_any(&name).map_err(|refusal| access::status(&refusal))?;
         respond(self.set()?.topic(&name).await, Into::into)
@@ -230,14 +239,14 @@ impl v1::logs_server::Logs for LogService {
 
     async fn list_topics(
         &self,
-        request: Request<v1::ListTopicsRequest>,
-    ) -> Responded<v1::ListTopicsResponse> {
+        request: Request<extended::ListTopicsRequest>,
+    ) -> Responded<extended::ListTopicsResponse> {
         let caller = target::caller(&request);
-        let v1::ListTopicsRequest { after, limit } = request.into_inner();
+        let extended::ListTopicsRequest { after, limit } = request.into_inner();
         let after = page_start(&after)?;
         let limit = (limit > 0).then_some(limit.into());
         let page = self.set()?.topics(after, limit, move |name| caller.may_see(name)).await;
-        respond(page, |(topics, next_after)| v1::ListTopicsResponse {
+        respond(page, |(topics, next_after)| extended::ListTopicsResponse {
             topics: topics.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
         })
@@ -245,8 +254,8 @@ impl v1::logs_server::Logs for LogService {
 
     async fn set_cursors(
         &self,
-        request: Request<v1::SetCursorsRequest>,
-    ) -> Responded<v1::SetCursorsResponse> {
+        request: Request<extended::SetCursorsRequest>,
+    ) -> Responded<extended::SetCursorsResponse> {
         let caller = target::caller(&request);
         let mut updates = Vec::new();
         for message in request.into_inner().cursors {
@@ -262,7 +271,7 @@ impl v1::logs_server::Logs for LogService {
                 Some(cursor_update::Expected::ExpectNone(true)) => Expected::Absent,
                 Some(cursor_update::Expected::ExpectNone(false)) | None => Expected::Any,
             };
-            let v1::CursorUpdate { cursor, offset, note, hold, .. } = message;
+            let extended::CursorUpdate { cursor, offset, note, hold, .. } = message;
             updates.push((
                 name,
                 id,
@@ -271,15 +280,15 @@ impl v1::logs_server::Logs for LogService {
         }
         let cursors = updates.iter().map(|(log, _, update)| (log, &*update.name)).collect();
         groups::require_for_cursors(self.set()?, &caller, cursors).await?;
-        respond(self.set()?.set_cursors(updates).await, |cursors| v1::SetCursorsResponse {
+        respond(self.set()?.set_cursors(updates).await, |cursors| extended::SetCursorsResponse {
             cursors: cursors.into_iter().map(Into::into).collect(),
         })
     }
 
     async fn delete_cursor(
         &self,
-        request: Request<v1::DeleteCursorRequest>,
-    ) -> Responded<v1::DeleteCursorResponse> {
+        request: Request<extended::DeleteCursorRequest>,
+    ) -> Responded<extended::DeleteCursorResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
         let expected =
@@ -287,43 +296,46 @@ impl v1::logs_server::Logs for LogService {
         let cursors = vec![(&name, &*message.cursor)];
         groups::require_for_cursors(self.set()?, &target::caller(&request), cursors).await?;
         let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected).await;
-        respond(deleted, |()| v1::DeleteCursorResponse {})
+        respond(deleted, |()| extended::DeleteCursorResponse {})
     }
 
     async fn list_cursors(
         &self,
-        request: Request<v1::ListCursorsRequest>,
-    ) -> Responded<v1::ListCursorsResponse> {
+        request: Request<extended::ListCursorsRequest>,
+    ) -> Responded<extended::ListCursorsResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
         let only = Some(message.only.clone()).filter(|only| !only.is_empty());
-        respond(self.set()?.cursors(&name, id, only).await, |cursors| v1::ListCursorsResponse {
-            cursors: cursors.into_iter().map(Into::into).collect(),
+        respond(self.set()?.cursors(&name, id, only).await, |cursors| {
+            extended::ListCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
         })
     }
 
     async fn list_groups(
         &self,
-        request: Request<v1::ListGroupsRequest>,
-    ) -> Responded<v1::ListGroupsResponse> {
+        request: Request<extended::ListGroupsRequest>,
+    ) -> Responded<extended::ListGroupsResponse> {
         groups::list(&self.logs, request).await.map(Response::new)
     }
 
-    async fn get_group(&self, request: Request<v1::GetGroupRequest>) -> Responded<v1::Group> {
+    async fn get_group(
+        &self,
+        request: Request<extended::GetGroupRequest>,
+    ) -> Responded<extended::Group> {
         groups::get(&self.logs, request).await.map(Response::new)
     }
 
     async fn reset_group(
         &self,
-        request: Request<v1::ResetGroupRequest>,
-    ) -> Responded<v1::ResetGroupResponse> {
+        request: Request<extended::ResetGroupRequest>,
+    ) -> Responded<extended::ResetGroupResponse> {
         groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
     }
 
     async fn delete_group(
         &self,
-        request: Request<v1::DeleteGroupRequest>,
-    ) -> Responded<v1::DeleteGroupResponse> {
+        request: Request<extended::DeleteGroupRequest>,
+    ) -> Responded<extended::DeleteGroupResponse> {
         groups::delete(&self.logs, request).await.map(Response::new)
     }
 }
@@ -335,7 +347,7 @@ fn page_start(after: &str) -> Result<Option<LogName>, Status> {
 }
 
 fn settings_change(
-    set: Option<v1::LogSettings>,
+    set: Option<extended::LogSettings>,
     unset: &[String],
 ) -> Result<SettingsChange, Status> {
     let numbers = set.unwrap_or_default().to_numbers();
