@@ -33,7 +33,8 @@ macro_rules! apis {
                 }
             }
 
-            /// Each protocol of the cluster that has added versions, in order, with all versions that it has.
+            /// Lists each cluster protocol that has added versions of this API, oldest first, together with all the
+            /// versions that it serves.
             const fn history(self) -> &'static [(u32, RangeInclusive<i16>)] {
                 match self {
                     $(ApiKey::$name => &[$(($protocol, $versions)),+],)*
@@ -55,22 +56,23 @@ impl ApiKey {
         self.versions_in(u32::MAX).expect("each API has versions")
     }
 
-    /// The versions that nodes with this protocol of the cluster serve. `None` if they don't have the API.
+    /// The versions that nodes with this cluster protocol serve. `None` if they don't have the API.
     pub(crate) fn versions_in(self, protocol: u32) -> Option<RangeInclusive<i16>> {
         let mut history = self.history().iter();
         history.rfind(|(since, _)| *since <= protocol).map(|(_, versions)| versions.clone())
     }
 }
 
-/// The first flexible version of an API that has none.
+/// Stands in for the first flexible version of an API that has no flexible versions.
 const NEVER: i16 = 1000;
 
-// The key, the first flexible version, and the versions by the protocol of the cluster: proglog 0.1.1 has protocol 2,
-// and 0.1.2 has protocol 3. A version is offered only once all nodes have it, so a new one needs a new protocol, and a
-// new item in its list. The last versions are those of Kafka 3.9, except that Fetch ends before topic ids replace
-// names.
+// Each line has the API's key, its first flexible version, and its versions for each cluster protocol. proglog 0.1.1
+// has protocol 2, and 0.1.2 has protocol 3. A version is offered only once all nodes serve it, so a new version needs a
+// new protocol and a new item in its list. The highest versions are those of Kafka 3.9, except that Fetch stops before
+// the version in which topic ids replace names.
 apis! {
-    // Versions 0 to 2 only have records that are rejected. But without them, librdkafka silently doesn't compress.
+    // Versions 0 to 2 can only carry records in the old formats, which are rejected. They are offered all the same,
+    // because librdkafka otherwise turns compression off without saying so.
     Produce = 0, 9, [2: 0..=8, 3: 0..=11];
     Fetch = 1, 12, [2: 4..=11, 3: 4..=12];
     ListOffsets = 2, 6, [2: 1..=5, 3: 1..=9];
@@ -105,7 +107,7 @@ apis! {
 mod tests {
     use super::*;
 
-    /// The numbers of APIs and of their versions, counted in the releases themselves.
+    /// The expected numbers of APIs and of versions were counted in the releases themselves.
     #[test]
     fn the_versions_of_a_released_protocol_never_change() {
         for (protocol, released) in [(2, (23, 97)), (3, (28, 164))] {

@@ -1,4 +1,4 @@
-//! Checks the record batches of format 2 that are produced, and takes them apart.
+//! Validates the record batches that producers send, and decodes their records. Only format 2 is supported.
 
 use bytes::{Buf, Bytes};
 
@@ -11,7 +11,7 @@ use crate::text::NewRecord;
 
 pub(super) const HEADER_BYTES: usize = 61;
 
-/// Where the magic byte is, in every format, and where the bytes begin that the checksum covers.
+/// The position of the magic byte, which is the same in every format, and of the first byte that the checksum covers.
 pub(super) const MAGIC_AT: usize = 16;
 pub(super) const CHECKSUMMED_AT: usize = 21;
 
@@ -21,7 +21,7 @@ const PRODUCER_AT: usize = 43;
 const CODEC_BITS: i16 = 0x07;
 pub(super) const TRANSACTION_BITS: i16 = 0x30;
 
-/// The most records in a batch, and the most headers of all of them.
+/// The most records in a batch, and the most headers that its records may have together.
 const MAX_RECORDS: usize = 100_000;
 const MAX_HEADERS: usize = 500_000;
 
@@ -29,7 +29,7 @@ const MAX_HEADERS: usize = 500_000;
 const BYTES_PER_RECORD: usize = 320;
 const BYTES_PER_HEADER: usize = 112;
 
-/// A batch whose header and checksum hold.
+/// A batch whose header and checksum are valid. Its records aren't checked until they are decoded.
 #[derive(Clone, Debug)]
 pub(crate) struct RecordBatch {
     /// The producer's id and epoch, and the first sequence, if the producer is idempotent.
@@ -45,13 +45,13 @@ fn invalid(reason: &str) -> Failure {
 }
 
 impl RecordBatch {
-    /// The producer in the header of a batch that isn't checked yet, if it is idempotent.
+    /// Reads the producer's id, epoch and sequence from an unchecked batch. `None` if the producer isn't idempotent.
     pub(crate) fn producer_in(bytes: &[u8]) -> Option<(i64, i16, i32)> {
         let mut fields = bytes.get(PRODUCER_AT..HEADER_BYTES)?;
         Some((fields.get_i64(), fields.get_i16(), fields.get_i32())).filter(|(id, ..)| *id >= 0)
     }
 
-    /// Whether the header of a batch that isn't checked yet names a codec.
+    /// True if the header of an unchecked batch says that the batch is compressed.
     pub(crate) fn is_compressed_in(bytes: &[u8]) -> bool {
         let attributes = bytes.get(CHECKSUMMED_AT..HEADER_BYTES);
         attributes.is_some_and(|mut fields| fields.get_i16() & CODEC_BITS != 0)
@@ -108,7 +108,7 @@ impl RecordBatch {
         self.codec != 0
     }
 
-    /// Rejects a batch without compression whose records take more than `max_bytes`.
+    /// Rejects an uncompressed batch whose records take more than `max_bytes`.
     pub(crate) fn check_length(&self, max_bytes: usize) -> Result<(), Failure> {
         if !self.is_compressed() && self.records.len() > max_bytes {
             return Err(too_large(max_bytes));
@@ -116,7 +116,7 @@ impl RecordBatch {
         Ok(())
     }
 
-    /// The same batch without compression.
+    /// Returns the batch with its records decompressed. Fails if they take more than `max_bytes`.
     pub(crate) fn decompress(self, max_bytes: usize) -> Result<RecordBatch, Failure> {
         Ok(RecordBatch {
             records: decompress(self.codec, &self.records, max_bytes)?.into(),
@@ -125,8 +125,8 @@ impl RecordBatch {
         })
     }
 
-    /// An upper bound on the memory that decompressing up to `max_bytes` and decoding take. Headers are copied, and
-    /// each has at least two bytes.
+    /// An upper bound on the memory that it takes to decompress the batch to at most `max_bytes` and to decode it.
+    /// Decoding copies the headers. Each header takes at least two bytes of the batch, which bounds their number.
     pub(crate) fn memory_bytes(&self, max_bytes: usize) -> usize {
         let (decompressed, n_bytes) =
             if self.is_compressed() { (max_bytes, max_bytes) } else { (0, self.records.len()) };
@@ -136,7 +136,7 @@ impl RecordBatch {
             + (n_bytes / 2).min(MAX_HEADERS) * BYTES_PER_HEADER
     }
 
-    /// The records of a batch without compression. Keys and values share its buffer.
+    /// Decodes the records of an uncompressed batch. Keys and values aren't copied, but share the batch's buffer.
     pub(crate) fn decode(&self) -> Result<Vec<NewRecord>, Failure> {
         let mut rest = Fields(&self.records);
         let mut n_headers = 0;
@@ -210,7 +210,7 @@ type Parsed<T> = Result<T, &'static str>;
 
 const MALFORMED: &str = "is malformed";
 
-/// The rest of a batch or of a record.
+/// The unread bytes of a batch or of a record.
 struct Fields<'a>(&'a [u8]);
 
 impl<'a> Fields<'a> {
@@ -228,7 +228,7 @@ impl<'a> Fields<'a> {
         Err(MALFORMED)
     }
 
-    /// `None` for null.
+    /// Reads length-prefixed bytes. Returns `None` for null.
     fn bytes(&mut self) -> Parsed<Option<&'a [u8]>> {
         let length = match self.varint()? {
             -1 => return Ok(None),

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use super::error_code::{Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE};
 use crate::zstd::Zstd;
 
-/// Java's clients write snappy in blocks, after this and two version numbers.
+/// Java's clients write snappy in the xerial format: these magic bytes, two version numbers, and then blocks.
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 
 /// Decompresses with the codec of this number, 1 to 4.

@@ -32,8 +32,8 @@ impl Header {
         if self.api() != Some(ApiKey::ApiVersions) {
             return Writer::response(correlation_id, version, is_flexible);
         }
-        // A client reads this response before it knows the server. So its header is never flexible, and a version that
-        // isn't offered gets version 0.
+        // A client reads this response before it knows which versions the server has. So the header is never flexible,
+        // and a request in a version that isn't offered gets a response in version 0.
         let out = Writer::response(correlation_id, 0, false);
         let is_offered = ApiKey::ApiVersions.versions().contains(&version);
         if is_offered { out.with_body(version, is_flexible) } else { out }
@@ -41,7 +41,7 @@ impl Header {
 }
 
 impl Request {
-    /// Fields after the last one that matters aren't read.
+    /// Decodes the body of a request. Fields after the last one that the server needs aren't read.
     pub(crate) fn decode(header: &Header, r: &mut Reader) -> Decoded<Request> {
         let api = match header.api() {
             None => return unsupported::reject(header, r).map(Request::Unsupported),
@@ -155,7 +155,8 @@ fn find_coordinator(r: &mut Reader) -> Decoded<Other> {
     Ok(Other::FindCoordinator { keys, is_for_group })
 }
 
-/// A copy, since a group keeps it.
+/// Reads a name and its bytes. The bytes are copied, because a group keeps them, and would otherwise keep the whole
+/// request's buffer alive.
 fn named_bytes(r: &mut Reader) -> Decoded<(String, Vec<u8>)> {
     Ok((r.string()?, r.bytes()?.to_vec()))
 }
@@ -181,7 +182,7 @@ fn join(r: &mut Reader) -> Decoded<Join> {
 
 fn sync(r: &mut Reader) -> Decoded<Other> {
     let membership = membership(r, 3)?;
-    // The generation implies both.
+    // These two fields aren't checked, because the generation determines both.
     let _protocol_type = r.since(5, Reader::string)?;
     let _protocol = r.since(5, Reader::string)?;
     Ok(Other::SyncGroup(membership, r.array(named_bytes)?))
@@ -206,7 +207,7 @@ fn offset_fetch(r: &mut Reader) -> Decoded<BTreeMap<String, Option<Topics<i32>>>
         Ok((name, r.partition_numbers()?))
     };
     let mut groups = BTreeMap::new();
-    // A group that is named twice gets one response for both.
+    // If a request names a group twice, the two entries are merged, and get one response.
     for (name, topics) in if r.version < 8 { vec![group(r)?] } else { r.array(group)? } {
         match (groups.entry(name).or_insert(Some(Vec::new())), topics) {
             (Some(earlier), Some(topics)) => earlier.extend(topics),

@@ -11,12 +11,13 @@ pub(crate) struct ErrorCode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
     pub(crate) code: ErrorCode,
-    /// For the server's log, and for responses that have room for it. `None` for a regular step of the protocol, which
-    /// isn't logged.
+    /// The reason, for the server's log and for responses that have a message field. It is `None` if the error is a
+    /// regular step of the protocol, such as `REBALANCE_IN_PROGRESS`, and the failure isn't logged then.
     pub(crate) message: Option<String>,
     /// The indexes of the offending records in their batch.
     pub(crate) records: Vec<usize>,
-    /// Whether the next batch may succeed while the producer retries this one, and so overtake it.
+    /// True if the cause may go away by itself. A producer's next batch could then succeed while this one is being
+    /// retried, and so overtake it.
     pub(crate) is_transient: bool,
 }
 
@@ -45,7 +46,8 @@ const SERVER_FAULTS: [ErrorCode; 6] = [
     REQUEST_TIMED_OUT,
 ];
 
-/// A code may be followed by its usual reason. The others are regular steps, or always get a reason of their own.
+/// Defines the error codes. A code may be followed by its default reason, which converting it to a [`Failure`] adds.
+/// Codes without one are either regular steps of the protocol, or get their reason where they are raised.
 macro_rules! codes {
     ($($name:ident = $number:literal $(: $reason:literal)?,)*) => {
         $(pub(crate) const $name: ErrorCode = ErrorCode { number: $number, name: stringify!($name) };)*

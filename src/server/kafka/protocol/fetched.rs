@@ -1,4 +1,5 @@
-//! Writes the record batches of a fetch: new ones, without compression.
+//! Writes the record batches of a fetch response. The producers' batches aren't kept, so new, uncompressed ones are
+//! built from the stored records.
 
 use super::batch::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT, TRANSACTION_BITS};
 use super::writer::Writer;
@@ -24,7 +25,7 @@ impl<'a> FetchedRecord<'a> {
         self.reserved.created_ms.or(stored).unwrap_or(-1)
     }
 
-    /// Passes the bytes after the record's length to `put`, part by part.
+    /// Encodes the record without its length prefix, and passes the bytes to `put` piece by piece.
     fn encode(&self, (base_offset, base_timestamp): (u64, i64), put: &mut impl FnMut(&[u8])) {
         put(&[0]);
         put_varint(self.timestamp().wrapping_sub(base_timestamp), put);
@@ -53,7 +54,8 @@ fn put_bytes(bytes: Option<&[u8]>, put: &mut impl FnMut(&[u8])) {
     put(bytes.unwrap_or_default());
 }
 
-/// Writes records as one batch, or nothing if there are none: an empty batch breaks some clients. Offsets may have gaps.
+/// Writes records as one batch. Their offsets may have gaps. If there are no records, nothing is written, because an
+/// empty batch breaks some clients.
 pub(crate) fn write_batch<'a>(out: &mut Writer, records: impl Iterator<Item = RecordRef<'a>>) {
     let mut records = records.map(FetchedRecord::of).peekable();
     let Some(base) = records.peek().map(|first| (first.record.offset.0, first.timestamp())) else {
@@ -65,7 +67,7 @@ pub(crate) fn write_batch<'a>(out: &mut Writer, records: impl Iterator<Item = Re
     let mut max_timestamp = base.1;
     out.raw(&[0; HEADER_BYTES]);
     for record in records {
-        // The next fetch begins after a gap that a batch can't express.
+        // An offset delta has only 32 bits. The batch ends before a wider gap, and the next fetch continues there.
         let Ok(delta) = i32::try_from(record.record.offset.0 - base.0) else { break };
         let mut length = 0;
         record.encode(base, &mut |part| length += part.len());
@@ -116,7 +118,7 @@ struct BatchHeader {
     base_offset: u64,
     attributes: i16,
     last_delta: i32,
-    /// The first and the greatest.
+    /// The timestamp of the first record, and the greatest timestamp.
     timestamps: [i64; 2],
     /// Both the id and the epoch of the producer; -1 for none.
     producer: i16,
@@ -124,7 +126,7 @@ struct BatchHeader {
 }
 
 impl BatchHeader {
-    /// Fills in the start of a batch whose records are complete.
+    /// Writes this header and the checksum into the start of a batch whose records are complete.
     fn write_to(&self, batch: &mut [u8]) {
         let mut header = Writer::bare();
         header.i64(self.base_offset.cast_signed()).count(batch.len() - 12).i32(-1).i8(2).i32(0);

@@ -1,5 +1,5 @@
-//! The bytes of Kafka's protocol. Only the reader and the writer know whether a message has the classic encoding or the
-//! flexible one, with its compact lengths and tagged fields.
+//! Encodes and decodes Kafka's protocol. A message has either the classic encoding or the flexible one, which has
+//! compact lengths and tagged fields. The reader and the writer hide that difference from all other code.
 //!
 //! Invariant: no count or length is trusted. Each is checked against the bytes that remain, and against a limit.
 

@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 
 use bytes::{Buf, Bytes};
 
-/// The most elements of all arrays in a request. An element may take far more memory than bytes.
+/// The most elements that all arrays of a request may have together. The request's length isn't enough of a limit,
+/// because a decoded element may take far more memory than its bytes.
 const MAX_ELEMENTS: usize = 100_000;
 
-/// Why bytes aren't a request, as a clause.
+/// Why a request can't be decoded. The text completes a message such as "a request is malformed: ...".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Malformed(pub(crate) &'static str);
 
 pub(crate) type Decoded<T> = Result<T, Malformed>;
 
-/// Something of each partition, under the name of its topic.
+/// A list of topics, each with its name and one `T` for each partition.
 pub(crate) type Topics<T> = Vec<(String, Vec<T>)>;
 
 /// The keys that occur more than once. Kafka rejects each entry of a request that has such a key.
@@ -25,7 +26,7 @@ pub(crate) fn repeated<K: Copy + Ord>(keys: impl Iterator<Item = K>) -> BTreeSet
 const TRUNCATED: Malformed = Malformed("it ends in the middle of a field");
 const LONG_VARINT: Malformed = Malformed("a varint has more than 32 bits");
 
-/// The rest of a request. Where the protocol allows no null, null counts as empty.
+/// Reads a request field by field. A null in a field that must not be null is read as an empty value.
 #[derive(Debug)]
 pub(crate) struct Reader {
     rest: Bytes,
@@ -39,16 +40,17 @@ impl Reader {
         Reader { rest, version: 0, is_flexible: false, n_elements: 0 }
     }
 
-    /// Ends the header, whose client id always has the classic encoding.
+    /// Finishes the header, and switches to the encoding of the body. The client id, which is read before this call,
+    /// always has the classic encoding.
     pub(crate) fn begin_body(&mut self, is_flexible: bool) -> Decoded<()> {
         self.is_flexible = is_flexible;
         self.end()
     }
 
-    /// Ends a structure by skipping its tagged fields. None that Kafka defines matters here.
+    /// Ends a structure by skipping its tagged fields. The server needs none of those that Kafka defines.
     fn end(&mut self) -> Decoded<()> {
         let n_fields = if self.is_flexible { self.varint()? } else { 0 };
-        // Each field takes two bytes or more, so a false count soon fails.
+        // The count needs no check: each field takes at least two bytes, so a false count soon runs out of input.
         for _ in 0..n_fields {
             let _tag = self.varint()?;
             let length = self.varint()?;
@@ -69,7 +71,7 @@ impl Reader {
         Err(LONG_VARINT)
     }
 
-    /// The elements of all arrays that were read.
+    /// The number of elements in all arrays that were read so far.
     pub(crate) const fn n_elements(&self) -> usize {
         self.n_elements
     }
@@ -98,7 +100,7 @@ impl Reader {
         self.rest.try_get_u128().map_err(|_| TRUNCATED)
     }
 
-    /// A field that exists from this version on.
+    /// Reads a field that exists from this version on. In older versions it returns the default value.
     pub(crate) fn since<T: Default>(
         &mut self,
         version: i16,
@@ -107,7 +109,7 @@ impl Reader {
         if self.version >= version { read(self) } else { Ok(T::default()) }
     }
 
-    /// Reads a length or a count; `None` for null. `classic` reads it unless the encoding is flexible.
+    /// Reads a length or a count, and returns `None` for null. In the classic encoding, `classic` reads the number.
     fn length<N: Into<i64>>(
         &mut self,
         classic: impl FnOnce(&mut Reader) -> Decoded<N>,
@@ -134,7 +136,7 @@ impl Reader {
 
     pub(crate) fn nullable_string(&mut self) -> Decoded<Option<String>> {
         let Some(length) = self.length(Reader::i16)? else { return Ok(None) };
-        // Groups are stored in the classic encoding, and Kafka has the same limit.
+        // A longer string wouldn't fit the classic encoding, in which groups are stored. Kafka has the same limit.
         if length > i16::MAX as usize {
             return Err(Malformed("a string has more than 32767 bytes"));
         }

@@ -16,7 +16,8 @@ pub(crate) struct Header {
     pub(crate) client_id: String,
 }
 
-/// A set in place of a list keeps a short request from repeating a long response.
+/// A decoded request. Several requests keep their names in a set instead of a list, so that a short request can't get a
+/// huge response by repeating one name.
 #[derive(Debug)]
 pub(crate) enum Request {
     ApiVersions,
@@ -26,7 +27,7 @@ pub(crate) enum Request {
     SaslAuthenticate(Bytes),
     Produce(Produce),
     Other(Other),
-    /// A request of an API that isn't offered, as the response that says so.
+    /// A request for an API that isn't offered. It holds the finished response, which rejects the request.
     Unsupported(Writer),
 }
 
@@ -49,12 +50,12 @@ pub(crate) enum Other {
         is_for_group: bool,
     },
     JoinGroup(String, Join),
-    /// With the assignment of each member.
+    /// The list has the assignment of each member, by member id.
     SyncGroup(Membership, Vec<(String, Vec<u8>)>),
     Heartbeat(Membership),
     LeaveGroup(String, Vec<MemberId>),
     OffsetCommit(Membership, Topics<Commit>),
-    /// By group. `None` asks for all its topics.
+    /// The wanted partitions of each group. `None` asks for all partitions in which the group has offsets.
     OffsetFetch(BTreeMap<String, Option<Topics<i32>>>),
     OffsetDelete(String, Topics<i32>),
     DescribeGroups(BTreeSet<String>),
@@ -72,13 +73,13 @@ pub(crate) enum Other {
     /// Partitions, each with an offset.
     DeleteRecords(Topics<(i32, i64)>),
     DescribeConfigs {
-        /// With the names of the settings to show; an empty list stands for all.
+        /// Each resource has the names of the settings to show. An empty list asks for all settings.
         resources: Vec<ConfigResource<String>>,
         with_synonyms: bool,
     },
     AlterConfigs {
         resources: Vec<ConfigResource<ConfigChange>>,
-        /// Whether the settings that it doesn't name are kept.
+        /// True if the settings that the request doesn't name are kept. Otherwise they are reset.
         is_incremental: bool,
         validate_only: bool,
     },
@@ -122,7 +123,7 @@ pub(crate) struct MemberId {
     pub(crate) instance: Option<String>,
 }
 
-/// A member's claim to a generation of a group.
+/// The group, generation and member id with which a client identifies itself. They aren't checked yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Membership {
     pub(crate) group: String,
@@ -136,7 +137,7 @@ pub(crate) struct Join {
     pub(crate) rebalance_timeout_ms: i32,
     pub(crate) member: MemberId,
     pub(crate) protocol_type: String,
-    /// The assignors that it supports, the preferred one first, each with its subscription.
+    /// The assignors that the member supports, the preferred one first, each with its subscription.
     pub(crate) protocols: Vec<(String, Vec<u8>)>,
 }
 
@@ -156,21 +157,21 @@ pub(crate) struct NewTopic {
     pub(crate) configs: Vec<ConfigChange>,
 }
 
-/// A topic that is named by its id, unless that is 0.
+/// A topic as a request names it: by its id, or by its name if the id is 0.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TopicRef {
     pub(crate) name: String,
     pub(crate) id: u128,
 }
 
-/// An empty list stands for all.
+/// The states and types of the groups that ListGroups asks for. An empty list matches all groups.
 #[derive(Debug, Default)]
 pub(crate) struct GroupFilter {
     pub(crate) states: Vec<String>,
     pub(crate) types: Vec<String>,
 }
 
-/// A topic or a broker, with something for each of its settings.
+/// A topic or a broker in a request about settings. `T` is the name of a setting to show, or a change of one.
 #[derive(Debug)]
 pub(crate) struct ConfigResource<T> {
     pub(crate) kind: i8,

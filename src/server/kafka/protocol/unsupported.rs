@@ -1,16 +1,18 @@
-//! Rejects the APIs that Kafka 4.1 has for clients and that aren't offered, with `UNSUPPORTED_VERSION`.
+//! Responds with `UNSUPPORTED_VERSION` to the client APIs of Kafka 4.1 that proglog doesn't offer.
 //!
-//! Each response has a layout of its own. Where only its elements have an error code, they repeat those of the request.
+//! Kafka has no generic error response, so each API needs its own layout. Some responses have error codes only in the
+//! elements of an array. For those, the request is decoded, and the response repeats each element with the error.
 
 use super::error_code::{Failure, UNSUPPORTED_VERSION};
 use super::reader::{Decoded, Malformed, Reader, Topics};
 use super::request::Header;
 use super::writer::Writer;
 
-/// Reads what it needs of a request, and writes the response.
+/// A function that reads as much of a request as it needs, and writes the response.
 type Respond = fn(&mut Reader, &mut Rejection) -> Decoded<()>;
 
-/// The key, the name, the last known version, the first flexible one, and the response.
+/// Each row has the API's key, its name, its last known version, its first flexible version, and the function that
+/// writes its response.
 const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (23, "OffsetForLeaderEpoch", 4, 4, offset_for_leader_epoch),
     (24, "AddPartitionsToTxn", 5, 3, add_partitions_to_txn),
@@ -58,7 +60,8 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (92, "DeleteShareGroupOffsets", 0, 0, |_, to| done(to.explained().count(0))),
 ];
 
-/// Fails if the API or its version is unknown, since no response can be written then.
+/// Builds the response that rejects a request. Fails if the API or its version is unknown, because the layout of the
+/// response is then unknown too.
 pub(super) fn reject(header: &Header, r: &mut Reader) -> Decoded<Writer> {
     let api = APIS
         .iter()
@@ -102,7 +105,7 @@ impl Rejection {
         self.code_and_message()
     }
 
-    /// An array of structures, each of which has the code.
+    /// Writes an array of structures. `write` has to put the error code into each one.
     fn each<T>(
         &mut self,
         elements: Vec<T>,
@@ -136,7 +139,7 @@ impl Rejection {
 /// Writes the last fields of an element.
 type Finish = fn(&mut Rejection) -> &mut Writer;
 
-/// A field that no response repeats.
+/// The type of a request's field that is skipped, because the response doesn't repeat it.
 enum Skipped {
     I8,
     I16,
@@ -292,7 +295,7 @@ fn describe_transactions(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     Ok(())
 }
 
-/// The last byte is a null structure, the assignment.
+/// The final -1 encodes the assignment as a null structure.
 fn group_heartbeat(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     done(to.explained().nullable_string(None).i32(-1).i32(0).i8(-1))
 }
@@ -310,7 +313,7 @@ fn get_telemetry_subscriptions(_: &mut Reader, to: &mut Rejection) -> Decoded<()
     done(to.after_throttle().uuid(0).i32(0).count(0).i32(0).i32(0).bool(false).count(0))
 }
 
-/// The last byte is a null structure, the next cursor.
+/// The final -1 encodes the next cursor as a null structure.
 fn describe_topic_partitions(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     to.out.throttle(0);
     to.each(r.array(Reader::string)?, |to, name| {

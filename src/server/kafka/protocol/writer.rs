@@ -4,10 +4,10 @@ use std::fmt::Display;
 
 use super::error_code::{ErrorCode, Failure, NONE};
 
-/// Beyond this many rejections in a response, only the first of each code is logged.
+/// Once a response has this many rejections to log, a further one is logged only if its error code is new.
 const MAX_REJECTIONS: usize = 16;
 
-/// A response, from its length on.
+/// Builds a response, including its length prefix.
 #[derive(Clone, Debug)]
 pub(crate) struct Writer {
     pub(crate) bytes: Vec<u8>,
@@ -15,7 +15,7 @@ pub(crate) struct Writer {
     is_flexible: bool,
     /// The code for the metrics: the first error that is the server's fault, or else the first of any kind.
     pub(crate) main_error: ErrorCode,
-    /// Whether any of its failures is transient.
+    /// True if any failure in the response is transient, so that the client will retry.
     pub(crate) causes_retry: bool,
     /// The failures to log, each with the resource that it is about.
     pub(crate) rejections: Vec<(String, Failure)>,
@@ -41,7 +41,7 @@ impl Writer {
         writer
     }
 
-    /// Goes on in this version and encoding, whatever those of the header are.
+    /// Switches to this version and encoding for the body, which may differ from those of the header.
     pub(super) fn with_body(self, version: i16, is_flexible: bool) -> Writer {
         Writer { version, is_flexible, ..self }
     }
@@ -54,12 +54,12 @@ impl Writer {
         &self.bytes
     }
 
-    /// Ends a structure. It has no tagged fields.
+    /// Ends a structure. In the flexible encoding, this writes an empty list of tagged fields.
     pub(crate) fn end(&mut self) -> &mut Writer {
         if self.is_flexible { self.i8(0) } else { self }
     }
 
-    /// Writes a compact length, which counts from 1 since 0 is null.
+    /// Writes a compact length: a varint of the length plus one, since 0 stands for null.
     fn compact(&mut self, length: usize) -> &mut Writer {
         let mut rest = length + 1;
         while rest >= 0x80 {
@@ -107,7 +107,7 @@ impl Writer {
         if self.version >= version { write(self) } else { self }
     }
 
-    /// The throttle time, which exists from this version on. There are no quotas.
+    /// Writes the throttle time, which exists from this version on. It is always 0, because there are no quotas.
     pub(crate) fn throttle(&mut self, version: i16) -> &mut Writer {
         self.since(version, |out| out.i32(0))
     }
@@ -140,12 +140,13 @@ impl Writer {
         self.error(failure.code)
     }
 
-    /// The error message of a result.
+    /// Writes the error message of a result, or null if it has none.
     pub(crate) fn message<T>(&mut self, result: &Result<T, Failure>) -> &mut Writer {
         self.nullable_string(result.as_ref().err().and_then(|failure| failure.message.as_deref()))
     }
 
-    /// Cuts off what the length can't express. Only a message that quotes a request can be that long.
+    /// Writes a string, truncated to the 32,767 bytes that the protocol allows. Only an error message that quotes a
+    /// request can be that long.
     pub(crate) fn string(&mut self, text: &str) -> &mut Writer {
         let text = &text[..text.floor_char_boundary(i16::MAX as usize)];
         let out =
@@ -165,8 +166,9 @@ impl Writer {
         self.count(bytes.len()).raw(bytes)
     }
 
-    /// Writes bytes in place, and returns their number. They are moved only if `expected`, an estimate of that number,
-    /// has a compact length of another width.
+    /// Lets `write` append bytes directly to the response, puts their length before them, and returns that length.
+    /// `expected` is an estimate of the length. The bytes have to be moved only if the true length, as a varint, takes
+    /// more or fewer bytes than the estimate.
     pub(crate) fn bytes_with(&mut self, expected: usize, write: impl FnOnce(&mut Writer)) -> usize {
         let length_at = self.bytes.len();
         self.count(expected);
