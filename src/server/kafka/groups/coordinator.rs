@@ -1,13 +1,19 @@
-//! The coordinator: the groups in the leader's memory. A task for each one expires members, stores it, and replies.
+//! The group coordinator, which runs on the cluster's leader and keeps all groups in memory.
+//!
+//! A request changes its group through [`Coordinator::change`], which wakes that group's task. The task removes expired
+//! members, stores the group in the catalog if necessary, and only then sends the replies.
 //!
 //! Invariants
-//! - The groups belong to one term. They are loaded from the catalog, and stored only in that term.
-//! - A commit that was accepted is complete before the next generation gets its assignments, so it never moves a
+//! - The groups in memory belong to one Raft term. They are loaded from the catalog when the server begins to lead, and
+//!   are stored only while it leads in that term.
+//! - A commit that was accepted is complete before the next generation gets its assignments, so it never moves the
 //!   cursor of a partition that has a new owner.
-//! - A group's generation never goes back. A group without members is forgotten, but only after the generation floor,
-//!   from which all new groups count, has been raised to its generation.
-//! - The catalog has the members of every group that has handed out a generation. If a reset or a deletion has removed
-//!   them by force, they have to join anew, and a later coordinator doesn't know their generation.
+//! - A group's generation never decreases, even though a group without members is forgotten. For this, the coordinator
+//!   stores one number, the generation floor, from which all new groups count. The floor is raised to a group's
+//!   generation before the group is forgotten.
+//! - The catalog has the members of every group that has handed out a generation. If a forced reset or deletion removes
+//!   them from the catalog, they have to join again as new members, and a later coordinator doesn't know their
+//!   generation.
 
 mod expiry;
 mod task;
@@ -28,17 +34,17 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::MemberId;
 use crate::service::LogRegistry;
 
-/// The memory up to which one group takes newcomers, and up to which all groups together do.
+/// The memory limits for one group and for all groups together. Beyond them, new members are rejected.
 const MAX_GROUP_BYTES: usize = 8 << 20;
 const MAX_BYTES: usize = 64 << 20;
 
-/// The members that groups already have may take this many times as much.
+/// For members that are in a group already, the limits are this many times as high.
 const FACTOR_FOR_MEMBERS: usize = 2;
 
 /// The approximate memory of a group without members.
 const BYTES_PER_GROUP: usize = 2048;
 
-/// How often the coordinator looks whether it has become the leader, or has ceased to be.
+/// How often the coordinator checks whether this server has become the leader, or has stopped being it.
 const LEADERSHIP_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(in crate::server::kafka) type Waiter = oneshot::Sender<Reply>;
@@ -49,28 +55,29 @@ pub(in crate::server::kafka) struct Coordinator {
     /// How long the offsets of a group without members are kept; `None` for ever.
     retention: Option<Duration>,
     state: Mutex<State>,
-    /// The highest floor that this server has stored. Locked during the write, so that a lower one never follows.
+    /// The highest generation floor that this server has stored. The lock is held during the write, so that a lower
+    /// floor never overwrites a higher one.
     stored_floor: tokio::sync::Mutex<i32>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// `None` unless the groups are loaded.
+    /// The term for which the groups were loaded. `None` while they aren't loaded.
     term: Option<u64>,
     loaded_at: Option<Instant>,
     groups: BTreeMap<String, Entry>,
     /// The groups whose last members couldn't be removed from the catalog.
     unvacated: BTreeSet<String>,
-    /// No group that has been forgotten has had a higher generation.
+    /// The generation floor. No forgotten group has had a higher generation, and new groups count from here.
     floor: i32,
     size: Size,
 }
 
-/// The size of one group, or of all.
+/// The memory use of one group, or of all groups together.
 #[derive(Clone, Copy, Debug, Default)]
 struct Size {
     n_bytes: usize,
-    /// The growth of stored groups that the catalog doesn't have yet, and has to keep room for.
+    /// How much the stored groups have grown since they were last stored. The catalog has to keep room for this.
     unstored_bytes: usize,
 }
 
@@ -81,7 +88,7 @@ struct Entry {
     size: Size,
     /// The memory of the members as they were last stored.
     stored_bytes: usize,
-    /// Whether the coordinator has last stored the group with members.
+    /// True if the group had members when the coordinator last stored it.
     is_stored: bool,
     signals: Arc<Signals>,
 }
@@ -90,7 +97,8 @@ struct Entry {
 struct Signals {
     /// Wakes the group's task.
     changed: Notify,
-    /// Shared by commits in flight, exclusive while the group is stored.
+    /// Commits in flight hold this lock for reading, and the group's task holds it for writing while it stores the
+    /// group. A new generation thus waits for the commits of the old one.
     writing: RwLock<()>,
 }
 
@@ -117,7 +125,7 @@ impl Coordinator {
         self.state.lock()
     }
 
-    /// Has to run as long as the server does.
+    /// Runs the coordinator's background work. This future has to be polled for as long as the server runs.
     pub(in crate::server::kafka) async fn run(self: &Arc<Self>) -> Infallible {
         tokio::select! {
             never = self.follow_leadership() => never,
@@ -125,18 +133,20 @@ impl Coordinator {
         }
     }
 
-    /// Loads the groups without a request, so that members which died with the last leader expire.
+    /// Loads the groups as soon as this server leads, without waiting for a request. Otherwise members that died
+    /// together with the previous leader would never expire.
     async fn follow_leadership(self: &Arc<Self>) -> Infallible {
         loop {
             let mut node = self.logs.set().map(|set| set.backend.watch_state()).unwrap_or_default();
-            // The next request or the next round tries again.
+            // Errors are ignored, because the next request or the next iteration tries again.
             let _ = self.term().await;
             let _ = self.retry_vacating().await;
             let _ = timeout(LEADERSHIP_INTERVAL, node.changed()).await;
         }
     }
 
-    /// Stores empty groups again. Members that stay in the catalog would block resets, deletion and expiry.
+    /// Tries again to store the empty groups whose write has failed. As long as the catalog lists their former members,
+    /// their offsets can't be reset, deleted or expired.
     async fn retry_vacating(self: &Arc<Self>) -> Result<(), Failure> {
         let names = self.state().unvacated.clone();
         for name in names {
@@ -145,7 +155,8 @@ impl Coordinator {
         Ok(())
     }
 
-    /// The term in which this server coordinates. The first call in a term loads the groups.
+    /// Returns the term in which this server is the coordinator, or fails if it isn't. The first call in a term loads
+    /// the groups from the catalog.
     pub(in crate::server::kafka) async fn term(self: &Arc<Self>) -> Result<u64, Failure> {
         let set = self.logs.set().map_err(of_coordinator)?;
         let Some(term) = set.backend.leading_term() else {
@@ -205,13 +216,14 @@ impl Coordinator {
         Ok(state)
     }
 
-    /// Whether a reset or a deletion has removed the members that the coordinator has stored.
+    /// True if a forced reset or deletion has removed the members that the coordinator had stored in the catalog.
     fn was_forced_out(&self, name: &str, entry: &Entry) -> bool {
         let catalog = || self.logs.set().ok()?.backend.cached_catalog();
         entry.is_stored && catalog().is_some_and(|catalog| !catalog.has_members(name))
     }
 
-    /// Looks at a group, or renews a session. A group that doesn't exist has no members.
+    /// Calls `look` with a group, to read it or to renew a session. The group's task isn't woken. A group that doesn't
+    /// exist is passed as an empty one.
     pub(in crate::server::kafka) async fn with<T>(
         self: &Arc<Self>,
         name: &str,
@@ -232,8 +244,8 @@ impl Coordinator {
             let in_group = (factor * MAX_GROUP_BYTES).saturating_sub(own.n_bytes);
             in_group.min((factor * MAX_BYTES).saturating_sub(state.size.n_bytes))
         };
-        // A group that outgrows the catalog gets no further generation, so one newcomer would stop all its members.
-        // A fifth is left for their assignments.
+        // A group that no longer fits into the catalog can't store its next generation, so one newcomer too many would
+        // stop all its members. Newcomers may fill four fifths of the room, and the rest is for assignments.
         let has_members = entry.is_some_and(|entry| !entry.group.members.is_empty());
         let catalog = self.logs.set().ok().and_then(|set| set.backend.cached_catalog());
         let in_catalog = catalog.filter(|_| has_members).map_or(usize::MAX, |catalog| {
@@ -244,7 +256,8 @@ impl Coordinator {
         Room { for_newcomers: within(1).min(in_catalog), for_members: within(FACTOR_FOR_MEMBERS) }
     }
 
-    /// Changes a group, which has to stay within the room that it is told.
+    /// Calls `change` with a group, which is created if necessary, and then wakes the group's task. `change` must not
+    /// let the group grow by more than the given [`Room`].
     pub(in crate::server::kafka) async fn change<T>(
         self: &Arc<Self>,
         name: &str,
@@ -275,8 +288,11 @@ impl Coordinator {
         Ok(groups.map(|(name, entry)| (name.clone(), described(&entry.group))).collect())
     }
 
-    /// Changes cursors, if the member may commit; without a `claim`, whatever members there are. `updates` is awaited
-    /// only then. A group that has members begins no generation meanwhile.
+    /// Changes a group's cursors. `claim` is the member that commits and its generation, which are checked first.
+    /// Without a `claim`, the change is allowed whether or not the group has members.
+    ///
+    /// `updates` is awaited only after that check. A group that has members hands out no new generation until the
+    /// commit is complete.
     pub(in crate::server::kafka) async fn commit(
         self: &Arc<Self>,
         group: &str,
@@ -317,7 +333,8 @@ impl Coordinator {
 impl Entry {
     fn measure(&mut self, all: &mut Size) {
         let n_bytes = self.group.memory_bytes();
-        // A new group may never be stored, and must not use up the room that the catalog reserves for known ones.
+        // Only a group that is stored already counts here. A new group may never be stored, and must not use up the
+        // room in the catalog that the stored ones need.
         let unstored_bytes =
             if self.is_stored { n_bytes.saturating_sub(self.stored_bytes) } else { 0 };
         let size = Size { n_bytes: BYTES_PER_GROUP + n_bytes, unstored_bytes };

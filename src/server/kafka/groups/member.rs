@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The memory that a member or one of its protocols takes beyond its bytes, about.
+/// An estimate of the memory that a member, or one of its protocols, takes in addition to its strings and bytes.
 pub(super) const OVERHEAD_BYTES: usize = 256;
 
 /// The metadata that a member sends when it joins.
@@ -20,12 +20,12 @@ pub(in crate::server::kafka) struct MemberMetadata {
     pub(in crate::server::kafka) protocols: Vec<(String, Vec<u8>)>,
 }
 
-/// `T` stands for a request that waits for its response.
+/// A member of a group. `T` is the handle through which a waiting request gets its reply.
 #[derive(Debug)]
 pub(in crate::server::kafka) struct Member<T> {
     pub(in crate::server::kafka) metadata: MemberMetadata,
     pub(in crate::server::kafka) assignment: Vec<u8>,
-    /// The end of its session. It doesn't count while the member waits.
+    /// When the member's session expires. It doesn't expire while the member has a request waiting.
     pub(super) expires_at: Instant,
     /// The member's pending request: JoinGroup while the group is joining, SyncGroup while it is syncing.
     pub(super) waiting: Option<T>,

@@ -1,11 +1,28 @@
 //! The state machine of one consumer group.
 //!
-//! A rebalance has two phases. In `PreparingRebalance` all members send JoinGroup, and get the next generation. In
-//! `CompletingRebalance` their leader sends the assignments, and each member gets its own.
+//! A rebalance divides the partitions among the members. In this module, "leader" means the member that computes the
+//! assignments, and not the leader of the cluster. A rebalance has these steps:
+//!
+//! 1. A member joins, leaves or changes its subscription, or its session expires. The group enters the first phase,
+//!    `PreparingRebalance`. The other members learn of it from `REBALANCE_IN_PROGRESS` in their next heartbeat.
+//! 2. Every member sends JoinGroup, and these requests wait. The phase ends when all members have joined, or at the
+//!    rebalance timeout, which removes the dynamic members that haven't.
+//! 3. The group increments its generation, chooses a leader and an assignor, and enters the second phase,
+//!    `CompletingRebalance`. All JoinGroup requests get their replies, and the leader's has every subscription.
+//! 4. Every member sends SyncGroup, and these requests wait for the leader's, which carries the assignments. If that
+//!    doesn't come within the rebalance timeout, the rebalance starts again.
+//! 5. The group becomes `Stable`, and each SyncGroup request gets its member's assignment.
+//!
+//! A static member is one with a `group.instance.id`, and all others are dynamic. When a static member of a stable
+//! group is restarted, it takes over its old assignment without a rebalance.
+//!
+//! The methods do no I/O. They collect replies and the state to store, which the coordinator fetches with
+//! [`Group::take_output`].
 //!
 //! Invariants
 //! - Each request that waits gets exactly one reply, at the latest after the rebalance timeout.
-//! - Only a member of the current generation may commit, and not between the two phases.
+//! - Only a member of the current generation may commit, and not during `CompletingRebalance`, when it doesn't have its
+//!   assignment yet. While a group has no members, a client may commit from outside.
 //! - A static member stays until its session ends, even if it misses a rebalance.
 //! - A generation or an assignment is handed out only after [`Group::take_output`] has asked to store it.
 
@@ -61,7 +78,8 @@ pub(in crate::server::kafka) struct Joined {
     pub(in crate::server::kafka) leader: String,
     /// Only for the leader: all members with their subscriptions.
     pub(in crate::server::kafka) members: Vec<(MemberId, Vec<u8>)>,
-    /// Whether the leader has been restarted, and the assignments stay as they are.
+    /// True if the leader is a static member that was restarted. It then computes no assignments, because the current
+    /// ones stay.
     pub(in crate::server::kafka) skips_assignment: bool,
 }
 
@@ -69,9 +87,10 @@ pub(in crate::server::kafka) struct Joined {
 #[derive(Clone, Debug)]
 pub(in crate::server::kafka) struct Joiner {
     pub(in crate::server::kafka) id: String,
-    /// Whether the id was drawn for this request, which had none.
+    /// True if the request had no member id, so that `id` was generated for it.
     pub(in crate::server::kafka) is_new: bool,
-    /// Whether a new member repeats the request with its id. A client that retries then doesn't join twice.
+    /// True if a new member is first only told its id, and has to repeat the request with that id. A client that
+    /// retries after a lost response then doesn't join twice.
     pub(in crate::server::kafka) requires_known_id: bool,
     /// Whether the client understands [`Joined::skips_assignment`].
     pub(in crate::server::kafka) can_skip_assignment: bool,
@@ -79,7 +98,7 @@ pub(in crate::server::kafka) struct Joiner {
     pub(in crate::server::kafka) metadata: MemberMetadata,
 }
 
-/// `T` stands for a request that waits for its reply.
+/// One consumer group. `T` is the handle through which a waiting request gets its reply.
 #[derive(Debug)]
 pub(in crate::server::kafka) struct Group<T> {
     pub(super) generation: i32,
@@ -88,9 +107,9 @@ pub(in crate::server::kafka) struct Group<T> {
     pub(super) leader: String,
     pub(in crate::server::kafka) phase: Phase,
     pub(in crate::server::kafka) members: BTreeMap<String, Member<T>>,
-    /// The ids that were handed out and haven't been confirmed, and when they expire.
+    /// The ids that were given to new members which haven't joined with them yet, and when each id expires.
     pending_members: BTreeMap<String, Instant>,
-    /// The state to store next; empty if the group has no members any more.
+    /// The encoded state that has to be stored next. It is empty if the group has no members any more.
     unstored: Option<Vec<u8>>,
     replies: Vec<(T, Reply)>,
 }
@@ -149,7 +168,7 @@ impl<T> Group<T> {
         );
         let keeps_generation = old.as_ref().is_some_and(|old| match self.phase {
             Phase::Stable if replaced.is_some() => metadata.subscription(&self.protocol).is_some(),
-            // The leader joins again to have partitions assigned anew.
+            // When the leader joins again, it wants the partitions to be reassigned, so that starts a rebalance.
             Phase::Stable => old.metadata.protocols == metadata.protocols && id != self.leader,
             Phase::CompletingRebalance(_) => {
                 old.metadata.protocols == metadata.protocols && replaced.is_none()
@@ -159,8 +178,8 @@ impl<T> Group<T> {
         let assignment = old.map(|old| old.assignment).unwrap_or_default();
         self.members.insert(id.clone(), Member { assignment, ..Member::new(metadata, now) });
         if keeps_generation {
-            // An older client that leads is told of its old id, so that it computes no assignments. But then no member
-            // watches for new partitions.
+            // If a restarted static leader doesn't know `skips_assignment`, the reply names its old id as the leader,
+            // so that it computes no assignments. The drawback is that no member then watches for new partitions.
             let mut joined = self.joined(&id);
             if let Some(replaced) = replaced {
                 if self.leader == replaced {
@@ -219,7 +238,7 @@ impl<T> Group<T> {
         }
     }
 
-    /// Whether offsets may be committed. Someone who isn't a member may do that while there are none.
+    /// Checks that this member may commit offsets. A client that isn't a member may commit while the group is empty.
     pub(in crate::server::kafka) fn check_commit(
         &mut self,
         member: &MemberId,
@@ -237,7 +256,7 @@ impl<T> Group<T> {
         }
     }
 
-    /// An administrator may name a static member by its instance alone.
+    /// Removes a member, and starts a rebalance. An administrator may name a static member by its instance id alone.
     pub(in crate::server::kafka) fn leave(
         &mut self,
         member: &MemberId,
@@ -259,7 +278,7 @@ impl<T> Group<T> {
         Ok(())
     }
 
-    /// Replies to `request` once the group is stored as it is now.
+    /// Queues a reply to `request`, which is sent once the group's current state is stored.
     pub(in crate::server::kafka) fn flush(&mut self, request: T) {
         self.replies.push((request, Reply::Stored));
     }
@@ -282,7 +301,7 @@ impl<T> Group<T> {
         self.finish_joining(now);
     }
 
-    /// When [`Group::expire`] has to be called next; `None` if nothing is left of the group.
+    /// Returns when [`Group::expire`] has to be called next, or `None` if the group has nothing left that can expire.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let sessions = self.members.values().filter(|member| member.waiting.is_none());
         let of_phase = match self.phase {
@@ -296,19 +315,20 @@ impl<T> Group<T> {
             .min()
     }
 
-    /// The state to store, and the replies to send once it is durable.
+    /// Takes the state that has to be stored, and the replies that may be sent once that state is durable.
     pub(super) fn take_output(&mut self) -> (Option<Vec<u8>>, Vec<(T, Reply)>) {
         (self.unstored.take(), mem::take(&mut self.replies))
     }
 
-    /// Asks to store the group if it has no members. One with members is stored with its next generation.
+    /// Asks for the group to be stored if it has no members. A group with members is stored with its next generation.
     pub(super) fn store_if_empty(&mut self) {
         if self.members.is_empty() {
             self.unstored = Some(Vec::new());
         }
     }
 
-    /// Takes back replies whose state couldn't be stored. All members have to join again.
+    /// Turns all unsent replies into errors, because the state that they report couldn't be stored. All members have to
+    /// join again.
     pub(super) fn fail_to_store(
         &mut self,
         replies: Vec<(T, Reply)>,
@@ -362,7 +382,7 @@ impl<T> Group<T> {
         Ok(())
     }
 
-    /// Removes a member, and rejects the request with which it waits.
+    /// Removes a member. If the member has a request waiting, that request is rejected with `error`.
     fn remove(&mut self, id: &str, error: ErrorCode) -> Option<Member<T>> {
         let mut member = self.members.remove(id)?;
         self.replies.extend(member.waiting.take().map(|request| (request, Reply::Rejected(error))));

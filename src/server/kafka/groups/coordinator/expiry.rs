@@ -1,7 +1,8 @@
 //! Deletes the offsets of groups that have been idle for `--group-retention`.
 //!
-//! A group's idle time counts from its newest cursor. That time is renewed when the last member leaves, and by commits
-//! that move nothing, so a quiet topic never costs a working group its offsets.
+//! A group's idle time counts from the last update of any of its cursors. The cursors' times are also renewed when the
+//! last member leaves, and by commits that repeat the same offset. A working group therefore doesn't lose its offsets
+//! just because its topic gets no new records.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -18,14 +19,15 @@ use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::protocol::error_code::Failure;
 use crate::text::time::now_us;
 
-/// How long a new coordinator lets nothing expire, so that consumers can return after an outage.
+/// A new coordinator expires nothing for this long, or for the retention if that is shorter, so that consumers can
+/// return after an outage.
 const GRACE: Duration = Duration::from_secs(600);
 
 /// The bounds of the pause between two searches for idle groups.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
-/// The groups that are looked at before other tasks get a turn.
+/// How many groups are checked before the search yields to other tasks.
 const GROUPS_PER_STEP: usize = 64;
 
 /// The Unix time in microseconds that was this long ago.
@@ -34,7 +36,7 @@ fn ago_us(duration: Duration) -> u64 {
 }
 
 impl Coordinator {
-    /// Whether a commit has to renew the time of a cursor that it doesn't move.
+    /// True if a cursor's time is so old that a commit has to renew it, even if the offset stays the same.
     pub(in crate::server::kafka) fn needs_renewal(&self, cursor: &Cursor) -> bool {
         self.retention.is_some_and(|retention| cursor.updated_us < ago_us(retention / 10))
     }
@@ -43,7 +45,7 @@ impl Coordinator {
         let Some(retention) = self.retention else { return pending().await };
         loop {
             sleep((retention / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
-            // The next search tries again.
+            // An error is ignored, because the next search tries again.
             let _ = self.expire_idle(retention).await;
         }
     }
@@ -68,9 +70,10 @@ impl Coordinator {
         }
     }
 
-    /// The catalog checks again that the group is idle, so a commit that has come meanwhile keeps it.
+    /// Deletes the offsets of one group. The catalog checks again that the group is idle, so the offsets stay if a
+    /// commit has arrived since the search.
     async fn expire(&self, term: u64, name: &str, before_us: u64) -> Result<(), Failure> {
-        // Members that are joining aren't stored yet.
+        // A group that is in memory may have members which are still joining, and which the catalog doesn't list yet.
         if self.state_in(term)?.groups.contains_key(name) {
             return Ok(());
         }

@@ -38,7 +38,8 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Warns that a group wasn't stored. An empty one has no member to join again, so it is noted for a retry.
+    /// Logs that a group couldn't be stored. A group with members is stored again when they rejoin. An empty group has
+    /// nobody to trigger that, so it is added to `unvacated` for a retry.
     fn note_failure(&self, term: u64, name: &str, has_members: bool, failure: &Failure) {
         let sequel = if has_members {
             "its members have to join again"
@@ -56,7 +57,8 @@ impl Coordinator {
         );
     }
 
-    /// Ends with the group, or with the term.
+    /// The task of one group. It ends when the group is empty and has nothing left to do, or when the coordinator drops
+    /// the group, as it does at the end of its term.
     pub(super) async fn run_group(self: Arc<Self>, name: String, signals: Arc<Signals>, term: u64) {
         let with_own = |work: &mut dyn FnMut(&mut Entry) -> bool| {
             let State { groups, size, .. } = &mut *self.state();
@@ -109,7 +111,7 @@ impl Coordinator {
                     true
                 });
             }
-            // A client may have gone.
+            // Sending fails if the client has disconnected, which is harmless.
             replies.into_iter().for_each(|(waiter, reply): (Waiter, _)| drop(waiter.send(reply)));
             if let Some(deadline) = deadline {
                 let _ = timeout_at(deadline, signals.changed.notified()).await;

@@ -1,4 +1,4 @@
-//! Which protocol, or assignor, the members of a group agree on.
+//! Chooses the protocol of a group. For consumers, a protocol is an assignor, such as `range`.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::server::kafka::groups::member::MemberMetadata;
 use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
 
 impl<T> Group<T> {
-    /// A member has to share a protocol with all others.
+    /// Checks that a joining member has the group's protocol type, and a protocol that all other members support.
     pub(super) fn check_protocols(
         &self,
         id: &str,
@@ -24,7 +24,7 @@ impl<T> Group<T> {
         if is_consistent { Ok(()) } else { Err(code::INCONSISTENT_GROUP_PROTOCOL) }
     }
 
-    /// Each member votes for the first of its protocols that all support.
+    /// Returns the protocol with the most votes. Each member votes for the first of its protocols that all support.
     pub(super) fn elect_protocol(&self) -> String {
         let profiles = || self.members.values().map(|member| &member.metadata);
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();

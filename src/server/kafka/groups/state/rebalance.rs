@@ -31,7 +31,7 @@ impl<T> Group<T> {
             .unwrap_or_default()
     }
 
-    /// Begins the first phase, unless the group is in it.
+    /// Starts a rebalance by entering `PreparingRebalance`, unless the group is in that phase already.
     pub(super) fn rebalance(&mut self, now: Instant) {
         if !matches!(self.phase, Phase::PreparingRebalance(_)) {
             self.reply_to_all(now, |_, _| Reply::Rejected(code::REBALANCE_IN_PROGRESS));
@@ -49,7 +49,8 @@ impl<T> Group<T> {
         }
     }
 
-    /// Ends the first phase. Static members that are away get partitions too, but one that has joined has to lead.
+    /// Ends `PreparingRebalance`, and begins the next generation. Static members that haven't rejoined get partitions
+    /// too, but the leader has to be a member that has rejoined. If no member has, the phase is extended.
     pub(super) fn begin_generation(&mut self, now: Instant) {
         let joined = self.members.iter().filter(|(_, member)| member.waiting.is_some());
         let leader = joined.map(|(id, _)| id).min_by_key(|id| **id != self.leader).cloned();

@@ -1,4 +1,7 @@
-//! Whom a full group rejects. The error ends a Java consumer, so it is for newcomers: members get more room.
+//! Decides which requests a group rejects when it reaches its memory limit.
+//!
+//! `GROUP_MAX_SIZE_REACHED` is fatal for a Java consumer, so it should hit newcomers and not working members. Existing
+//! members therefore have a higher limit.
 
 use tokio::time::Instant;
 
@@ -10,12 +13,12 @@ use crate::server::kafka::protocol::request::MemberId;
 #[derive(Clone, Copy, Debug)]
 pub(in crate::server::kafka) struct Room {
     pub(in crate::server::kafka::groups) for_newcomers: usize,
-    /// For the assignments of its members, and for subscriptions that have become longer.
+    /// The room for existing members: for their assignments, and for subscriptions that have become longer.
     pub(in crate::server::kafka::groups) for_members: usize,
 }
 
 impl<T> Group<T> {
-    /// Checks that the group has room for a join. A static member that was restarted is no newcomer.
+    /// Checks that the group has room for a join. A static member that was restarted counts as an existing member.
     pub(in crate::server::kafka) fn admit(
         &mut self,
         joiner: &Joiner,
@@ -27,20 +30,21 @@ impl<T> Group<T> {
         let max_bytes = match self.members.get(id) {
             Some(member) => member.metadata.memory_bytes() + room.for_members,
             None if joiner.is_new || self.pending_members.contains_key(id) => room.for_newcomers,
-            // Joining fails with `UNKNOWN_MEMBER_ID`.
+            // The id is unknown, so `join` will reject the request with `UNKNOWN_MEMBER_ID`.
             None => return Ok(()),
         };
         if joiner.metadata.memory_bytes() <= max_bytes {
             return Ok(());
         }
-        // A rebalance waits for everybody who was given an id.
+        // A rebalance waits for every client that was given an id, so the rejected client's id has to be withdrawn.
         if self.pending_members.remove(&joiner.id).is_some() {
             self.finish_joining(now);
         }
         Err(code::GROUP_MAX_SIZE_REACHED)
     }
 
-    /// Checks that the group has room for assignments. Only its leader's are kept, in place of the old ones.
+    /// Checks that the group has room for the assignments in a SyncGroup request. Only those from the group's leader
+    /// are kept, and they replace the old ones.
     pub(in crate::server::kafka) fn check_assignments(
         &self,
         member: &MemberId,

@@ -1,4 +1,4 @@
-//! A group as the catalog keeps it, in Kafka's encoding. `docs/format.md` specifies it.
+//! Encodes and decodes a group as the catalog stores it, with Kafka's field encoding. `docs/format.md` specifies it.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ impl<T> Group<T> {
         out.bytes
     }
 
-    /// A stored group, whose members all begin a new session. An unfinished rebalance begins again.
+    /// Restores a stored group. All its members begin a new session, and an unfinished rebalance starts again.
     pub(in crate::server::kafka::groups) fn decode(bytes: &[u8], now: Instant) -> Option<Group<T>> {
         let stored = StoredGroup::decode(bytes)?;
         let duration = |ms: i32| Duration::from_millis(ms.unsigned_abs().into());

@@ -1,4 +1,5 @@
-//! Members that join, sync, commit, leave, crash and repeat themselves at random, against the rules of a group.
+//! A randomized test. Clients join, sync, commit, leave, crash and repeat requests, and the group's invariants are
+//! checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,7 +22,7 @@ struct Client {
     assignment: Option<Vec<u8>>,
 }
 
-/// A group, its clients, and its storage. A request is its number.
+/// A simulated group with its clients and its storage. Requests are identified by their numbers.
 struct World {
     group: Group<usize>,
     now: Instant,
