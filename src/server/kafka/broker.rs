@@ -24,12 +24,12 @@ use crate::telemetry::{MethodMetrics, Metrics};
 /// The protocol's name in metrics and messages.
 pub(in crate::server) const PROTOCOL: &str = "kafka";
 
-/// The name of an API in metrics and messages. Those that aren't offered share one.
+/// The name of an API in metrics and messages. All APIs that aren't offered are called "unknown".
 pub(super) fn method_name(api: Option<ApiKey>) -> &'static str {
     api.map_or("unknown", ApiKey::name)
 }
 
-/// The listeners for Kafka's clients, and their topics.
+/// The listeners for Kafka's clients, and the defaults for topics and groups.
 #[derive(Debug)]
 pub(crate) struct KafkaConfig {
     pub(crate) listeners: Vec<(TcpListener, Endpoint)>,
@@ -65,21 +65,24 @@ pub(in crate::server) struct Broker {
     pub(super) admission: Admission,
     pub(super) topics: TopicDefaults,
     pub(super) groups: Arc<Coordinator>,
-    /// The memory for requests, for the elements of their arrays, and for decoding their batches. A request holds its
-    /// share of each while it waits for the next, so one budget for all could deadlock.
+    /// This budget and the next two limit the memory for the bytes of requests, for the decoded elements of their
+    /// arrays, and for decoding their record batches. A request keeps its share of one budget while it waits for the
+    /// next, so a single budget for all three could deadlock.
     pub(super) request_budget: ByteBudget,
     pub(super) element_budget: ByteBudget,
     pub(super) decoding_budget: ByteBudget,
-    /// The memory for the elements of fetches. They hold it while they wait, so no other request depends on it.
+    /// Limits the memory for the decoded elements of fetches. A fetch holds that memory during its long poll, so
+    /// fetches have a budget of their own and can't hold up other requests.
     pub(super) fetch_budget: ByteBudget,
-    /// The memory for the partitions that connections watch between their fetches. Nobody waits for it.
+    /// Limits the memory for the partitions that connections remember between their fetches. A connection never waits
+    /// for this budget, but forgets its partitions if there is no room.
     pub(super) watch_budget: ByteBudget,
-    /// One permit for each batch that is decompressed ahead of its turn.
+    /// Limits how many batches are decompressed in advance. Each such batch holds one permit.
     pub(super) decompressions: Arc<Semaphore>,
     pub(super) response_budget: ResponseBudget,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
-    /// The metrics of each API, in the order of [`ApiKey::ALL`], and then of all that aren't offered.
+    /// The metrics of each API, in the order of [`ApiKey::ALL`]. One more entry counts all APIs that aren't offered.
     metrics: Vec<MethodMetrics>,
 }
 
@@ -121,14 +124,15 @@ impl Broker {
         &self.metrics[api.map_or(ApiKey::ALL.len(), |api| api as usize)]
     }
 
-    /// The protocol of the cluster whose versions of Kafka's APIs are offered. A client that moves from a newer node to
-    /// an older one would otherwise fail the requests that it has already encoded.
+    /// Returns the cluster protocol of the oldest node, which decides the versions of Kafka's APIs that are offered. If
+    /// a newer node offered more, a client that moves to an older node would fail the requests that it has already
+    /// encoded.
     pub(super) fn offered_protocol(&self) -> u32 {
         let state = self.logs.set().map(|set| set.backend.watch_state().current());
         state.unwrap_or_default().older_protocol.unwrap_or(u32::MAX)
     }
 
-    /// Has to run as long as the server does.
+    /// Runs the group coordinator. This future has to be polled for as long as the server runs.
     pub(in crate::server) async fn coordinate(&self) -> Infallible {
         self.groups.run().await
     }

@@ -1,4 +1,4 @@
-//! One request: who sends it, and which logs its topics and partitions are.
+//! The context of one request: who has sent it, what that caller may do, and which logs its partitions stand for.
 
 use std::fmt::{self, Display};
 use std::net::SocketAddr;
@@ -14,7 +14,8 @@ use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs, ServiceError};
 
-/// How many partitions of a request are looked up at a time. Above 30, `join_all` allocates for each.
+/// How many partitions of a request are looked up at a time. With more than 30 futures, `join_all` allocates memory for
+/// each one.
 const CONCURRENT_LOOKUPS: usize = 30;
 
 /// The client of a connection: its address, endpoint and certificate.
@@ -32,13 +33,13 @@ pub(super) struct Call<'a> {
     pub(super) client: &'a Client,
     pub(super) caller: &'a Caller,
     pub(super) client_id: &'a str,
-    /// Empty until [`Call::catalog`] is first called.
+    /// The catalog as of this request. It is read when [`Call::catalog`] is first called.
     pub(super) confirmed: OnceCell<Result<Arc<Catalog>, Box<ServiceError>>>,
 }
 
 impl Call<'_> {
-    /// The catalog with all that was acknowledged before this request, but without the request's own changes. In a
-    /// cluster that takes a round trip to a quorum, so all groups, topics and partitions of a request share it.
+    /// Returns a catalog that has every change which was acknowledged before this request, but not the request's own
+    /// changes. In a cluster this takes a round trip to a quorum, so it is read only once for each request.
     pub(super) async fn catalog(&self) -> Result<Arc<Catalog>, ServiceError> {
         let read = async || self.set.backend.read_barrier().await.map_err(Box::new);
         self.confirmed.get_or_init(read).await.clone().map_err(|error| *error)
@@ -54,7 +55,7 @@ impl Call<'_> {
         }
     }
 
-    /// Like [`Call::topic_name`], if the caller may do this with the topic.
+    /// Like [`Call::topic_name`], but fails unless the caller has the permission for `action` on the topic.
     pub(super) fn topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
         let name = self.topic_name(topic)?;
         match self.caller.require(&name, action) {
@@ -64,13 +65,14 @@ impl Call<'_> {
         }
     }
 
-    /// Like [`Call::topic_name`], if the caller has any permission on the topic.
+    /// Like [`Call::topic_name`], but fails unless the caller has at least one permission on the topic.
     pub(super) fn visible_topic(&self, topic: &str) -> Result<LogName, Failure> {
         let name = self.topic_name(topic)?;
         if self.caller.may_see(&name) { Ok(name) } else { self.topic(topic, Action::Consume) }
     }
 
-    /// Like [`Call::topic`], for a topic that has to exist. As in Kafka, an invalid name is just an unknown one.
+    /// Like [`Call::topic`], for a request that needs an existing topic. As in Kafka, an invalid name is reported as an
+    /// unknown topic.
     pub(super) fn existing_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
         self.topic(topic, action).map_err(|failure| match failure.code {
             code::INVALID_TOPIC_EXCEPTION => {
@@ -80,7 +82,7 @@ impl Call<'_> {
         })
     }
 
-    /// Like [`Call::existing_topic`], if this server leads the partitions.
+    /// Like [`Call::existing_topic`], but fails unless this server is the leader.
     pub(super) fn led_topic(&self, topic: &str, action: Action) -> Result<LogName, Failure> {
         let name = self.existing_topic(topic, action)?;
         self.set
@@ -90,7 +92,7 @@ impl Call<'_> {
             .ok_or_else(|| code::NOT_LEADER_OR_FOLLOWER.into())
     }
 
-    /// The log of a partition. One that this server knows needs no quorum.
+    /// Looks up the log of a partition. A quorum is asked only if this server's cached catalog doesn't have the log.
     pub(super) async fn partition(
         &self,
         topic: &Result<LogName, Failure>,
@@ -101,7 +103,7 @@ impl Call<'_> {
         let mut id =
             self.set.backend.cached_catalog().and_then(|catalog| Some(catalog.get(&name).ok()?.id));
         if id.is_none() && self.set.backend.is_replicated() && !name.is_default() {
-            // The box keeps this rare case out of the future of every append.
+            // Boxing this rarely used future keeps the future of every append small.
             let catalog = Box::pin(self.catalog()).await?;
             let log = catalog.get(&name).map_err(LogError::from);
             id = Some(log.map_err(ServiceError::from)?.id);
@@ -109,8 +111,8 @@ impl Call<'_> {
         Ok(self.set.handle(&name, id).await?)
     }
 
-    /// The logs of all partitions that a consumer names, in the request's order. After a crash the first lookup of a
-    /// log recovers it, so several run at a time, and their syncs overlap.
+    /// Looks up the logs of all partitions that a consumer names, in the order of the request. After a crash, the first
+    /// lookup of a log recovers it. Several lookups therefore run at a time, so that their syncs overlap.
     pub(super) async fn consumed_partitions<T>(
         &self,
         topics: &Topics<T>,
@@ -130,7 +132,8 @@ impl Call<'_> {
         logs
     }
 
-    /// Checks the name of a group, which its cursors have, and the permission to use it.
+    /// Checks that the group's name is valid, and that the caller may use the group. The name also serves as the name
+    /// of the group's cursors.
     pub(super) fn check_group(&self, group: &str) -> Result<(), Failure> {
         GroupChange::check_name(group)
             .map_err(|error| code::INVALID_GROUP_ID.because(error.to_string()))?;
@@ -138,7 +141,7 @@ impl Call<'_> {
     }
 }
 
-/// The subject of a failure, for the server's log.
+/// What a failure is about, as the server's log names it.
 #[derive(Clone, Copy)]
 pub(super) enum Resource<'a> {
     Topic(&'a str),
@@ -166,12 +169,12 @@ pub(super) fn partition_entry<'a>(
     catalog.get(&topic.partition(index)?).ok()
 }
 
-/// The logs of a topic, up to the first one that is missing.
+/// Returns the logs of a topic's partitions in order, up to the first partition that is missing.
 pub(super) fn partitions<'a>(catalog: &'a Catalog, topic: &LogName) -> Vec<&'a LogEntry> {
     (0..).map_while(|index| partition_entry(catalog, topic, index)).collect()
 }
 
-/// The names of all topics. The default log isn't listed, since its name is none that Kafka allows.
+/// Returns the names of all topics. The default log isn't listed, because its name isn't a valid topic name in Kafka.
 pub(super) fn topics(catalog: &Catalog) -> impl Iterator<Item = &LogName> {
     catalog
         .logs()

@@ -1,6 +1,20 @@
-//! Serves one connection. Responses come in the order of the requests.
+//! Serves one connection. Kafka's protocol demands that responses come in the order of the requests.
 //!
-//! Produce requests are read ahead, so that their batches share a sync. Any other request waits for those before it.
+//! Each request goes through these steps:
+//!
+//! 1. [`FrameReader`] reads its bytes. The request is decoded, and memory is reserved for its elements.
+//! 2. A produce request hands its batches to their logs, and joins the queue `in_flight`. The connection reads the next
+//!    request without waiting for the sync, so that consecutive batches can share one sync.
+//! 3. When the oldest request in that queue is complete, its response is sent. Later requests wait in the queue even if
+//!    they are complete already, which keeps the responses in order.
+//! 4. Any other request first waits until the queue is empty, and is then served alone. No further request is served
+//!    until its response is sent, even if it is a fetch that waits for records.
+//!
+//! Reading ahead has one danger. If a batch fails with a transient error, the client retries it, and the batches that
+//! it has sent in the meantime could be stored ahead of the retry. After such an error the connection therefore reads
+//! no more requests. It sends the responses that are still due and closes, and the client sends the remaining batches
+//! again on a new connection. [`Unacknowledged`] keeps the order of an idempotent producer's batches that were read
+//! already.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -38,20 +52,22 @@ use crate::server::rejection_log::RejectedRequest;
 /// The most produce requests of a connection that wait for their sync.
 const MAX_IN_FLIGHT: usize = 256;
 
-/// Kafka's clients keep idle connections for up to nine minutes, which is nine times the default of `--idle-timeout`.
+/// A Kafka connection may be idle for this many times `--idle-timeout`. Clients keep idle connections for up to nine
+/// minutes, which is nine times the default of that flag.
 const IDLE_FACTOR: u32 = 10;
 
-/// The delay before a login is rejected. Clients retry at once.
+/// The delay before a login is rejected. Clients retry at once, so without it they would do so in a busy loop.
 const REJECTION_DELAY: Duration = Duration::from_secs(1);
 
-/// How long a client may take to close its end. Closing with unread requests would discard the last responses.
+/// How long the server waits for the client to close its end. Closing a socket that has unread requests resets the
+/// connection, which would discard the last responses.
 const LINGER: Duration = Duration::from_secs(1);
 
 /// Why a connection ends.
 enum End {
-    /// Nothing worth a warning: the client has gone, or will connect again.
+    /// The client has gone, or will connect again. Nothing is logged.
     Quiet,
-    /// The client has broken a rule.
+    /// The client has broken a rule or exceeded a limit. The reason is logged as a warning.
     Violation(String),
 }
 
@@ -64,13 +80,13 @@ impl From<io::Error> for End {
     }
 }
 
-/// A request until its response is sent.
+/// What a request holds from when it is decoded until its response is sent.
 struct Open {
-    /// `None` if it isn't offered.
+    /// `None` if the request's API isn't offered.
     api: Option<ApiKey>,
     started: Instant,
     element_memory: Reservation,
-    /// Empty unless the handler has reserved it.
+    /// The memory for the response, if the handler has reserved it. Otherwise it is reserved when the response is sent.
     response_memory: ResponseReservation,
     _held: (OpenCall, Reservation),
 }
@@ -78,7 +94,7 @@ struct Open {
 struct InFlight {
     open: Open,
     request: Accepted,
-    /// `acks=0` has none. Closing the connection is the only way to report an error then.
+    /// False for `acks=0`. Closing the connection is then the only way to report an error.
     wants_response: bool,
 }
 
@@ -95,9 +111,10 @@ struct Connection<'a, S> {
     shutdown: Shutdown,
     /// The header of the last request.
     header: Header,
-    /// Whether the client will retry a batch. Those that it has sent since would overtake it, so no more are read.
+    /// True once no more requests are to be read. The usual cause is that the client will retry a batch, which the
+    /// batches that it has sent since then must not overtake.
     is_ending: bool,
-    /// The protocol of the cluster whose versions were offered to this client, if it has asked.
+    /// The cluster protocol whose API versions were offered to this client. `None` until it sends ApiVersions.
     offered_protocol: Option<u32>,
 }
 
@@ -144,7 +161,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let mut shutdown = self.shutdown.clone();
         let idle_timeout = self.broker.config.idle_timeout.saturating_mul(IDLE_FACTOR);
         let mut expired = pin!(sleep_until(self.login.deadline));
-        // With a waker of its own, this isn't polled for each request.
+        // `FuturesUnordered` gives this future a waker of its own, so that it isn't polled again for each request.
         let mut ending = FuturesUnordered::from_iter([async {
             tokio::select! {
                 () = shutdown.requested() => {}
@@ -179,14 +196,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         End::Quiet
     }
 
-    /// Sends the response to the oldest produce request, and to all after it that are done.
+    /// Sends the response to the oldest produce request, and then to the following ones as far as they are complete.
     async fn acknowledge(&mut self, response: Writer) -> Result<(), End> {
         let mut next = Some(response);
         while let Some((response, InFlight { open, wants_response, .. })) =
             next.and_then(|response| Some((response, self.in_flight.pop_front()?)))
         {
-            // Closing the connection for one damaged log would lose the batches for healthy ones. A transient storage
-            // error ends it through `causes_retry`.
+            // With `acks=0`, a failure closes the connection. Storage errors are exempt, because closing it for one
+            // damaged log would lose the batches for healthy logs. A transient storage error still ends the connection,
+            // through `causes_retry`.
             let has_failed = ![NONE, KAFKA_STORAGE_ERROR].contains(&response.main_error);
             self.is_ending |= response.causes_retry;
             self.finish(open, response, wants_response).await?;
@@ -207,7 +225,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         Ok(())
     }
 
-    /// Sends a response, which counts towards a budget meanwhile.
+    /// Records a request's metrics and rejections, and sends its response if `is_sent` is true. The response counts
+    /// towards a memory budget while it is being written.
     async fn finish(
         &mut self,
         mut open: Open,
@@ -217,7 +236,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if is_sent && open.response_memory.is_empty() {
             let n_bytes = response.bytes.len().saturating_sub(open.element_memory.n_bytes());
             let Ok(memory) = self.broker.response_budget.try_reserve(None, n_bytes) else {
-                // The connection ends, and no later response may take this one's place.
+                // The client would take the next response for the one that is dropped here, so none may be sent.
                 self.in_flight.clear();
                 let reason = "the response is too large for the memory that is left, \
                               because clients haven't read earlier responses";
@@ -252,7 +271,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if self.shutdown.is_requested() || started >= self.login.deadline {
             return Err(End::Quiet);
         }
-        // An older node has appeared since, so the client has to connect again and ask for the versions.
+        // A node of an older version has appeared since the client asked for the API versions. Closing the connection
+        // makes the client ask again.
         if self.offered_protocol.is_some_and(|offered| offered > self.broker.offered_protocol()) {
             return Err(End::Quiet);
         }
@@ -261,7 +281,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
         let (DecodedRequest { request, .. }, mut element_memory) = self.admit(bytes).await?;
         let api = self.header.api();
-        // These wait for a whole rebalance, and what they keep counts in their group's memory.
+        // These requests may wait for a whole rebalance, so they release their reservations. The data that they leave
+        // in the group counts towards the group's memory limit instead.
         if matches!(api, Some(ApiKey::JoinGroup | ApiKey::SyncGroup)) {
             reservation = Reservation::default();
             element_memory = Reservation::default();
@@ -308,7 +329,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if is_last { Err(End::Quiet) } else { Ok(()) }
     }
 
-    /// Decodes a request, and reserves memory for its elements. While it waits for that, only its bytes are kept.
+    /// Decodes a request, and reserves memory for its elements. If the request has to wait for that memory, the decoded
+    /// form is dropped during the wait, and the bytes are decoded again afterwards.
     async fn admit(&mut self, bytes: Bytes) -> Result<(DecodedRequest, Reservation), End> {
         let decoded =
             DecodedRequest::of(bytes.clone(), &mut self.header).map_err(End::Violation)?;
@@ -323,11 +345,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
         drop(decoded);
         let started = Instant::now();
-        // The connection's own requests may hold the memory.
+        // This connection's produce requests may hold the memory, and release it only when they are acknowledged.
         self.drain().await?;
         let memory = tokio::select! {
             memory = budget.reserve(element_bytes) => memory,
-            // A producer with `acks=0` doesn't stay for a response.
+            // A producer with `acks=0` may close the connection right after sending, and its batches still count.
             () = self.frames.closed(&mut self.stream), if api != Some(ApiKey::Produce) => return Err(End::Quiet),
             () = self.shutdown.requested() => return Err(End::Quiet),
         };
@@ -335,7 +357,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         Ok((decoded.limit_wait(budget, started.elapsed()), memory))
     }
 
-    /// A request that waits is given up with its connection. Any other is completed.
+    /// Serves a request other than Produce, ApiVersions and those of SASL. A request that may wait for long is
+    /// abandoned if the client disconnects, the server stops or the login expires. Others run to completion.
     async fn respond(
         &mut self,
         request: Other,
@@ -345,12 +368,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             request,
             Other::Fetch(_) | Other::ListOffsets(_) | Other::JoinGroup(..) | Other::SyncGroup(..)
         );
-        // These would wait for a leader that this node can't find. Without the connection, the client asks another one.
+        // On a node that is cut off from its cluster, these requests would wait for a leader that the node can't find.
+        // Closing the connection makes the client ask another node.
         let needs_leader =
             matches!(request, Other::Metadata { .. } | Other::Fetch(_) | Other::ListOffsets(_));
         let call = call(self.broker, self.client, &self.login, &self.header)?;
         let mut node = call.set.backend.watch_state();
-        // A client would keep asking here, whatever the error.
+        // Whatever error FindCoordinator returns, the client would keep asking this node, so the connection is closed.
         self.is_ending |=
             matches!(request, Other::FindCoordinator { .. }) && node.current().is_cut_off;
         tokio::select! {
@@ -363,7 +387,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
     }
 
-    /// Returns whether the login has succeeded.
+    /// Serves SaslAuthenticate, and returns whether the login has succeeded.
     async fn authenticate(&mut self, message: &[u8], out: &mut Writer) -> bool {
         let lifetime = self.login.authenticate(message);
         if lifetime.is_err() {
@@ -378,7 +402,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         lifetime.is_ok()
     }
 
-    /// The response is empty, and a failure has none.
+    /// Checks a token that came as raw bytes. Success is reported by an empty response, and failure by closing the
+    /// connection.
     async fn authenticate_bare(&mut self, message: &[u8]) -> Result<(), End> {
         if !self.authenticate(message, &mut Writer::bare()).await {
             return Err(End::Quiet);
@@ -388,7 +413,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     }
 }
 
-/// While the logs are being opened, the client is made to connect again, perhaps to another node.
+/// Builds the context of a request. This fails while the server is still opening its logs, which closes the connection
+/// and makes the client connect again, perhaps to another node.
 fn call<'a>(
     broker: &'a Broker,
     client: &'a Client,
@@ -413,13 +439,13 @@ fn no_login() -> End {
     )
 }
 
-/// Counts a request that the server can't serve, and so ends without a response.
+/// Counts a request that the server can't serve at present. Its connection is closed without a response.
 fn unavailable(broker: &Broker, header: &Header) -> End {
     broker.metrics(header.api()).answered(BROKER_NOT_AVAILABLE.name);
     End::Quiet
 }
 
-/// Waits for the response to the oldest request; forever if there is none.
+/// Waits for the response to the oldest produce request. Never returns if no request is in flight.
 async fn first_response(in_flight: &mut VecDeque<InFlight>) -> Writer {
     match in_flight.front_mut() {
         Some(first) => first.request.response.as_mut().await,

@@ -1,6 +1,7 @@
 //! Decodes a request, and estimates the memory that serving it takes.
 //!
-//! A partition has a few bytes in a request, but hundreds while a fetch waits for it.
+//! The length of a request says little about that memory. For example, a partition takes a few bytes in a fetch
+//! request, but hundreds while the fetch waits for records.
 
 use std::time::Duration;
 
@@ -11,11 +12,11 @@ use super::protocol::reader::{Malformed, Reader};
 use super::protocol::request::{Header, Other, Request};
 use crate::server::limits::byte_budget::ByteBudget;
 
-/// The memory that an element of an array takes while its request is served, its part of the response included. A
-/// longer response reserves the rest when it is sent.
+/// The estimated memory that one element of an array takes while its request is served, including its part of the
+/// response. A response that is longer reserves the difference when it is sent.
 const ELEMENT_BYTES: usize = 768;
 
-/// The elements that need no reservation, so that heartbeats and small fetches never wait for memory.
+/// This many elements need no reservation, so that heartbeats and small fetches never wait for memory.
 const N_FREE_ELEMENTS: usize = 64;
 
 /// The longest wait of a fetch while memory is short. Without any wait, idle consumers would poll in a busy loop.
@@ -28,7 +29,7 @@ pub(super) struct DecodedRequest {
 }
 
 impl DecodedRequest {
-    /// Sets `header` even if the rest is malformed. The error says what is.
+    /// Decodes a request. `header` is set even if the body is malformed, and the error says what is wrong.
     pub(super) fn of(bytes: Bytes, header: &mut Header) -> Result<DecodedRequest, String> {
         let mut reader = Reader::new(bytes);
         *header = Header::decode(&mut reader)
@@ -41,10 +42,13 @@ impl DecodedRequest {
         Ok(DecodedRequest { request, element_bytes })
     }
 
-    /// Limits the wait of a fetch that has reserved its memory from `budget`.
+    /// Shortens the long poll of a fetch that has reserved its memory from `budget`. Other requests are unchanged.
     ///
-    /// Long waits hold at most half of the budget, so that other fetches can take turns with the rest. The wait for
-    /// memory counts towards the fetch's own. Otherwise queued fetches would each wait in turn.
+    /// Once more than half of the budget is reserved, a fetch that needs memory may wait only for [`SHORT_WAIT`]. Long
+    /// polls thus hold at most half of the budget, and the other fetches take turns with the rest.
+    ///
+    /// `waited` is how long the fetch has waited for memory, and is subtracted from its long poll. Otherwise each
+    /// queued fetch would add a full wait to the delay of those behind it.
     pub(super) fn limit_wait(mut self, budget: &ByteBudget, waited: Duration) -> DecodedRequest {
         if let Request::Other(Other::Fetch(fetch)) = &mut self.request {
             let is_short = self.element_bytes > 0 && budget.reserved_bytes() > budget.free_bytes();

@@ -1,9 +1,10 @@
-//! Decompresses produced batches ahead of their turn, on all cores: those of one topic in a request, and those of
-//! different connections.
+//! Decompresses produced batches in advance and in parallel. This covers the batches of one topic in a request, and the
+//! batches of different connections.
 //!
-//! The length of a compressed batch's records is unknown, and reserving the most that they may take lets only one batch
-//! run at a time. So each is first tried with a low limit, under one of the broker's permits. A batch that fails here,
-//! for whatever reason, is left to its turn, which has the full limit and reports errors.
+//! The uncompressed length of a batch isn't known beforehand. Reserving the most memory that a batch may take would let
+//! only one batch be decompressed at a time. So each batch is first tried here with a low limit, while it holds one of
+//! the broker's permits. If that fails for any reason, the produce handler decompresses the batch again when it gets to
+//! it. The handler uses the full limit, and reports errors.
 //!
 //! Invariant: a request waits for a permit only while it holds none, so requests can't deadlock.
 
@@ -17,16 +18,16 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::protocol::batch::RecordBatch;
 
-/// The low limit. With their default settings, clients make no larger batches.
+/// The most bytes to which a batch is decompressed in advance. With default settings, clients make no larger batches.
 const MAX_BYTES: usize = 1 << 20;
 
-/// A batch without compression, and the permit that stands for its memory.
+/// A decompressed batch, and the permit that accounts for its memory.
 pub(super) type Decompressed = (RecordBatch, OwnedSemaphorePermit);
 
 pub(super) struct Decompressor<'a> {
     permits: &'a Arc<Semaphore>,
     waiting: slice::Iter<'a, (i32, Bytes)>,
-    /// `None` for a batch that isn't compressed.
+    /// The running decompressions, in the order of their batches. `None` stands for a batch that isn't compressed.
     started: VecDeque<Option<JoinHandle<Option<Decompressed>>>>,
 }
 
@@ -35,7 +36,8 @@ impl<'a> Decompressor<'a> {
         Decompressor { permits, waiting: batches.iter(), started: VecDeque::new() }
     }
 
-    /// The next batch, if it could be decompressed. The previous one has to be dropped by now.
+    /// Returns the next batch, or `None` if it isn't compressed or couldn't be decompressed here. The caller must have
+    /// dropped the previous batch and its permit, because this call may wait for a permit.
     pub(super) async fn next(&mut self) -> Option<Decompressed> {
         if self.started.is_empty() {
             let (_, bytes) =

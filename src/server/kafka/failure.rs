@@ -1,14 +1,15 @@
-//! The one table from the errors of a log to Kafka's error codes.
+//! Maps the errors of a log to Kafka's error codes.
 
 use super::protocol::error_code::{self as code, ErrorCode, Failure};
 use crate::log::{CatalogError, LogError, ProducerError};
 use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
 
-/// The failure of a request about a partition.
+/// Maps an error to the codes of requests about a partition, such as Produce and Fetch.
 impl From<ServiceError> for Failure {
     fn from(error: ServiceError) -> Failure {
         let mut failure = code_of(&error).because(format!("{error}; {}", error.hint()));
-        // A damaged or failed log rejects the next batch as well. Any other storage error may clear.
+        // A damaged or failed log rejects the next batch as well. Any other storage error may go away, so the next
+        // batch could succeed and overtake this one.
         let is_permanent = matches!(error, ServiceError::Damaged(_) | ServiceError::Failed(_));
         failure.is_transient |= failure.code == code::KAFKA_STORAGE_ERROR && !is_permanent;
         failure
@@ -18,7 +19,7 @@ impl From<ServiceError> for Failure {
 fn code_of(error: &ServiceError) -> ErrorCode {
     match error {
         ServiceError::OutOfRange { .. } => code::OFFSET_OUT_OF_RANGE,
-        // Unlike a storage error, this one reaches the application.
+        // Clients pass this code on to the application, whereas they would keep retrying after a storage error.
         ServiceError::Corrupt(_) | ServiceError::Lost { .. } => code::CORRUPT_MESSAGE,
         ServiceError::RecordTooLarge { .. } | ServiceError::BatchTooLarge { .. } => {
             code::MESSAGE_TOO_LARGE
@@ -53,7 +54,7 @@ fn code_of(error: &ServiceError) -> ErrorCode {
             | CatalogError::Full { .. } => code::POLICY_VIOLATION,
             _ => code::KAFKA_STORAGE_ERROR,
         },
-        // After these errors, nothing was done, and another node may serve the request.
+        // These errors mean that the request had no effect, and that another node may be able to serve it.
         _ => match error.code() {
             NO_LEADER | TAKES_NO_PART | UPGRADE_NEEDED | "starting" | "closed" | "catching_up" => {
                 code::NOT_LEADER_OR_FOLLOWER
@@ -78,13 +79,15 @@ pub(super) fn of_coordinator(error: ServiceError) -> Failure {
     Failure { code, ..failure }
 }
 
-/// The failure of one partition in a commit. Clients retry only the coordinator's codes, so a transient one gets those.
+/// Maps the error of one partition in an offset commit. Clients retry a commit only after one of the coordinator's
+/// codes, so a transient error is reported with those.
 pub(super) fn of_committed_log(error: ServiceError) -> Failure {
     let failure = Failure::from(error.clone());
     if failure.is_transient { of_coordinator(error) } else { failure }
 }
 
-/// The failure of a request that manages a topic.
+/// Maps an error to the codes of requests that manage topics. Clients send these to the controller, which is the
+/// leader.
 pub(super) fn of_controller(error: ServiceError) -> Failure {
     let failure = Failure::from(error);
     match failure.code {

@@ -1,4 +1,4 @@
-//! Reads the requests of a connection, each of which follows its length.
+//! Splits the input of a connection into requests. Each request is preceded by its length in four bytes.
 
 use std::io;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 /// The size of the read buffer. A request up to this size needs no reservation, so heartbeats never wait for memory.
 pub(super) const BUFFER_BYTES: usize = 16 << 10;
 
-/// A request, and its share of the memory for all requests.
+/// The bytes of a request, and their reservation in the budget for requests.
 pub(super) type Frame = (Bytes, Reservation);
 
 /// Reads length-prefixed requests. All methods are cancel safe.
@@ -27,7 +27,7 @@ pub(super) struct FrameReader<'a> {
 
 impl<'a> FrameReader<'a> {
     pub(super) fn new(budget: &'a ByteBudget, timeout: Duration) -> FrameReader<'a> {
-        // Over a century, and yet no overflow when it is added to the time.
+        // The limit is over a century, but small enough that adding it to an `Instant` can't overflow.
         let timeout = timeout.min(Duration::from_secs(u32::MAX.into()));
         FrameReader { buffer: BytesMut::new(), budget, timeout, deadline: None, reservation: None }
     }
@@ -68,7 +68,8 @@ impl<'a> FrameReader<'a> {
         stream: &mut (impl AsyncRead + Unpin),
         end: usize,
     ) -> io::Result<usize> {
-        // A length alone reserves nothing: it may be the first bytes of another protocol.
+        // Memory is reserved only once a full buffer of the request has arrived. The length alone can't be trusted,
+        // because it may be the first bytes of another protocol.
         let end = if self.buffer.len() < BUFFER_BYTES { end.min(BUFFER_BYTES) } else { end };
         if end > BUFFER_BYTES && self.reservation.is_none() {
             self.reservation = Some(self.budget.reserve(end).await);
@@ -105,7 +106,8 @@ impl<'a> FrameReader<'a> {
         }
     }
 
-    /// Waits until the client has closed the connection. That can't be seen past a full buffer.
+    /// Waits until the client has closed the connection. This reads ahead only as far as the buffer has room, so it
+    /// never returns if the client has sent more than that before closing.
     pub(super) async fn closed(&mut self, stream: &mut (impl AsyncRead + Unpin)) {
         while self.buffer.len() < BUFFER_BYTES / 4 {
             if !matches!(self.read(stream, 0).await, Ok(1..)) {

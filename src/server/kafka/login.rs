@@ -1,4 +1,4 @@
-//! Who a connection's client is: by its certificate, or by a token that SASL carries.
+//! Authenticates the client of a connection, by its TLS certificate or by a token that it sends with SASL.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -8,7 +8,7 @@ use super::protocol::error_code::{self as code, Failure};
 use super::protocol::writer::Writer;
 use crate::server::admission::{Admission, Caller, Certificate};
 
-/// The longest time that a timer is set for.
+/// Stands for "no deadline". Longer times are cut to this one, so that adding them to an `Instant` can't overflow.
 const FOREVER: Duration = Duration::from_secs(u32::MAX as u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,8 @@ impl Mechanism {
     fn token(self, message: &[u8]) -> Option<&str> {
         let message = str::from_utf8(message).ok()?;
         match self {
-            // RFC 4616. The password follows two names, which the token makes redundant.
+            // RFC 4616: two user names precede the password. They are ignored, because the password is a token, which
+            // identifies the client.
             Mechanism::Plain => message.splitn(3, '\0').nth(2).map(str::trim_ascii),
             // RFC 7628.
             Mechanism::OAuthBearer => {
@@ -41,11 +42,13 @@ pub(super) struct Login<'a> {
     certificate: Option<&'a Certificate>,
     /// `None` until the client is authenticated.
     pub(super) caller: Option<Caller>,
-    /// When the credentials expire, or the time to present some is over.
+    /// When the connection ends: before a login, at the timeout for logging in, and afterwards, when the credentials
+    /// expire.
     pub(super) deadline: Instant,
-    /// The mechanism of a handshake, until its token comes.
+    /// The mechanism that SaslHandshake has chosen, until the client sends its token.
     mechanism: Option<Mechanism>,
-    /// Whether that token comes without a request around it, as after a handshake of version 0.
+    /// True if the token will come as raw bytes instead of in a SaslAuthenticate request, as it does after version 0 of
+    /// SaslHandshake.
     pub(super) expects_bare_token: bool,
 }
 
@@ -72,7 +75,7 @@ impl<'a> Login<'a> {
         login
     }
 
-    /// Returns how long the credentials last, if they expire.
+    /// Logs the caller in. Returns how long its credentials remain valid, or `None` if they don't expire.
     fn accept(&mut self, caller: Caller) -> Option<Duration> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let lifetime = caller
@@ -92,7 +95,8 @@ impl<'a> Login<'a> {
         out.values(MECHANISMS, |out, (name, _)| out.string(name));
     }
 
-    /// Checks the token, also to renew a login. Returns how long it lasts, if it expires.
+    /// Checks the token of a first login or of a re-authentication, which must be for the same subject. Returns how
+    /// long the token remains valid, or `None` if it doesn't expire.
     pub(super) fn authenticate(&mut self, message: &[u8]) -> Result<Option<Duration>, Failure> {
         self.expects_bare_token = false;
         let mechanism = self.mechanism.take().ok_or(

@@ -1,26 +1,31 @@
-//! Kafka's protocol: stock clients produce, consume in groups and manage topics. `docs/kafka.md` has the mapping.
+//! Serves Kafka's protocol, so that stock clients can produce, consume in groups and manage topics. Each partition is
+//! one log, and a group's offset in a partition is a cursor of that log. `docs/kafka.md` has the whole mapping.
 //!
-//! Each part imports only those before it:
+//! Each module imports only those above it in this list:
 //!
 //! ```text
-//! protocol        bytes: requests, record batches, compression, error codes. No I/O
-//! failure         the error code for an error of a log
-//! groups          the state machine of a consumer group, and the coordinator that stores and times it
-//! broker          what all connections share
-//! call            one request: its caller, and the topics that it may use
-//! watched         the partitions that a connection fetches, between its requests
+//! protocol        encodes and decodes requests, record batches and error codes, without I/O
+//! failure         maps the errors of a log to Kafka's error codes
+//! groups          the state machine of a consumer group, and the coordinator that runs it
+//! broker          the state that all connections share
+//! call            the context of one request: its caller, and the topics that it may use
+//! watched         remembers the partitions that a connection fetches, between its requests
 //! decompressor    decompresses produced batches on all cores
-//! api             the handlers
-//! decoded         a decoded request, and the memory for its elements
-//! frames, login   a connection's input, and its SASL exchange
-//! connection      serves requests in order
+//! unacknowledged  tracks the batches of idempotent producers that are in flight or have failed
+//! api             the handlers of the requests
+//! decoded         decodes a request, and estimates the memory that serving it takes
+//! frames, login   read a connection's requests, and authenticate its client
+//! connection      serves the requests of one connection in order
 //! ```
 //!
 //! Invariants
-//! - A malformed request closes its connection, and nothing else. Memory is reserved before it is allocated.
-//! - Only the leader serves partitions and groups. Only a response that is linearizable names the end of a log as an
-//!   error or as an offset to start from.
-//! - An append whose outcome is unknown is never reported as "not leader", which clients take for "not stored".
+//! - A malformed request closes its own connection and affects nothing else. Memory is reserved from a budget before it
+//!   is allocated.
+//! - Only the leader serves partitions and groups. A response that tells a client where to start reading, or that its
+//!   offset is past the end of a log, comes from a linearizable read. A deposed leader could otherwise make a consumer
+//!   move to a wrong position.
+//! - An append whose outcome is unknown is never reported as "not leader", because clients take that error to mean that
+//!   the batch wasn't stored.
 
 mod api;
 mod broker;

@@ -1,7 +1,11 @@
-//! The batches of a connection's idempotent producers that are in flight or have failed.
+//! Tracks the batches of a connection's idempotent producers that are in flight or have failed.
 //!
-//! A producer that a log doesn't know may start at any sequence. But a batch behind one of these must not, or it would
-//! overtake that one. A failed batch stays listed, since its client may have sent more before it saw the response.
+//! A log normally keeps a producer's batches in order by rejecting a gap in their sequence numbers. But a producer that
+//! the log doesn't know yet may start at any sequence. If its first batch fails, the log would accept the second one as
+//! the start, and the second batch would overtake the first.
+//!
+//! So a batch may be a producer's start only if no earlier batch of that producer and partition is listed here. A
+//! failed batch stays listed, because the client may have sent more batches before it saw the error.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
@@ -9,13 +13,14 @@ use std::ops::RangeInclusive;
 
 use crate::locks::Mutex;
 
-/// The failures after which a connection ends. This bounds the list, and clients connect again.
+/// A connection is closed after this many failed batches, which bounds the list. The client then connects again.
 const MAX_FAILURES: usize = 4096;
 
 /// A producer's batch for a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct BatchId {
-    /// A hash of the topic, the partition, and the producer's id and epoch. A batch may fail for lack of a log.
+    /// A hash of the topic, the partition, and the producer's id and epoch. The log's id can't be used, because a batch
+    /// may fail for the very reason that its log doesn't exist.
     stream: u64,
     sequence: i32,
 }
@@ -43,7 +48,8 @@ impl State {
 }
 
 impl Unacknowledged {
-    /// Lists a batch. Returns its id, and whether an earlier batch of its producer and partition is listed.
+    /// Adds a batch to the list. Returns its id, and whether an earlier batch of the same producer and partition is
+    /// listed.
     pub(super) fn add(
         &self,
         partition: (&str, i32),
@@ -52,7 +58,8 @@ impl Unacknowledged {
         let stream = self.hasher.hash_one((partition, producer_id, epoch));
         let id = BatchId { stream, sequence };
         let mut state = self.state.lock();
-        // Clients retry in order. So the later batches will come again, and a retry shows that earlier ones won't.
+        // Clients retry batches in order. Listed batches with later sequences will therefore be sent again, and are
+        // removed. If this batch is a retry, the earlier ones won't be sent again, so they are removed too.
         let is_retry = state.batches.contains(&id);
         state.remove(stream, if is_retry { i32::MIN } else { sequence }..=i32::MAX);
         state.batches.insert(id);
@@ -60,7 +67,8 @@ impl Unacknowledged {
         (id, previous.is_some_and(|previous| previous.stream == stream))
     }
 
-    /// Notes a batch's outcome. Once one is stored, the log knows the producer, and rejects a gap itself.
+    /// Records a batch's outcome. A stored batch is removed together with all earlier ones, because the log now knows
+    /// the producer and rejects a gap in its sequence numbers by itself.
     pub(super) fn finish(&self, id: BatchId, is_stored: bool) {
         let mut state = self.state.lock();
         if is_stored {

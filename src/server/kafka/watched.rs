@@ -1,10 +1,14 @@
-//! The partitions that a connection fetches, kept between its requests, so that an unchanged one needs neither a lookup
-//! nor a new waiter.
+//! Remembers the partitions that a connection fetches, between its requests.
+//!
+//! A consumer names the same partitions in every fetch, and most of them usually have no new records. So each partition
+//! has an entry that keeps its log and its waiter, which is a future that completes when the log grows. An unchanged
+//! partition then needs neither a lookup nor a new waiter.
 //!
 //! Invariants
-//! - Permissions and leadership aren't cached, and each log is checked against a catalog that has changed.
-//! - There are at most three times as many entries as the last request had partitions. Between requests they count
-//!   towards a budget, and are dropped if that has no room.
+//! - Permissions and leadership are checked for each request. When the catalog has changed, all entries are checked
+//!   against it, so that a deleted log isn't served.
+//! - There are at most three times as many entries as the last request had partitions. Between requests the entries
+//!   count towards a memory budget, and they are dropped if that budget has no room.
 
 use std::collections::HashMap;
 use std::future::pending;
@@ -26,33 +30,34 @@ use crate::service::{LogHandle, ServiceError};
 /// An estimate of the memory of an entry, with its handle, its waiter and its topic's name.
 const BYTES_PER_ENTRY: usize = 2 << 10;
 
-/// The number of an entry, and its log.
+/// The index of an entry in [`Watched::entries`], and the entry's log.
 pub(super) type WatchedLog = (usize, LogHandle);
 
-/// Ends with the number of its entry, once the log has the offset that it waits for.
+/// A future that returns the index of its entry once the log has a record at the awaited offset.
 type Waiter = BoxFuture<'static, Result<usize, ServiceError>>;
 
 #[derive(Default)]
 pub(super) struct Watched {
-    /// The number of each entry, by topic and partition.
+    /// The index of each entry, by topic and partition.
     numbers: HashMap<String, HashMap<i32, usize>>,
     entries: Vec<Entry>,
     waiters: FuturesUnordered<Waiter>,
-    /// The catalog that the entries agree with.
+    /// The catalog against which the entries were last checked.
     catalog: Weak<Catalog>,
     memory: Reservation,
 }
 
 struct Entry {
     log: LogHandle,
-    /// The offset that its waiter waits for, if it has one. The log has all offsets below it.
+    /// The offset that the entry's waiter waits for, if there is a waiter. It may stem from an earlier fetch. The log
+    /// has already reached this offset, so a fetch that wants a lower one needn't wait.
     armed: Option<Offset>,
     /// The offset that the current fetch waits for.
     wanted: Option<Offset>,
 }
 
 impl Watched {
-    /// The logs of all partitions of a request, in its order.
+    /// Returns the logs of all partitions of a request, in its order. Only partitions without an entry are looked up.
     pub(super) async fn resolve(
         &mut self,
         call: &Call<'_>,
@@ -95,7 +100,8 @@ impl Watched {
         (number, self.entries[number].log.clone())
     }
 
-    /// Drops all entries if one's log was deleted, or if the request needs fewer than half of them.
+    /// Drops all entries if the log of any entry was deleted, or if the request has fewer than half as many partitions
+    /// as there are entries.
     fn drop_if_stale(&mut self, call: &Call<'_>, n_partitions: usize) {
         let catalog = call.set.backend.cached_catalog();
         let is_current = |catalog: &Arc<Catalog>| {
@@ -117,7 +123,8 @@ impl Watched {
         })
     }
 
-    /// Waits until one of these entries has its offset, which must not be past its log's next one.
+    /// Waits until the log of one of these entries has a record at the given offset. No offset may be greater than its
+    /// log's next offset.
     pub(super) async fn wait_for_any(
         &mut self,
         awaited: &[(usize, Offset)],
@@ -132,7 +139,8 @@ impl Watched {
             }
         }
         while let Some(woken) = self.waiters.next().await {
-            // The entry of a failed waiter would never wake a fetch again, so `keep_within` drops all.
+            // An entry whose waiter has failed would never wake a fetch again. Clearing `numbers` makes `keep_within`
+            // drop all entries.
             let number = woken.inspect_err(|_| self.numbers.clear())?;
             let entry = &mut self.entries[number];
             match (entry.armed.take(), entry.wanted) {
@@ -151,10 +159,10 @@ impl Watched {
         self.waiters.push(Box::pin(async move { log.wait_for(offset).await.map(|()| number) }));
     }
 
-    /// Ends a request: keeps the entries for the next one, if no waiter has failed and the budget has room.
+    /// Ends a request. The entries are kept for the next one, unless a waiter has failed or the budget has no room.
     pub(super) fn keep_within(&mut self, budget: &ByteBudget) {
         let n_bytes = self.entries.len() * BYTES_PER_ENTRY;
-        // A budget grants less than was asked for, if that is more than it has in all.
+        // The size is compared because a reservation that exceeds the whole budget succeeds with fewer bytes.
         let fits =
             budget.resize(&mut self.memory, n_bytes).is_ok() && self.memory.n_bytes() == n_bytes;
         if !fits || self.numbers.is_empty() {

@@ -1,4 +1,4 @@
-//! The memory of requests that wait and of responses that aren't read, for every API.
+//! Tests that memory is limited for requests that wait and for responses that the client doesn't read, for every API.
 
 use std::sync::Arc;
 
@@ -225,7 +225,7 @@ async fn a_partition_is_looked_up_once_for_all_fetches() {
 #[test]
 fn storage_errors_are_transient_unless_the_log_has_failed() {
     let disk_full = ServiceError::DiskNearlyFull { used_percent: 99, low_percent: 90 };
-    // Only the outer variant counts.
+    // The code depends only on the variant of `ServiceError`, so any cause will do.
     let cause = LogError::Closed;
     for (error, is_transient) in [
         (disk_full, true),
