@@ -15,10 +15,10 @@ use crate::service::DiskUse;
 /// The endpoint type of brokers.
 const BROKERS: i8 = 1;
 
-/// The name of a node's only directory. No interface shows clients its path.
+/// The name that is shown for a node's only data directory. The real path is never shown to clients.
 const DIRECTORY: &str = "/proglog";
 
-/// The bytes of partitions, by topic and number.
+/// The sizes of partitions in bytes, by topic and partition number.
 type Sizes = BTreeMap<String, BTreeMap<u32, u64>>;
 
 pub(super) fn describe(call: &Call<'_>, endpoint_type: i8, out: &mut Writer) {
@@ -32,7 +32,7 @@ pub(super) fn describe(call: &Call<'_>, endpoint_type: i8, out: &mut Writer) {
     nodes.write_all(out, 0).i32(NO_OPERATIONS);
 }
 
-/// Describes this node's own copies. As in Kafka, partitions that don't exist are left out.
+/// Describes the partitions as they are stored on this node. As in Kafka, those that don't exist are left out.
 pub(super) async fn describe_log_dirs(
     call: &Call<'_>,
     wanted: Option<Topics<i32>>,
@@ -76,7 +76,7 @@ async fn measure(
         let of_topic = sizes.entry(log.name.topic().to_owned()).or_default();
         of_topic.insert(log.name.partition_number(), log.size_bytes);
     }
-    // Elsewhere only the metrics show the disk.
+    // The other interfaces show the disk's size and free space only in the metrics, so this needs the same permission.
     let default = LogName::default();
     let log = call.set.handle(&default, None).await.ok();
     let disk =

@@ -12,7 +12,8 @@ use crate::server::kafka::protocol::writer::Writer;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
 
-/// Responds to ApiVersions of this version, with the versions that all nodes of this `protocol` serve.
+/// Responds to an ApiVersions request of this `version`. The response lists the API versions that nodes with the
+/// cluster protocol `protocol` serve.
 pub(in crate::server::kafka) fn versions(version: i16, protocol: u32, out: &mut Writer) {
     out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
     let offered = ApiKey::ALL.iter().filter_map(|api| Some((api, api.versions_in(protocol)?)));
@@ -22,7 +23,8 @@ pub(in crate::server::kafka) fn versions(version: i16, protocol: u32, out: &mut 
     out.throttle(1);
 }
 
-/// Writes the response, and returns the memory that is reserved for it. `None` if the client has to ask another node.
+/// Writes the response, and returns the memory that is reserved for it. Returns `None` if this node can't serve the
+/// request, in which case the connection is closed so that the client asks another node.
 pub(in crate::server::kafka) async fn respond(
     call: &Call<'_>,
     request: Other,

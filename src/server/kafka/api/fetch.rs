@@ -1,4 +1,16 @@
 //! Fetch, with long polling. There are no fetch sessions, so each request names all its partitions.
+//!
+//! A fetch is served in these steps:
+//!
+//! 1. The logs of its partitions are looked up in [`Watched`], which remembers them from the connection's last fetch.
+//! 2. All partitions are read, and a complete response is built. This is called an attempt.
+//! 3. The attempt is sent if it has at least `min_bytes` of records, if the wait is over, or if waiting can't improve
+//!    it because a partition has an error or a size limit has left records out.
+//! 4. Otherwise the attempt releases its memory, and the fetch waits until one of its logs grows, the node's role
+//!    changes or `max_wait_ms` has passed. If the attempt had some records, the fetch first pauses for
+//!    [`ACCUMULATION`], so that the same records aren't read again after every append.
+//! 5. The fetch goes back to step 2. As a shortcut, an attempt without records is kept during the wait, and is sent as
+//!    it is if the wait times out.
 
 use std::time::Duration;
 
@@ -32,22 +44,22 @@ struct Partition {
     log: Result<WatchedLog, Failure>,
 }
 
-/// A response, which may be dropped for a later one.
+/// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
 struct Attempt {
     out: Writer,
-    /// The memory of its records, which is what the upper limits count.
+    /// The memory that the records take. The upper limits on a response apply to this number.
     n_bytes: usize,
-    /// The bytes of its batches as they are sent, which is what `min_bytes` counts.
+    /// The length of the batches as they are sent. `min_bytes` is compared with this number.
     n_batch_bytes: usize,
-    /// Whether waiting can't improve it: it has an error, or a limit has left records out.
+    /// True if waiting can't improve the response, because it has an error or a limit has left records out.
     is_final: bool,
-    /// Whether a partition's records haven't fitted. Later partitions aren't read then.
+    /// True if the records of a partition didn't fit into the response. Later partitions aren't read then.
     is_full: bool,
-    /// The offsets that would add to it, each with the number of its watched log.
+    /// What the fetch can wait for: the index of each watched log, and the offset of the next record to read from it.
     awaited: Vec<(usize, Offset)>,
 }
 
-/// `None` if there is no memory for the response.
+/// Serves a fetch, and returns the memory that is reserved for the response, or `None` if none could be reserved.
 pub(super) async fn fetch(
     call: &Call<'_>,
     request: &Fetch,
@@ -81,7 +93,7 @@ pub(super) async fn fetch(
             return Some(memory);
         }
         let Attempt { n_bytes, awaited, out: response, .. } = attempt;
-        // Only a response without records is kept meanwhile, since others may need the memory.
+        // A response with records isn't kept during the wait, because other fetches may need its memory.
         let unchanged = (n_bytes == 0).then_some(response);
         drop(memory);
         let waited = tokio::select! {
@@ -98,8 +110,8 @@ pub(super) async fn fetch(
     }
 }
 
-/// Timer coalescing: rounds the end of a wait down, by at most a fifth of it. Idle consumers then expire together, which
-/// costs much less than a wake-up for each.
+/// Timer coalescing: rounds the end of a wait down, by at most a fifth of the wait. The fetches of idle consumers then
+/// time out together, which costs much less than a wake-up for each.
 fn coalesce(now: Duration, wait: Duration) -> Duration {
     let end = now + wait;
     let slack = (wait / 5).min(MAX_SLACK);
@@ -166,7 +178,8 @@ async fn read_all(
 }
 
 impl Attempt {
-    /// A partition without new records costs one look at its log's state.
+    /// Reads a partition, unless the consumer is at the end of the log. That common case only checks the log's next
+    /// offset.
     async fn read_if_changed(
         &mut self,
         watched: &WatchedLog,
@@ -180,11 +193,12 @@ impl Attempt {
             return Ok((Chunk { next: info.next, ..Chunk::default() }, info));
         }
         let chunk = self.read(watched, request, max_bytes).await?;
-        // Read last, so that no record is past the high watermark.
+        // The log's state is taken after the records, so that no record is past the reported high watermark.
         Ok((chunk, log.info()))
     }
 
-    /// The first record of a response comes whatever the limits are, or its consumer would stall.
+    /// Reads a partition within the size limits. The first record of a response is returned even if it exceeds them,
+    /// because its consumer could otherwise never get past it.
     async fn read(
         &mut self,
         (number, log): &WatchedLog,
@@ -195,14 +209,15 @@ impl Attempt {
         let room = max_bytes.saturating_sub(self.n_bytes);
         let own_limit = request.max_bytes.max(0) as usize;
         let nothing = Chunk { next: from, ..Chunk::default() };
-        // Read first, so that a record which arrives meanwhile doesn't seem to be left out.
+        // The end is taken before the records, so that a record which arrives meanwhile doesn't seem to have been left
+        // out by a limit.
         let end = log.info().next;
         let chunk = if from == end {
             nothing.clone()
         } else if self.is_full {
             return Ok(nothing);
         } else {
-            // In a cluster, an offset out of range is confirmed by a read index.
+            // In a cluster, `scan` confirms with a read index that an offset is out of range before it says so.
             let max_bytes = room.min(own_limit);
             log.scan(
                 from,
@@ -243,7 +258,8 @@ impl Attempt {
         let content_bytes: u64 = records.iter().map(Record::content_bytes).sum();
         self.n_batch_bytes += out.bytes_with(content_bytes as usize, |out| {
             write_batch(out, records.iter().map(Record::borrowed));
-            // A repair has discarded the rest. Without a marker, the consumer's position would never reach the end.
+            // The offsets up to `next` have no records, for example after a repair. An abort marker moves the consumer
+            // past them. Without it, the consumer's position would never reach the end of the log.
             if records.is_empty() && next.0 > request.offset.cast_unsigned() {
                 write_abort_marker(out, next.0 - 1);
             }

@@ -16,7 +16,7 @@ use crate::server::kafka::protocol::writer::Writer;
 /// The state of a group that only has offsets.
 const EMPTY: &str = "Empty";
 
-/// The type of all groups, as opposed to those of KIP-848.
+/// The type of every group here: it uses the classic rebalance protocol, and not the one of KIP-848.
 const CLASSIC: &str = "classic";
 
 pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
@@ -71,7 +71,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
     };
     let listed = async {
         let mut groups = match call.broker.groups.list().await {
-            // Clients ask every node, and join the lists.
+            // Clients ask every node and merge the lists, so a node that isn't the coordinator returns an empty one.
             Err(failure) if failure.code == code::NOT_COORDINATOR => return Ok(BTreeMap::new()),
             groups => groups?,
         };
@@ -79,7 +79,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         for name in catalog.cursor_names() {
             groups.entry(name.to_owned()).or_insert_with(|| (CONSUMER.to_owned(), EMPTY));
         }
-        // A filter may be long, so it is consulted once for each state.
+        // A filter may be long, so it is evaluated once for each state, and not for each group.
         let states = BTreeSet::from_iter(groups.values().map(|(_, state)| *state));
         let is_listed =
             |state: &&str| admits(&filter.states, state) && admits(&filter.types, CLASSIC);
@@ -103,7 +103,8 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
     }
 }
 
-/// A deletion is a commit from outside the group, so it succeeds only while there are no members.
+/// Deletes a group's offsets. This is done as a commit from outside the group, so it succeeds only while the group has
+/// no members.
 async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
     call.check_group(group)?;
     let claim = (&MemberId::default(), -1);
@@ -115,10 +116,14 @@ async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
     }
 }
 
-/// Passes over plain cursors of the group's name in logs that the caller may not consume: they are someone else's.
+/// Returns the cursor deletions that remove a group.
+///
+/// A log that the caller may not consume can have a cursor with the group's name. If that cursor is one of the group's
+/// offsets, the request is rejected. If it is an ordinary cursor, it belongs to someone else and is left alone, unless
+/// the caller has nothing else to delete, in which case the request is rejected too.
 async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Failure> {
     let confirmed = call.catalog().await.map_err(of_coordinator)?;
-    // The group may have committed while earlier ones of the request were deleted.
+    // The cached catalog may be newer, because this group may have committed while the request deleted other groups.
     let catalog = call.set.backend.cached_catalog().unwrap_or(confirmed);
     let (allowed, others): (Vec<_>, Vec<_>) = catalog
         .logs_with_cursor(group)

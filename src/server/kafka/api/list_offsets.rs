@@ -1,4 +1,5 @@
-//! ListOffsets: the two ends of a partition, the first record of a time, and the one with the greatest timestamp.
+//! ListOffsets. It finds the start or the end of a partition, the first record at or after a given time, or the record
+//! with the greatest timestamp.
 
 use std::ops::{ControlFlow, Range};
 
@@ -20,7 +21,7 @@ const LATEST_TIERED: i64 = -5;
 /// A record's timestamp and offset.
 type Found = (i64, i64);
 
-/// The timestamp and the offset if no record is that new, and after an error.
+/// The timestamp and the offset that are reported if no record matches, and after an error.
 const NOT_FOUND: Found = (-1, -1);
 
 /// How much a search by time reads in one step.
@@ -75,14 +76,17 @@ async fn find(log: &LogHandle, timestamp: i64, budget: &ResponseBudget) -> Resul
         _ => search(log, timestamp, budget).await,
     };
     found.map_err(|error| match error {
-        // Retention has removed the record meanwhile, and the client asks again.
+        // Retention has removed the records during the search. This code makes the client ask again.
         ServiceError::OutOfRange { .. } => code::LEADER_NOT_AVAILABLE.unlogged(),
         error => error.into(),
     })
 }
 
-/// Finds the first record whose producer's time is `timestamp` or later. The log's own times only say where to begin:
-/// they never go back, and a record without a time gets the time of its append.
+/// Finds the first record whose producer's timestamp is `timestamp` or later.
+///
+/// The log can only search its own timestamps, which may differ from the producers': they never decrease, and a record
+/// without a timestamp gets the time of its append. So that search only gives the offset at which to begin, and the
+/// records are scanned from there.
 async fn search(
     log: &LogHandle,
     timestamp: i64,
@@ -97,8 +101,8 @@ async fn search(
     fold(log, from..end, budget, |_, found| is_late(found)).await
 }
 
-/// Finds the first record with the greatest producer's time. None has a greater one than the log's own last time, so
-/// the whole log is read only if no record has that.
+/// Finds the first record with the greatest producer's timestamp. No record's timestamp is greater than the log's own
+/// last timestamp, so a record with that time is searched for first. The whole log is read only if there is none.
 async fn newest(log: &LogHandle, budget: &ResponseBudget) -> Result<Found, ServiceError> {
     let info = log.info();
     if let Some(last_us) = log.details().await?.ends.last_timestamp_us {
@@ -135,7 +139,7 @@ async fn fold(
             let chunk = log.scan(from, limits).await?;
             Ok((chunk.records.iter().map(time_and_offset).try_fold(result, step), chunk.next))
         };
-        // The budget limits concurrent reads. No record outlives the read, so it needs no reservation.
+        // The budget is used only to limit concurrent reads. No record outlives the read, so no memory is reserved.
         let ((folded, next), _) = budget.read(None, read, |_| 0).await?;
         match folded {
             ControlFlow::Continue(so_far) if next > from => result = so_far,

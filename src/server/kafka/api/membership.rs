@@ -15,10 +15,10 @@ use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failur
 use crate::server::kafka::protocol::request::{Join, MemberId, Membership};
 use crate::server::kafka::protocol::writer::Writer;
 
-/// From a second to half an hour.
+/// The session timeouts that a member may ask for: from one second to half an hour.
 const SESSION_TIMEOUTS_MS: RangeInclusive<i32> = 1000..=1_800_000;
 
-/// The most assignors of a member, and the most bytes of its client's id in its own.
+/// The most assignors that a member may have, and the most bytes of the client id with which a member id begins.
 const MAX_PROTOCOLS: usize = 32;
 const MAX_PREFIX_BYTES: usize = 128;
 
@@ -37,7 +37,7 @@ async fn ask(
              have reached their memory limit, or the catalog is full",
         )
     })?;
-    // The groups are dropped when this node ceases to lead.
+    // If this node stops being the leader, it drops its groups, and with them the sender of this reply.
     match reply.await.map_err(|_| code::NOT_COORDINATOR)? {
         Reply::Rejected(error) => Err(error.into()),
         reply => Ok(reply),
@@ -87,7 +87,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
 }
 
 fn new_member_id(client_id: &str) -> String {
-    // The operating system seeds the hashers.
+    // The hashes are random, because `RandomState` is seeded by the operating system.
     let [high, low] = [0, 1].map(|half| RandomState::new().hash_one(half));
     format!(
         "{}-{high:016x}{low:016x}",
@@ -168,7 +168,8 @@ pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], ou
         call.broker.groups.change(group, leave_all).await
     };
     let left = left.await;
-    // A reset right after the response must not find the last member in the catalog. The members have left either way.
+    // The response waits until the group is stored. Otherwise a reset of its offsets right after the response could
+    // still find the last member in the catalog. An error is ignored, because the members have left either way.
     drop(stored.await);
     let group = Resource::Group(group);
     if out.throttle(1).version < 3 {

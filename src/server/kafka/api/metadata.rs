@@ -13,13 +13,13 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::TopicRef;
 use crate::server::kafka::protocol::writer::Writer;
 
-/// Says that the operations which a caller may use aren't listed.
+/// The value of an "authorized operations" field which means that the operations aren't listed.
 pub(super) const NO_OPERATIONS: i32 = i32::MIN;
 
 /// A topic of a response.
 struct Described {
     name: String,
-    /// 0 if it isn't known.
+    /// The topic's id, or 0 if it isn't known.
     id: u128,
     n_partitions: Result<usize, Failure>,
 }
@@ -39,7 +39,8 @@ enum Found {
     Created(LogName),
 }
 
-/// `None` if this node can't reach a quorum. A client would keep asking it, whatever the error.
+/// Serves Metadata. Returns `None` if this node can't reach a quorum, which closes the connection. After any error
+/// code, the client would keep asking this node instead of another one.
 pub(super) async fn describe(
     call: &Call<'_>,
     wanted: Option<BTreeSet<TopicRef>>,
@@ -136,7 +137,7 @@ async fn find_or_create(
         }
         _ if !call.caller.may(&topic, Action::Produce) => Err(unknown
             .because("the topic doesn't exist, and creating it needs the permission `produce`")),
-        // After `LEADER_NOT_AVAILABLE` the client asks again: another one may have created the topic.
+        // `LEADER_NOT_AVAILABLE` makes the client ask again, and by then another client may have created the topic.
         _ => create(call, topic).await.map_err(|failure| match failure.code {
             code::POLICY_VIOLATION => failure,
             code::INVALID_TOPIC_EXCEPTION => Failure { code: unknown, ..failure },

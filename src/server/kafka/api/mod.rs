@@ -1,4 +1,4 @@
-//! The handlers. Each writes its response field by field, in the order of Kafka's specification.
+//! The handlers of the requests. Each writes its response field by field, in the order of Kafka's specification.
 
 mod cleanup_policy;
 mod cluster;

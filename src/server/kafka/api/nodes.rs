@@ -12,11 +12,11 @@ const STANDALONE_ID: i32 = 1;
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) cluster_id: String,
-    /// Of all members, also learners and those that are down.
+    /// The ids of all members, including learners and nodes that are down.
     pub(super) ids: BTreeSet<i32>,
-    /// The available ones that this client can reach, as `HOST:PORT`.
+    /// The addresses, as `HOST:PORT`, of the available nodes that this client can reach.
     pub(super) addresses: BTreeMap<i32, String>,
-    /// `None` unless the client can reach it.
+    /// The leader's id. `None` if there is no leader, or if it has no address for this client.
     pub(super) leader: Option<i32>,
     pub(super) voters: BTreeSet<i32>,
     pub(super) available_voters: BTreeSet<i32>,
@@ -37,7 +37,7 @@ impl Nodes {
         };
         let mut nodes = Nodes { cluster_id: format!("{cluster_id:016x}"), ..Nodes::default() };
         for broker in brokers {
-            // The name stays the same when a node is restarted, moved or replaced.
+            // The id is a hash of the node's name, which stays the same when the node is restarted, moved or replaced.
             let id = (extend_checksum(0, broker.name.as_bytes()) >> 1).cast_signed();
             let address = if endpoint.is_external {
                 broker.addresses.external
@@ -66,7 +66,7 @@ impl Nodes {
         })
     }
 
-    /// Writes the id, the host and the port of a node, or of none.
+    /// Writes the id, the host and the port of a node. For `None` it writes -1, an empty host and -1.
     pub(super) fn write<'a>(&self, out: &'a mut Writer, id: Option<i32>) -> &'a mut Writer {
         let address = id.and_then(|id| self.addresses.get(&id)?.rsplit_once(':'));
         let (host, port) = address.unwrap_or_default();

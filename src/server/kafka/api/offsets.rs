@@ -1,4 +1,5 @@
-//! OffsetCommit, OffsetFetch and OffsetDelete. A group's offset in a partition is the cursor of its name in that log.
+//! OffsetCommit, OffsetFetch and OffsetDelete. A group's offset in a partition is stored as a cursor of that
+//! partition's log. The cursor has the same name as the group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,20 +13,20 @@ use crate::server::kafka::protocol::reader::Topics;
 use crate::server::kafka::protocol::request::{Commit, Membership};
 use crate::server::kafka::protocol::writer::Writer;
 
-/// The protocol type of consumers, and of a group without members.
+/// The protocol type of consumers. It is also reported for a group without members.
 pub(super) const CONSUMER: &str = "consumer";
 
-/// The catalog, if the caller may use the group, and this server is its coordinator.
+/// Returns the catalog, after checking that the caller may use the group and that this server is its coordinator.
 pub(super) async fn catalog_for(call: &Call<'_>, group: &str) -> Result<Arc<Catalog>, Failure> {
     call.check_group(group)?;
     call.broker.groups.term().await?;
     call.catalog().await.map_err(of_coordinator)
 }
 
-/// A cursor's new state; `None` drops it.
+/// A cursor's new state. `None` deletes the cursor.
 type Update = Option<CursorUpdate>;
 
-/// The partitions without a failure of their own are committed together.
+/// Serves OffsetCommit. Each partition is checked by itself, and all that pass are committed in one write.
 pub(super) async fn commit(
     call: &Call<'_>,
     claim: &Membership,
@@ -56,7 +57,7 @@ pub(super) async fn commit(
     });
 }
 
-/// Adds the result of each partition's own checks to `checked`.
+/// Returns the cursor updates that a commit needs, and adds the result of each partition's checks to `checked`.
 async fn change_for(
     call: &Call<'_>,
     group: &str,
@@ -96,7 +97,7 @@ async fn change_for(
     Ok(updates.into_values().collect())
 }
 
-/// Whether a commit needs no write. Idle consumers repeat theirs.
+/// True if a commit would change nothing, and so needs no write. Idle consumers keep committing the same offsets.
 fn is_redundant(call: &Call<'_>, old: Option<&Cursor>, update: &Update) -> bool {
     let Some(old) = old else { return update.is_none() };
     update
@@ -107,7 +108,8 @@ fn is_redundant(call: &Call<'_>, old: Option<&Cursor>, update: &Update) -> bool 
         && call.set.backend.is_catalog_durable()
 }
 
-/// A negative offset means "no position". kafkajs commits one to have `auto.offset.reset` applied.
+/// Converts a commit to a cursor update. A negative offset means "no position", and deletes the cursor. kafkajs commits
+/// such an offset to have `auto.offset.reset` applied.
 fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
     let Ok(offset) = u64::try_from(commit.offset) else { return Ok(None) };
     let update = CursorUpdate {
@@ -120,7 +122,7 @@ fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
     Ok(Some(update))
 }
 
-/// Before version 8 a request has exactly one group.
+/// Serves OffsetFetch. Before version 8, a request has exactly one group.
 pub(super) async fn fetch(
     call: &Call<'_>,
     groups: BTreeMap<String, Option<Topics<i32>>>,
@@ -169,7 +171,7 @@ async fn fetch_group(call: &Call<'_>, group: &str, asked: Option<Topics<i32>>, o
 fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
     let topics = BTreeSet::from_iter(catalog.logs_with_cursor(group).map(|log| log.name.topic()));
     let with_cursors = topics.into_iter().filter_map(|topic| {
-        // The default log's name is none that Kafka allows.
+        // The default log is left out, because its name isn't a valid topic name in Kafka.
         let topic = &LogName::new(topic).ok().filter(|topic| !topic.is_default())?;
         let logs = (0..).zip(partitions(catalog, topic));
         let indexes = Vec::from_iter(
@@ -181,7 +183,7 @@ fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
     with_cursors.collect()
 }
 
-/// The partitions without a failure of their own lose their offsets together.
+/// Serves OffsetDelete. Each partition is checked by itself, and the offsets of all that pass are deleted in one write.
 pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, out: &mut Writer) {
     let mut checked = Vec::new();
     let deleted = async {
@@ -200,7 +202,7 @@ pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, o
     });
 }
 
-/// Adds the results of each topic's partitions to `checked`.
+/// Returns the cursor deletions that a request needs, and adds the results of each topic's partitions to `checked`.
 async fn deletions(
     call: &Call<'_>,
     group: &str,
@@ -213,7 +215,7 @@ async fn deletions(
         true if catalog.logs_with_cursor(group).next().is_none() => {
             return Err(code::GROUP_ID_NOT_FOUND.into());
         }
-        // Only the topics of consumers are known.
+        // Only the subscriptions of consumers can be decoded. Other members might be using any topic.
         false if stored.protocol_type != CONSUMER => return Err(code::NON_EMPTY_GROUP.into()),
         _ => {}
     }

@@ -1,4 +1,5 @@
-//! Produce and InitProducerId. Each batch is one append, with the log's durability whatever `acks` says.
+//! Produce and InitProducerId. Each batch becomes one append. How durable it is when it is acknowledged depends on the
+//! log, and not on `acks`.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -21,17 +22,18 @@ use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{Batch, LogHandle, NewRecord, PendingAppend, Producer, ServiceError};
 
-/// The most bytes of a batch without compression, unless records may be longer. A cluster can replicate any such batch.
+/// The most bytes of an uncompressed batch. The limit is higher for a log that allows records of about this size or
+/// more. A cluster can replicate any batch within the limit.
 const MAX_BATCH_BYTES: u64 = 16 << 20;
 
-/// A batch that takes less memory to decode needs no reservation.
+/// A batch that takes at most this much memory to decode needs no reservation.
 const FREE_BYTES: usize = 256 << 10;
 
 /// The most invalid records that a response names, each with a message.
 const MAX_NAMED_RECORDS: usize = 1000;
 
-/// The errors beside which Kafka sends the log's start offset. Without it, Java's producer retries
-/// `UNKNOWN_PRODUCER_ID` unchanged until it times out.
+/// The errors for which Kafka also sends the log's start offset. Without that offset, Java's producer retries a batch
+/// unchanged after `UNKNOWN_PRODUCER_ID` until it times out.
 const WITH_START_OFFSET: [ErrorCode; 7] = [
     code::UNKNOWN_PRODUCER_ID,
     code::OUT_OF_ORDER_SEQUENCE_NUMBER,
@@ -45,24 +47,25 @@ const WITH_START_OFFSET: [ErrorCode; 7] = [
 /// An append in flight.
 struct Submitted {
     pending: PendingAppend,
-    /// Whether its producer has an earlier batch for that log that isn't acknowledged.
+    /// True if the producer has an earlier batch for the same log that is still in flight or has failed.
     is_pipelined: bool,
 }
 
 /// A request whose batches are in flight.
 pub(in crate::server::kafka) struct Accepted {
     pub(in crate::server::kafka) response: BoxFuture<'static, Writer>,
-    /// False after a transient failure, or too many others.
+    /// Whether the connection may read more requests. False after a transient failure, which the client will retry, and
+    /// after too many failures of any kind.
     pub(in crate::server::kafka) may_continue: bool,
 }
 
-/// With any other code than this one, librdkafka keeps waiting.
+/// The rejection of a transactional producer. With any other error code, librdkafka keeps waiting instead of failing.
 pub(super) fn no_transactions() -> Failure {
     code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
         .because("proglog has no transactions: remove transactional.id from the client's settings")
 }
 
-/// Ids are random, so no counter has to be stored.
+/// Gives an idempotent producer its id. Ids are random, so that no counter has to be stored.
 pub(super) fn init_producer_id(transactional_id: Option<&str>, out: &mut Writer) {
     out.throttle(0);
     match transactional_id {
@@ -70,14 +73,15 @@ pub(super) fn init_producer_id(transactional_id: Option<&str>, out: &mut Writer)
             .outcome(Resource::TransactionalId(id), &Err::<(), _>(no_transactions()))
             .i64(-1)
             .i16(-1),
-        // The operating system seeds the hasher.
+        // The hash is random, because `RandomState` is seeded by the operating system.
         None => {
             out.error(code::NONE).i64((RandomState::new().hash_one(0) >> 1).cast_signed()).i16(0)
         }
     };
 }
 
-/// Submits the batches in order.
+/// Hands the batches of a request to their logs in order, without waiting until they are stored. The returned future
+/// waits for that, and builds the response.
 pub(in crate::server::kafka) async fn submit(
     call: &Call<'_>,
     request: Produce,
@@ -147,13 +151,14 @@ fn write_offsets(out: &mut Writer, appended: &Result<i64, Failure>, lowest: i64)
     out.end();
 }
 
-/// A retry gets the offset of its first attempt.
+/// Waits for an append, and returns the offset of its first record. If the batch is a retry of one that is stored
+/// already, this is the offset of the stored batch.
 async fn first_offset(Submitted { pending, is_pipelined }: Submitted) -> Result<i64, Failure> {
     match pending.await {
         Ok(appended) => Ok(appended.first_offset.0.cast_signed()),
         // The batch may have been appended, so it isn't logged as rejected.
         Err(ServiceError::AnswerLost) => Err(code::REQUEST_TIMED_OUT.into()),
-        // After this code, clients send the batch again behind the earlier one.
+        // This code makes clients send the batch again, after the earlier batch that has failed.
         Err(ServiceError::Failed(LogError::Producer(ProducerError::Unknown { .. })))
             if is_pipelined =>
         {
@@ -177,8 +182,9 @@ async fn submit_batch(
     let (decompressed, _permit) = ahead.unzip();
     let mut batch = decompressed.map_or_else(|| RecordBatch::check(bytes), Ok)?;
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
-    // An unknown producer may start at any sequence. But if its previous batch isn't acknowledged and the log doesn't
-    // know it, that batch has failed, and this one must not overtake it: no log accepts that with `not_before` 0.
+    // A producer that the log doesn't know may normally start at any sequence. But if an earlier batch is
+    // unacknowledged and the log still doesn't know the producer, then that batch has failed, and this one must not
+    // overtake it. With `not_before` 0, the log rejects this batch in that case.
     let producer = producer.map(|producer| {
         if is_pipelined {
             producer.not_before(Some(Offset(0)))
@@ -190,7 +196,7 @@ async fn submit_batch(
     let info = log.info();
     let max_bytes = MAX_BATCH_BYTES.max(info.max_record_bytes + (1 << 20)) as usize;
     batch.check_length(max_bytes)?;
-    // Once the log has accepted the batch, it counts in the log's own budget.
+    // This reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
     let mut memory = match batch.memory_bytes(max_bytes) {
         ..=FREE_BYTES => Reservation::default(),
         n_bytes => budget.reserve(n_bytes).await,
@@ -201,7 +207,7 @@ async fn submit_batch(
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
     let batch = Batch { records: batch.decode()?, expected_offset: None };
-    // Resizing fails only when growing, and then the smaller reservation stays.
+    // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
     let timestamps = TimestampLimit::new(&call.broker.config);
     check_records(&batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
@@ -217,7 +223,8 @@ fn is_compacted(call: &Call<'_>, topic: &Result<LogName, Failure>, index: i32) -
     found.is_some_and(|(name, catalog)| catalog.get(&name).is_ok_and(|log| log.settings.compact))
 }
 
-/// The log checks this, too, but names only the first record. Clients tell those that are named from the others.
+/// Rejects a batch for a compacted topic if some records have no key. The log checks this too, but names only the first
+/// such record. Clients use the full list to tell the invalid records from the others in the batch.
 fn check_keys(records: &[NewRecord]) -> Result<(), Failure> {
     let keyless = records.iter().enumerate().filter(|(_, record)| record.key.is_none());
     let records = Vec::from_iter(keyless.map(|(index, _)| index).take(MAX_NAMED_RECORDS));
@@ -229,7 +236,8 @@ fn check_keys(records: &[NewRecord]) -> Result<(), Failure> {
     Err(Failure { records, ..failure })
 }
 
-/// Kafka names no record for `MESSAGE_TOO_LARGE`, after which some clients split the batch.
+/// Converts the error of one record. As in Kafka, `MESSAGE_TOO_LARGE` names no record. Some clients split the batch and
+/// retry after that error.
 fn of_record(InvalidRecord { number, error }: InvalidRecord) -> Failure {
     let failure = Failure::from(error);
     let record = (failure.code != code::MESSAGE_TOO_LARGE).then_some(number as usize - 1);
@@ -240,7 +248,7 @@ fn producer_of(
     call: &Call<'_>,
     (id, epoch, sequence): (i64, i16, i32),
 ) -> Result<Producer, ServiceError> {
-    // Negative numbers become too large ones.
+    // A negative number becomes a huge one, which `Producer::new` rejects.
     let epoch = i64::from(epoch).cast_unsigned();
     let sequence = i64::from(sequence).cast_unsigned();
     Ok(Producer::new(call.caller.name(), &id.to_be_bytes(), epoch, sequence)

@@ -1,5 +1,5 @@
-//! However many groups, topics or partitions a request names, it takes one read index, and one more after it has
-//! created topics.
+//! Tests that a request takes only one read index, however many groups, topics or partitions it names. A request that
+//! creates topics takes one more afterwards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -25,10 +25,11 @@ use crate::service::{
 };
 use crate::telemetry::Metrics;
 
-/// Topics, and names of groups that don't exist.
+/// The names of topics. They are also used as the names of groups that don't exist.
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// A standalone server's backend that is treated like a cluster's, and counts what would be read indexes there.
+/// Wraps a standalone server's backend so that it is treated like a cluster's, and counts the calls that would take a
+/// read index in a cluster.
 struct Counting {
     backend: Arc<dyn Backend>,
     n_reads: AtomicUsize,
@@ -95,7 +96,8 @@ fn requests() -> Vec<(ApiKey, i16, Writer)> {
         body.raw(&[1; 5]);
         (api, version, body)
     };
-    // Only flexible versions name several groups: the header's tags, and two groups with all their offsets.
+    // Only flexible versions can name several groups. These bytes are the header's tagged fields, and two groups that
+    // ask for all their offsets.
     let mut offset_fetch = Writer::bare();
     offset_fetch.raw(b"\0\x03\x02a\0\0\x02b\0\0\0\0");
     vec![

@@ -1,4 +1,5 @@
-//! The ids of topics. Each is derived from the id of the first partition's log, so a re-created topic has another.
+//! The ids of topics. A topic's id is derived from the id of its first partition's log, so a topic that is deleted and
+//! created again gets a new id.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -8,14 +9,14 @@ use crate::server::kafka::call::Call;
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::request::TopicRef;
 
-/// The high half of every id. It keeps them clear of those that Kafka reserves.
+/// The upper 64 bits of every id. They ensure that no id is one of those that Kafka reserves.
 const PREFIX: u64 = u64::from_be_bytes(*b"proglog:");
 
 pub(super) fn topic_id(first_partition: &LogEntry) -> u128 {
     u128::from(PREFIX) << 64 | u128::from(first_partition.id.0)
 }
 
-/// Finds topics by id. Its index is built only for a request that has one.
+/// Finds topics by id. The index is built on first use, so a request that names no id doesn't pay for it.
 pub(super) struct TopicIds<'a> {
     catalog: &'a Catalog,
     by_id: OnceLock<BTreeMap<u128, &'a LogEntry>>,
@@ -26,7 +27,8 @@ impl<'a> TopicIds<'a> {
         TopicIds { catalog, by_id: OnceLock::new() }
     }
 
-    /// The first partition of a topic that the caller may see. A name beside the id has to be the topic's.
+    /// Returns the first partition of the topic with this id, if the caller may see the topic. If the request also
+    /// gives a name, the name has to match.
     pub(super) fn find(&self, call: &Call<'_>, topic: &TopicRef) -> Result<&'a LogEntry, Failure> {
         let by_id = self.by_id.get_or_init(|| {
             let first = self.catalog.logs().filter(|log| log.name.partition_number() == 0);
