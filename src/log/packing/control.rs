@@ -1,10 +1,11 @@
-//! How the caller of a pass stops it, and shares the disk with it.
+//! Lets the caller of a pass follow its progress, stop it, and limit the disk space that it uses.
 
 use std::ops::ControlFlow;
 
 use super::options::PackProgress;
 
-/// The caller of a pass. A closure is one that only follows the progress.
+/// The callbacks through which a pass consults its caller. A closure can serve as one: it gets the progress and may
+/// stop the pass, but sets no limit on disk space.
 pub(crate) trait PassControl {
     /// Called about once per MiB, and right before each pack replaces its inputs. `Break` stops the pass.
     fn check(&mut self, progress: PackProgress) -> ControlFlow<()>;
@@ -14,7 +15,8 @@ pub(crate) trait PassControl {
         u64::MAX
     }
 
-    /// Reports the size of the temporary file before it grows, and 0 once it or its inputs have been removed.
+    /// Called with the new size of the temporary file before that file grows. Called with 0 once the file has been
+    /// deleted, or has replaced its inputs.
     fn set_temporary_bytes(&mut self, _n_bytes: u64) {}
 }
 

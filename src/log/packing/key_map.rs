@@ -1,12 +1,14 @@
-//! The newest offset of each key, in bounded memory.
+//! The map of step 2 of a pass: the newest offset of each key, in a bounded amount of memory.
 //!
-//! Keys are known by 128 bits of a hash that is keyed anew for each map, so nobody can make two keys collide.
+//! The map stores a 128-bit hash instead of each key. Two keys with the same hash would be taken for one, and a record
+//! would be lost. So each map seeds its hash functions at random, and a producer can't choose keys that collide.
 
 use std::hash::{BuildHasher, RandomState};
 
 use crate::log::types::Offset;
 
-/// The two halves of a hash, and the offset plus 1. All zeros is free, so pages that stay free take no memory.
+/// The two halves of a key's hash, and the key's newest offset plus 1. A free slot is all zeros, so the operating
+/// system needn't provide memory for pages that have only free slots.
 type Slot = [u64; 3];
 
 /// An open-addressing hash table with linear probing.
@@ -17,7 +19,8 @@ pub(super) struct KeyMap {
 }
 
 impl KeyMap {
-    /// A map for `n_keys`, or as many as fit into `memory_bytes`; at least one.
+    /// Creates a map for `n_keys` keys, or for as many as fit into `memory_bytes`, but for at least one. A sixth of the
+    /// slots always stays free, which keeps the probing short.
     pub(super) fn new(n_keys: u64, memory_bytes: u64) -> KeyMap {
         let n_fitting = memory_bytes / size_of::<Slot>() as u64 / 6 * 5;
         let capacity = n_keys.min(n_fitting).max(1) as usize;
@@ -36,11 +39,12 @@ impl KeyMap {
         true
     }
 
+    /// Whether the map has a newer record with this key than the one at `offset`.
     pub(super) fn is_superseded(&self, key: &[u8], offset: Offset) -> bool {
         self.slots[self.find(key).0][2] > offset.next().0
     }
 
-    /// The key's slot or a free one, and its hash.
+    /// Returns the number of the key's slot, or of the free slot that the key would get, and the key's hash.
     fn find(&self, key: &[u8]) -> (usize, [u64; 2]) {
         let hash = self.hashers.each_ref().map(|hasher| hasher.hash_one(key));
         let mut at = (hash[0] % self.slots.len() as u64) as usize;

@@ -1,37 +1,104 @@
-//! Rewrites sealed segments as packs. One run over a log is a *pass*: it compresses records, removes those whose key
-//! has a newer record, merges small segments, and purges old delete markers.
+//! Rewrites a log's sealed segments as *packs*, the files that hold compressed or compacted records.
 //!
-//! A pass has these steps (`pass` runs them):
+//! One run over a log is a *pass*. A pass compresses records, or compacts them, or does both. To compact means to
+//! remove each record that has a *successor*, which is a later record with the same key. The other records keep their
+//! offsets. A compacting pass also merges small segments, and *purges* (removes) old delete markers. A delete marker is
+//! a record with a key and a null value. It stays for at least `retain_deletes`, so that consumers can see the delete,
+//! and forever if that option isn't set.
 //!
-//! 1. **Choose the limit.** It is the end of the sealed segments, or lower if the caller keeps newer records, as for a
-//!    holding cursor. Records from the limit on are not removed, and don't cause the removal of others.
-//! 2. **Map the keys** (`key_map`). The records from `clean_to` to the limit are read, and the newest offset of each
-//!    key is noted. Earlier passes have dealt with the records before `clean_to`. If the map fills up, the limit is
-//!    lowered to that record, and the next pass continues there.
-//! 3. **Plan** (`plan`). The segments that begin below the limit are divided into groups of neighbours.
-//! 4. **Write a pack for each group** (`new_pack`), into a temporary file. A record is left out if the map has a newer
-//!    offset for its key, if it is a delete marker below `purge_to`, or if the cluster has truncated it. If the inputs
-//!    are larger than the free space, a dry run first measures the pack. A group whose pack doesn't fit is skipped, and
-//!    tried again if other groups have freed space.
-//! 5. **Swap.** The log renames the pack over its first input, and removes the other inputs.
+//! # The steps of a pass
+//!
+//! `PackPass` in `pass.rs` runs these steps. A pass that only compresses has no limit and skips step 2.
+//!
+//! 1. **Choose the inputs and the limit.** The inputs are the sealed segments whose records are all committed. The
+//!    limit is the end of the last input. The caller may lower it with `keep_from`, to protect records that a holding
+//!    cursor hasn't read or that are younger than the log's minimum lag. Compaction removes no record from the limit
+//!    on, and doesn't count such a record as a successor.
+//! 2. **Map the keys** (`key_map.rs`). The pass reads the records from `clean_to` to the limit, and notes the newest
+//!    offset of each key. It needn't read the records below `clean_to`, because earlier passes have already removed
+//!    everything that those records supersede. If the map is full, the limit is lowered to the first record whose key
+//!    didn't fit, and the next pass continues there.
+//! 3. **Plan** (`plan.rs`). The pass decides whether delete markers are old enough to be purged. It then divides the
+//!    inputs into *merge groups*: runs of adjacent segments that are small enough to become one pack. A segment that
+//!    is alone in its group, and in which nothing would change, isn't rewritten.
+//! 4. **Write the pack of a group** into a temporary file (`new_pack.rs`), beginning with the oldest group. The pass
+//!    copies every record, except those for which the map has a newer offset, the delete markers below `purge_to`, and
+//!    the records that a cluster has truncated. It then syncs the file, and reads it back to verify it.
+//! 5. **Swap the pack in** (`Log::swap` in `log/log/packs.rs`). The log renames the pack over the store of the group's
+//!    first segment, syncs the directory, and deletes the group's other segments. Steps 4 and 5 repeat for each group.
+//!
+//! If a group is larger than the free disk space, a dry run before step 4 measures its pack without writing the blocks.
+//! A group whose pack doesn't fit is skipped, and is tried again if the other groups have freed some space.
+//!
+//! # The offsets
 //!
 //! ```text
-//!          purged_to   purge_to    clean_to            limit             next offset
-//!              |          |           |                  |                    |
-//! offsets  ----+----------+-----------+------------------+--------------------+-->
-//!          [ one record for each key ][ mapped in step 2 ][ left as they are ]
+//!        purged_to   purge_to        clean_to                 limit           next offset
+//!            |          |               |                       |                  |
+//! offsets ---+----------+---------------+-----------------------+------------------+--->
+//!
+//! step 2  [ at most one record per key ][ keys go into the map ][ not read         ]
+//! step 4  [ a record is removed if the map has a newer offset  ][ records are kept ]
+//!         [ markers go ][ delete markers stay, unless they have a successor        ]
 //! ```
 //!
-//! - `compacted_to`, in each pack's head, is the limit of the pass that wrote the pack. `clean_to` is the lowest of
-//!   these, or the start of the first plain segment if that is lower.
-//! - `aging`, also in the head, is a stopwatch for delete markers. It holds an earlier `clean_to` and the time of that
-//!   pass. The markers below that offset have been the only records of their keys since then. Once that is longer ago
-//!   than `retain_deletes`, the offset becomes `purge_to`, and the stopwatch starts again at the current `clean_to`.
-//! - `purged_to` is the offset after the last marker that was actually purged. A copy of the log needs it to know
-//!   whether it has missed a delete.
+//! The drawing shows the start of a pass that purges delete markers. Afterwards, `clean_to` has moved up to the limit,
+//! and `purged_to` has moved towards `purge_to`. Three of the values are stored in the head of each pack, so that they
+//! survive a restart. The others are computed for each pass.
+//!
+//! - `compacted_to` (stored) is the limit of the last pass that compacted the pack. No record in the pack has a
+//!   successor below this offset.
+//! - `clean_to` (computed) is the offset up to which the whole log is compacted. It is the lowest `compacted_to` of all
+//!   segments that have records, where a segment that was never compacted counts with its base offset. So `clean_to`
+//!   reaches the limit only when every group has been rewritten.
+//! - `aging` (stored) is the timer for delete markers, and consists of an offset and a time. The markers below that
+//!   offset have been the only records of their keys since that time. A pass starts the timer with the current time and
+//!   the offset `clean_to - 1`. It subtracts 1 so that the log's last record is never purged. One timer serves the
+//!   whole log, and passes read it from the first pack.
+//! - `purge_to` (computed) is the offset below which this pass purges delete markers. It is 0 until the timer has run
+//!   for `retain_deletes`. The next pass after that takes the timer's offset as `purge_to`, and starts the timer again
+//!   for the newer markers.
+//! - `purged_to` (stored) is the offset after the last marker that was really purged. A backup or another node that has
+//!   copied less than this may have missed a delete, and can't continue its copy (see `log/receiver.rs`).
+//!
+//! # An example
+//!
+//! ```text
+//! offset       0      1       2      3       4
+//! at first   fig=1  pear=1  fig=2  pear=X  plum=1    X is a delete marker; clean_to is 0
+//! pass 1       -      -     fig=2  pear=X  plum=1    the limit is 5, so compacted_to becomes 5
+//! pass 2       -      -     fig=2  pear=X  plum=1    clean_to is 5; aging becomes (4, now)
+//! pass 3       -      -     fig=2    -     plum=1    purge_to is 4; purged_to becomes 4
+//! ```
+//!
+//! Pass 1 maps all five records, and removes the two that have successors. Pass 2 finds the marker below `clean_to`,
+//! which proves that no older value of `pear` is left, and starts the timer. Pass 3 is the first pass that runs at
+//! least `retain_deletes` after pass 2, and purges the marker.
+//!
+//! # Why a crash is safe
+//!
+//! - A record is removed only if its successor is committed and in a sealed segment, which is durable. So a crash can't
+//!   take away the successor after the older record has gone.
+//! - A marker is purged only below `clean_to`, where *earlier* passes have removed all older values of its key. So no
+//!   group depends on another: whichever groups a pass has finished, no deleted key comes back.
+//! - The rename in step 5 is the commit point. Before it, the inputs are untouched, and the next writer that opens the
+//!   log deletes the temporary files. After it, the pack is complete and synced. If a crash leaves some inputs behind,
+//!   their offsets lie inside the pack's range, so readers ignore them and the next writer deletes them.
+//!
+//! # Why concurrent reads and appends are safe
+//!
+//! - Appends go to the active segment, which is never an input. They wait for a pass only while step 5 replaces the
+//!   list of segments in memory.
+//! - A pass never changes an input's files in place. A reader that has them open keeps reading the old records, even
+//!   after the files were replaced or deleted.
+//! - A reader that opens a store after the swap finds either the pack under that name, or no file. In the second case
+//!   it opens the nearest store before the missing one. That store is the pack, because the inputs are deleted only
+//!   after the rename, and the oldest first. This also works for a reader in another process.
+//! - Retention may delete inputs while their pack is written. Step 5 checks that all inputs are still in the log, under
+//!   the lock that retention takes, too. If one is gone, the pass discards the pack and starts again.
 //!
 //! `service/logs/packer.rs` says when a server runs a pass, and how that interacts with retention, a full disk and
-//! holds.
+//! holds. `docs/format.md` specifies the bytes of a pack.
 
 pub(in crate::log) mod control;
 mod key_map;

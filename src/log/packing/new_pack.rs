@@ -1,4 +1,5 @@
-//! A pack that doesn't have its name yet. Its files are removed unless it gets one.
+//! A pack that is being written under a temporary name. Dropping it deletes its files, unless they have been renamed
+//! into the log.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -49,8 +50,9 @@ impl NewPack {
         LogError::io("write", &self.store_path, error)
     }
 
-    /// Verifies and adds the frames of a response that begins at the pack's end. Those for a standalone log lose their
-    /// Raft index.
+    /// Verifies frames that a backup or a snapshot has fetched from another log, and adds them to the pack. They have
+    /// to begin at the pack's end. With `is_standalone`, their Raft index is cleared, because the copy belongs to no
+    /// cluster.
     #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only copies need it"))]
     pub(in crate::log) fn put_copied(
         &mut self,
@@ -64,7 +66,9 @@ impl NewPack {
             let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
             let (record, after) =
                 decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
-            // The tombstones of a lost block have the time from before it, and the copy may end inside that block.
+            // Timestamps must not decrease, but tombstones are exempt. The tombstones for a lost block carry the
+            // timestamp from before that block, so they can look older than the copy's end if the copy ends inside the
+            // block.
             let is_older = record.record_type != TYPE_LOST
                 && record.timestamp_us.unwrap_or(0) < self.head().last_timestamp_us;
             if is_older || !(self.head().end..frames.next).contains(&record.offset) {
@@ -86,7 +90,8 @@ impl NewPack {
         Ok(())
     }
 
-    /// Makes both files durable, and decodes the store once more, since it is about to be the only copy.
+    /// Syncs the store and the index. Also reads the store back and decodes it, because it is about to become the only
+    /// copy of its records.
     pub(in crate::log) fn finish(&mut self) -> Result<Pack, LogError> {
         let pack = self.writer.finish().map_err(|error| self.write_failed(error))?;
         pack.store.sync_all().map_err(|error| LogError::io("sync", &self.store_path, error))?;
@@ -100,12 +105,13 @@ impl NewPack {
         Ok(pack)
     }
 
-    /// The commit point. The caller syncs the directory.
+    /// Gives the store its final name, which is the commit point of a swap. The caller has to sync the directory.
     pub(in crate::log) fn rename_store(&self) -> Result<(), LogError> {
         self.rename(&self.store_path, &self.dir.store_path(self.head().base))
     }
 
-    /// The old index is replaced rather than truncated, since readers may have it mapped.
+    /// Gives the index its final name. The old index is replaced rather than truncated, because readers may have mapped
+    /// it into memory.
     pub(in crate::log) fn rename_index(&self) -> Result<(), LogError> {
         let to = self.dir.index_path(self.head().base);
         self.index_path.as_ref().map_or(Ok(()), |from| self.rename(from, &to))
@@ -119,13 +125,14 @@ impl NewPack {
 impl Drop for NewPack {
     fn drop(&mut self) {
         for path in self.index_path.iter().chain([&self.store_path]) {
-            // The next open removes a file that stays.
+            // If this fails, the file is removed when the log is next opened.
             let _ = self.dir.remove_if_there(path);
         }
     }
 }
 
-/// A copy's fields. `unsynced` described the source's disk, and a pack is durable as a whole.
+/// The fields with which a copied record is encoded again. `unsynced` becomes 0, because it described the source's
+/// disk, and a pack is synced as a whole before it joins the log.
 fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
     let own = record.batch();
     Stamp {

@@ -14,21 +14,23 @@ pub(crate) const MAX_ACTIVE_BYTES: u64 = 64 << 20;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PackOptions {
-    /// Compresses blocks. Without the feature `zstd` they stay raw.
+    /// Compresses the blocks of new packs. Without the feature `zstd`, they are stored uncompressed.
     pub compress: bool,
     /// Removes each record that has a later one with the same key.
     pub compact: bool,
     /// Only segments that end at or before this offset are rewritten. Default: all sealed ones.
     pub before: Offset,
-    /// Records from this offset on are not removed, and supersede no others. Default: no limit.
+    /// Records from this offset on are not removed, and don't cause the removal of older records with their keys.
+    /// Default: no limit.
     pub keep_from: Offset,
     /// Purges a delete marker once it has been its key's only record for this long. Default: never.
     pub retain_deletes: Option<Duration>,
-    /// The most memory for keys. With more keys, compaction takes several passes.
+    /// The most memory that the map of keys may take. If the keys don't fit, compaction takes several passes.
     pub memory_bytes: u64,
-    /// Compaction merges neighbours up to this size, and at most to the log's `segment_bytes`.
+    /// Compaction merges adjacent segments up to this size, but never beyond the log's `segment_bytes`.
     pub merge_bytes: u64,
-    /// Compaction merges only neighbours whose records span at most this time, so that retention can remove them.
+    /// Compaction merges adjacent segments only if their records span at most this time. Retention removes only whole
+    /// packs, so a longer span would keep old records for longer.
     pub merge_age: Option<Duration>,
     /// The free disk space. A pack that would be larger isn't written, and the pass fails. Default: no limit.
     pub free_bytes: u64,
@@ -72,7 +74,7 @@ pub struct Packed {
     pub bytes_after: u64,
     /// Whether the pass was stopped before its end.
     pub is_stopped: bool,
-    /// Whether keys were left for the next pass, since they didn't fit into memory.
+    /// Whether some keys didn't fit into memory, so that another pass is needed to finish the compaction.
     pub has_more_keys: bool,
 }
 
@@ -82,6 +84,6 @@ pub struct Packed {
 pub struct PackProgress {
     /// The bytes of frames that were read.
     pub done_bytes: u64,
-    /// The bytes of frames that the pass will read, as far as it knows.
+    /// The bytes of frames that the pass will read in total. This estimate may change while the pass runs.
     pub total_bytes: u64,
 }

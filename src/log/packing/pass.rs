@@ -1,10 +1,12 @@
-//! One pass over a log's sealed segments: maps keys, and writes a pack for each group.
+//! Runs one pass over a log's sealed segments: maps the keys, and writes a pack for each merge group. The documentation
+//! of `packing` explains the steps and the offsets.
 //!
 //! Invariants
-//! - A record is removed only for a successor in a sealed segment, which is durable.
+//! - A record is removed only if its successor is in a sealed segment, and is therefore durable.
 //! - A delete marker is purged only below `clean_to`, where earlier passes have removed the older values of its key. So
-//!   groups don't depend on each other, and one may be skipped.
-//! - Damage ends the pass, since a record that can't be read may be anybody's successor.
+//!   the groups don't depend on each other, and the pass may skip one.
+//! - Damage ends the pass. The key of a record that can't be read is unknown, so that record could be the successor of
+//!   any other.
 
 use std::io;
 use std::sync::Arc;
@@ -24,13 +26,15 @@ use crate::log::segments::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, Offset};
 
+/// The pass reports its progress, and can be stopped, each time that it has read this many bytes.
 const PROGRESS_BYTES: u64 = 1 << 20;
 
-/// Replaces segments by their pack. Returns `false` if they are no longer in the log.
+/// Step 5: replaces segments by their pack. Returns `false` if one of the segments is no longer in the log.
 pub(in crate::log) type Swap<'a> =
     dyn Fn(&[Arc<Segment>], &NewPack, &Pack) -> Result<bool, LogError> + 'a;
 
-/// A pass, with the limits of its log in `options`.
+/// One pass over one log. The log has already lowered `options.before` to its committed offset, and
+/// `options.merge_bytes` to its segment size.
 pub(in crate::log) struct PackPass<'a> {
     dir: &'a LogDir,
     view: &'a Arc<View>,
@@ -43,7 +47,7 @@ pub(in crate::log) struct PackPass<'a> {
     temporary_bytes: u64,
 }
 
-/// What becomes of the blocks of a new pack.
+/// Whether the blocks of a new pack are written to its file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Output {
     Write,
@@ -63,7 +67,7 @@ impl From<LogError> for Interruption {
     }
 }
 
-/// What compaction removes.
+/// Decides which records compaction removes.
 struct Filter {
     keys: KeyMap,
     limits: Compaction,
@@ -82,6 +86,7 @@ impl<'a> PackPass<'a> {
         PackPass { dir, view, options, now_us, control, progress, packed, temporary_bytes: 0 }
     }
 
+    /// Runs the pass. It starts again from step 1 after the two kinds of failure that another attempt can overcome.
     pub(in crate::log) fn run(mut self, swap: &Swap<'_>) -> Result<Packed, LogError> {
         loop {
             let lowest = self.view.lowest();
@@ -91,10 +96,10 @@ impl<'a> PackPass<'a> {
                 Err(Interruption::Stopped) => {
                     return Ok(Packed { is_stopped: true, ..self.packed });
                 }
-                // A pack that didn't fit may fit into the space that the others have freed.
+                // A pack didn't fit on the disk, but other packs have freed space since, so it may fit now.
                 Err(Interruption::Failed(error))
                     if error.is_full_disk() && self.freed_bytes() > freed_bytes => {}
-                // Retention has removed inputs meanwhile.
+                // Retention has removed some inputs while the pass ran. Start again with the remaining segments.
                 Err(Interruption::Failed(LogError::OutOfRange { .. }))
                     if self.view.lowest() > lowest => {}
                 Err(Interruption::Failed(error)) => return Err(error),
@@ -102,10 +107,12 @@ impl<'a> PackPass<'a> {
         }
     }
 
+    /// Runs steps 1 to 5 once. If a group doesn't fit on the disk, this rewrites the other groups before it fails.
     fn rewrite_all(&mut self, swap: &Swap<'_>) -> Result<(), Interruption> {
         let inputs = self.inputs()?;
         let filter = if self.options.compact { self.map_keys(&inputs)? } else { None };
-        // Small packs may fit one after the other where a merged one doesn't.
+        // Merge less when the disk is nearly full. Several small packs may fit where one large pack doesn't, because
+        // each frees its inputs before the next is written.
         let merge_bytes = self.options.merge_bytes.min(self.free_bytes() / 2);
         let options = PackOptions { merge_bytes, ..self.options.clone() };
         let groups = plan::groups(inputs, filter.as_ref().map(|it| it.limits), &options);
@@ -116,7 +123,7 @@ impl<'a> PackPass<'a> {
         for group in groups {
             let rewritten =
                 self.rewrite(&group, filter.as_ref().filter(|_| group.is_compacted), swap);
-            // The inputs take disk space for as long as their files are open.
+            // Drop the inputs now, because a deleted file takes disk space for as long as it is open.
             drop(group);
             self.set_temporary_bytes(0);
             match rewritten {
@@ -127,7 +134,8 @@ impl<'a> PackPass<'a> {
         skipped
     }
 
-    /// The sealed segments within the limit, without those that have frames of the Go original.
+    /// Step 1: returns the sealed segments that end at or before `options.before`. Segments with frames of the Go
+    /// original, which have no checksums, are left out.
     fn inputs(&self) -> Result<Vec<Input>, LogError> {
         let segments = self.view.segments();
         let active = segments.last().map_or(Offset(0), |active| active.base);
@@ -147,6 +155,7 @@ impl<'a> PackPass<'a> {
         Ok(inputs)
     }
 
+    /// Whether the segment still stores a record that the cluster has truncated.
     fn has_trimmed(&self, segment: &Segment) -> Result<bool, LogError> {
         let end = self.options.trimmed_to.min(segment.next());
         if segment.base >= end {
@@ -156,6 +165,8 @@ impl<'a> PackPass<'a> {
         Ok(scan.next_record().transpose()?.is_some_and(|first| first.offset < end))
     }
 
+    /// The timestamps of the segment's first and last record. `None` if one of the two has no checksum, which means
+    /// that the Go original wrote it.
     fn times_of(&self, segment: &Segment) -> Result<Option<(u64, u64)>, LogError> {
         if let Some(head) = &segment.pack {
             return Ok(Some((head.first_timestamp_us, head.last_timestamp_us)));
@@ -166,7 +177,8 @@ impl<'a> PackPass<'a> {
         Ok(time_at(segment.base)?.zip(time_at(Offset(segment.next().0 - 1))?))
     }
 
-    /// Maps the keys from the log's `clean_to` on, until the limit or until the map is full.
+    /// Step 2: notes the newest offset of each key from the log's `clean_to` to the limit. If the map fills up first,
+    /// the limit is lowered to the record that didn't fit. Returns `None` if there are no inputs.
     fn map_keys(&mut self, inputs: &[Input]) -> Result<Option<Filter>, Interruption> {
         let Some(last) = inputs.last() else { return Ok(None) };
         let mut limit = last.segment.next().min(self.options.keep_from);
@@ -193,6 +205,7 @@ impl<'a> PackPass<'a> {
         Ok(Some(Filter { keys, limits }))
     }
 
+    /// Steps 4 and 5 for one group. Without a `filter`, the group isn't compacted.
     fn rewrite(
         &mut self,
         group: &MergeGroup,
@@ -221,7 +234,8 @@ impl<'a> PackPass<'a> {
         Ok(())
     }
 
-    /// Copies the records of a group that stay into a new pack. Also returns the number of the others.
+    /// Creates a new pack, and copies into it those records of the group that are kept. Returns the pack, and the
+    /// number of records that were removed.
     fn fill_pack(
         &mut self,
         group: &MergeGroup,
@@ -257,7 +271,7 @@ impl<'a> PackPass<'a> {
         }
     }
 
-    /// Copies the records of one segment that stay. Returns the number of the others.
+    /// Copies those records of one segment that are kept into `new`. Returns the number of records that were removed.
     fn copy(
         &mut self,
         segment: &Segment,
@@ -298,7 +312,8 @@ impl<'a> PackPass<'a> {
         Ok(())
     }
 
-    /// Checks that the temporary file may grow to `file_bytes`.
+    /// Fails unless the free space lets the temporary file grow to `file_bytes`. Outside of a dry run, this also
+    /// reports the new size to the caller of the pass.
     fn reserve(&mut self, file_bytes: u64, output: Output) -> Result<(), Interruption> {
         if file_bytes - self.temporary_bytes > self.free_bytes() {
             return Err(self.lack_of_space());
@@ -318,7 +333,7 @@ impl<'a> PackPass<'a> {
         self.control.set_temporary_bytes(n_bytes);
     }
 
-    /// How many more bytes the pass may write, by its options and by its caller.
+    /// How many more bytes the pass may write: the lower of what its options and its caller allow.
     fn free_bytes(&mut self) -> u64 {
         let allowed = self.options.free_bytes.saturating_add(self.freed_bytes());
         allowed.saturating_sub(self.temporary_bytes).min(self.control.free_bytes())
@@ -354,7 +369,8 @@ impl<'a> PackPass<'a> {
 }
 
 impl Filter {
-    /// Whether the record is superseded or purged. A purge is noted in `head`.
+    /// Whether the record has a successor in the map, or is a delete marker that is due to be purged. Purging a marker
+    /// raises `purged_to` in the new pack's `head`.
     fn removes(&self, record: &RecordRef<'_>, head: &mut PackHead) -> bool {
         let Some(key) = record.key else { return false };
         if self.keys.is_superseded(key, record.offset) {

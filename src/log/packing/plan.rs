@@ -1,4 +1,5 @@
-//! Decides which segments a pass rewrites, and which of them become one pack. Reads no file.
+//! Step 3 of a pass: decides which delete markers are purged, which segments are rewritten, and which of them are
+//! merged into one pack. The planning reads no file.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,35 +19,45 @@ pub(super) struct Input {
     pub(super) has_trimmed: bool,
 }
 
-/// The limits of one pass's compaction.
+/// The offsets up to which one pass compacts and purges. The documentation of `packing` has a drawing of them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Compaction {
-    /// Records are removed for successors below this offset.
+    /// A record is removed only if it has a successor below this offset.
     pub(super) limit: Offset,
     /// Delete markers below this offset are purged.
     pub(super) purge_to: Offset,
+    /// The timer for delete markers that the new packs get in their heads.
     pub(super) aging: Aging,
     /// True if some delete markers haven't begun their retention period. The first pack is then rewritten to record
     /// its start.
     starts_aging: bool,
 }
 
-/// Neighbours that become one pack.
+/// Adjacent segments that are rewritten as one pack.
 #[derive(Debug)]
 pub(super) struct MergeGroup {
     pub(super) inputs: Vec<Input>,
+    /// Whether the pass compacts the group. If not, the group is a single segment, which is rewritten only to compress
+    /// it or to drop truncated records.
     pub(super) is_compacted: bool,
 }
 
 impl Compaction {
-    /// `clean_to` is at most `limit`.
+    /// Reads the timer for delete markers from the first pack, and decides what this pass does with it:
+    ///
+    /// - If the timer covers some markers and hasn't run for `retain_deletes` yet, it keeps running.
+    /// - If it has run for that long, the markers that it covers are purged, and it starts again.
+    /// - If it covers no marker, it starts again.
+    ///
+    /// `clean_to` must not be greater than `limit`.
     pub(super) fn new(
         inputs: &[Input],
         (clean_to, limit): (Offset, Offset),
         retain_deletes: Option<Duration>,
         now_us: u64,
     ) -> Compaction {
-        // The record before `clean_to` stays, so that the log never loses its last one.
+        // The timer leaves out the record just before `clean_to`. That may be the log's last record, which is never
+        // purged, even if it is a delete marker.
         let renewed = Aging { offset: Offset(clean_to.0.saturating_sub(1)), since_us: now_us };
         let mut compaction =
             Compaction { limit, purge_to: Offset(0), aging: renewed, starts_aging: false };
@@ -64,11 +75,15 @@ impl Compaction {
         compaction
     }
 
-    /// A pack that is compacted further must not get a lower `compacted_to`.
+    /// Whether this pass compacts the segment. It leaves out a pack that an earlier pass has compacted beyond this
+    /// pass's limit, because rewriting that pack would lower its `compacted_to`.
     fn takes(&self, segment: &Segment) -> bool {
         segment.base < self.limit && segment.compacted_to() <= self.limit
     }
 
+    /// Whether compaction would change the segment's records or its head. `is_first` is true for the log's first pack,
+    /// which also has to be rewritten when the timer for delete markers starts, because passes read the timer from
+    /// there.
     fn changes(&self, segment: &Segment, is_first: bool) -> bool {
         let Some(head) = &segment.pack else { return true };
         head.compacted_to < self.limit
@@ -77,7 +92,7 @@ impl Compaction {
     }
 }
 
-/// The groups that have to be rewritten, the oldest first.
+/// Divides the inputs into merge groups, and returns those that have to be rewritten, the oldest first.
 pub(super) fn groups(
     inputs: Vec<Input>,
     compaction: Option<Compaction>,
@@ -111,12 +126,15 @@ pub(super) fn groups(
     groups
 }
 
-/// About the most that a segment adds to a pack. Without compression, a compressed one grows.
+/// Estimates the most bytes that a segment can add to a pack. If the pass doesn't compress, a segment that is
+/// compressed now grows back to the size of its frames.
 fn max_packed_bytes(segment: &Segment, options: &PackOptions) -> u64 {
     segment.extent().end.max(if options.compress { 0 } else { segment.frame_bytes() })
 }
 
 impl MergeGroup {
+    /// Whether `input` may join the group: the group is compacted, `input` follows it directly, and together they span
+    /// at most `merge_age`. The caller checks the size.
     fn continues_with(&self, input: &Input, options: &PackOptions) -> bool {
         let (Some(first), Some(last)) = (self.inputs.first(), self.inputs.last()) else {
             return false;
